@@ -1,4 +1,4 @@
-"""What an operator does with one member of etcd. Usage: etcd_admin.py SERVER defragment|compare"""
+"""States that a member of etcd has the same keys as the others at its revision. Usage: etcd_admin.py SERVER"""
 
 import json
 import os
@@ -18,12 +18,8 @@ def post(path: str, request: dict[str, Any]) -> Any:
     return reply
 
 
-if sys.argv[2] == "defragment":
-    post("maintenance/defragment", {})
-else:
-    # All members must have the same keys at the same revision.
-    keys = post("kv/range", {"key": "AA==", "range_end": "AA=="})
-    checksum = zlib.crc32(json.dumps(keys.get("kvs")).encode())
-    statement = {"name": "the keys at a revision", "key": keys["header"]["revision"], "value": checksum}
-    with open(os.environ["ANTITHESIS_SDK_LOCAL_OUTPUT"], "a") as file:
-        print(json.dumps({"equal": statement}), file=file)
+keys = post("kv/range", {"key": "AA==", "range_end": "AA=="})
+checksum = zlib.crc32(json.dumps(keys.get("kvs")).encode())
+statement = {"name": "the keys at a revision", "key": keys["header"]["revision"], "value": checksum}
+with open(os.environ["ANTITHESIS_SDK_LOCAL_OUTPUT"], "a") as file:
+    print(json.dumps({"equal": statement}), file=file)

@@ -135,6 +135,26 @@ fn facts_about_the_machine_are_as_in_linux() {
 }
 
 #[test]
+fn paths_and_permissions_are_as_in_linux() {
+    compare("paths.c");
+}
+
+#[test]
+fn named_pipes_are_as_in_linux() {
+    compare("named_pipes.c");
+}
+
+#[test]
+fn timers_with_signals_are_as_in_linux() {
+    compare("alarms.c");
+}
+
+#[test]
+fn what_databases_rely_on_is_as_in_linux() {
+    compare("databases.c");
+}
+
+#[test]
 fn refused_calls_fail_with_their_errors() {
     if !sim_exec::is_available() {
         return;
@@ -202,6 +222,14 @@ fn the_error_of_a_disk_is_in_the_event_of_a_request() {
     }
     assert_eq!(under_fault("append", "io_error", "1s"), ["ok; EIO; ok"]);
     assert_eq!(under_fault("append", "disk_full", "1s"), ["ok; ENOSPC; ok"]);
+}
+
+#[test]
+fn a_direct_write_uses_its_buffer_after_io_submit() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(CProgram::compile("simulated/effects.c").simulate("in-flight", "", 0).output(), ["reused"]);
 }
 
 #[test]

@@ -163,7 +163,7 @@ fn a_mistake_about_roles_or_the_set_up_names_its_key() {
     assert_refused(&[
         (at_top("setup = ['mkdir a && mkdir b']"), "setup: && needs a shell"),
         (at_top("cluster_setup = ['no-such-tool']"), "cluster_setup: no-such-tool is not in PATH"),
-        (at_top("ready = 3"), "line 1: ready: expected true, or a command"),
+        (at_top("ready = 3"), "line 1: invalid type: integer `3`, expected true, a command, or a table"),
         (at_top("ready_within = '1s'"), "ready_within: it has no effect"),
         (at_top("stop_signal = 'SIGSTOP'"), "stop_signal: \"SIGSTOP\" is no signal that ends"),
         (at_top("names = ['a', 'b']"), "names: there are 2, and 3 nodes need one each"),
@@ -213,6 +213,23 @@ fn a_mistake_about_guarantees_operations_or_checks_names_its_key() {
         (in_workload("[[operation]]\ncommand = 'true'\nevery = '0s'"), "operation.every: 0s is not between"),
         (in_workload("[[check]]\ncommand = 'true'\nnodes = [9]"), "check.nodes: 9 is not the id"),
         (in_workload("[[check]]\ncommand = 'no-such-program'"), "check.command: no-such-program is not in PATH"),
+    ]);
+}
+
+#[test]
+fn a_mistake_about_headers_bodies_or_requests_names_its_key() {
+    let web = |lines: &str| http(&format!("get = 'GET /{{key}}'\nput = 'PUT /{{key}} {{value}}'\n{lines}"));
+    assert_refused(&[
+        (in_workload("headers = { A = 'b' }"), "workload.headers: this protocol does not use it"),
+        (web("headers = { 'A B' = 'c' }"), "workload.headers: \"A B\" is no name of a header"),
+        (web("headers = { A = \"b\\nC: d\" }"), "workload.headers.A: its value must be one line"),
+        (web("bodies = { missing = ['a'], error = ['a'] }"), "workload.bodies: \"a\" is there twice"),
+        (web("[[check]]\nexpect = 'a'"), "check: it needs either a command or a request"),
+        (web("[[check]]\ncommand = 'true'\nexpect = 'a'"), "check: only a request has expect"),
+        (web("[[operation]]\nrequest = '/a'"), "operation.request: write a method"),
+        (web("[[operation]]\nrequest = 'GET http://n9/a'"), "operation.request: \"n9\" is no machine"),
+        (at_top("ready = { request = 'GET /a' }"), "ready.request: the workload has no port for HTTP"),
+        (at_top("leader = { request = 'GET http://n1/', expects = 'a' }"), "line 1: unknown field `expects`"),
     ]);
 }
 

@@ -52,7 +52,23 @@ fn an_unknown_call_is_a_limit() {
     if !sim_exec::is_available() {
         return;
     }
-    assert_limit("unknown", "the system call msgget is not simulated");
+    for text in ["the system call msgsnd is not simulated", " of program calls msgsnd:", "\n| last words"] {
+        assert_limit("unknown", text);
+    }
+}
+
+#[test]
+fn a_busy_wait_takes_few_events_and_is_hardly_late() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let program = CProgram { least_ns: 5_000_000_000, ..CProgram::compile("simulated/busy.c") };
+    for (way, most_ms) in [("clock", 10), ("yield", 0), ("read", 0), ("poll", 0)] {
+        let late_ms: u64 = program.simulate(way, "", 0).output()[0].parse().unwrap();
+        let mut world = program.world(way, "", 0);
+        while world.step() {}
+        assert!(late_ms <= most_ms && world.events() < 500, "{way}: {late_ms} ms late, {} events", world.events());
+    }
 }
 
 #[test]

@@ -109,7 +109,7 @@ fn a_server_sees_the_same_paths_and_addresses_in_each_checkout() {
         fs::remove_dir_all(folder().join(name)).unwrap();
         seen
     });
-    assert!(first.contains("/a/deploy\nstore.toml\n") && first.contains("AT_RANDOM"), "{first}");
+    assert!(first.contains("/dir\nstore.toml\n") && first.contains("AT_RANDOM"), "{first}");
     assert_eq!(first, second);
     assert!(fs::read_to_string(folder().join("run.html")).unwrap().contains("store.toml, seed 0x1"));
 }

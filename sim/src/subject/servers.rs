@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::base::NodeId;
 use crate::context::{Named, RemarkKind, RunContext};
+use crate::linearizability::Value;
 use crate::schedule::Milestone;
 
 // The parts of a campaign's time, as `--json` and checkpoints name them.
@@ -22,11 +23,23 @@ pub const OTHER_PROGRAMS: &str = "clients_and_commands";
 thread_local! {
     /// Microseconds of real time, by part. They are kept outside the run, so that they can reach no report of it.
     pub(crate) static SPENT: RefCell<Named> = RefCell::default();
+    /// The system calls that have failed because they are not simulated.
+    pub(crate) static MISSING_CALLS: RefCell<Named> = RefCell::default();
 }
 
 /// Notes that this thread has spent real `time` on `part`.
 pub fn spend(part: &str, time: Duration) {
     SPENT.with_borrow_mut(|spent| spent.add(part, time.as_micros() as u64));
+}
+
+/// Notes that a program has got `ENOSYS` for the system call `name`.
+pub fn note_missing_call(name: &str) {
+    MISSING_CALLS.with_borrow_mut(|calls| calls.add(name, 1));
+}
+
+/// Lets reports show `text` for a `value` that no client can have written.
+pub fn note_foreign_value(value: Value, text: String) {
+    RunContext::with(|context| context.foreign_values.push((value, text)));
 }
 
 /// Like [`sometimes_named`](super::sometimes_named), but it counts at most once in a run.

@@ -35,7 +35,7 @@ pub const VERSION: u32 = 1;
 const NEWEST_VERSION: u32 = 2;
 
 /// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
-const OS_MODEL: u32 = 1;
+const OS_MODEL: u32 = 2;
 
 /// The value of [`Tape::expects`] for a run that does not fail.
 pub const CLEAN: &str = "clean";

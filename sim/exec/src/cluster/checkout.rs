@@ -28,6 +28,7 @@ impl Cluster {
                 return Ok(Self(Arc::new(cluster)));
             }
         }
+        cluster.set_view();
         for change in cluster.changed_programs().chain(cluster.origin.changes(&cluster.moved)) {
             tell_once(format!("warning: {change}, so the run may differ"));
         }
@@ -39,6 +40,21 @@ impl Description {
     /// Where the folder of the cluster file is now.
     pub(super) fn real_dir(&self) -> PathBuf {
         self.moved.real(&self.dir).into()
+    }
+
+    /// Called once the programs are found.
+    pub(super) fn set_view(&mut self) {
+        let real = self.real_dir();
+        let below_root = |dir: &Path, root: &Path| dir.strip_prefix(root).map_or(0, |rest| rest.components().count());
+        let root = self.origin.checkout.as_deref().or(root_of(Path::new(&self.dir)));
+        let own_above = root.map_or(0, |root| below_root(Path::new(&self.dir), root)).max(self.reach().unwrap_or(0));
+        self.view =
+            if self.is_portable() { Moved::fixed(&real.to_string_lossy(), own_above) } else { self.moved.clone() };
+    }
+
+    /// Where processes see a `path` of these settings.
+    pub(super) fn seen(&self, path: &str) -> String {
+        if self.is_portable() { self.view.seen(&self.moved.real(path)) } else { path.to_owned() }
     }
 
     /// The programs, scripts and shared paths that are named relative to the cluster file.
@@ -128,7 +144,7 @@ impl Description {
             let alike = roots.filter(|(old, new)| recorded.strip_prefix(old).ok() == dir.strip_prefix(new).ok());
             let mut pairs = recorded.ancestors().zip(dir.ancestors());
             let (seen, real) = alike.or(pairs.nth(self.reach().unwrap_or(0))).unwrap_or((recorded, dir));
-            self.moved = Moved { seen: seen.display().to_string(), real: real.display().to_string() };
+            self.moved = Moved::new(seen.display().to_string(), real.display().to_string());
             if !seen.is_absolute() || self.real_dir() != dir {
                 return Err(format!(
                     "the tape needs the folders around {}, and those around {} differ",

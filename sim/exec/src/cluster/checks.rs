@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use sim::NodeId;
 use sim::subject::Deployment;
 
+use super::tasks::check_headers;
 use super::{Description, Machine, Operation, Protocol, Role, Span, Workload, fill, split};
 use crate::kernel::{WRITABLE, is_below};
 
@@ -30,7 +31,7 @@ pub(super) fn time_within(key: &str, time: Span, range: RangeInclusive<u64>) -> 
 }
 
 /// Checks that `template` has only the placeholders that are `known`, and all that are `needed`.
-fn placeholders(key: &str, template: &str, known: &[&str], needed: &[&str]) -> Result<(), String> {
+pub(super) fn placeholders(key: &str, template: &str, known: &[&str], needed: &[&str]) -> Result<(), String> {
     let mut names = Vec::new();
     fill(template, &mut |name| {
         names.push(name.to_owned());
@@ -97,6 +98,7 @@ impl Description {
         for (key, time) in [("ready_within", self.ready_within), ("longest_computation", self.longest_computation)] {
             time.map_or(Ok(()), |time| time_within(key, time, 10 * MS..=HOUR))?;
         }
+        self.busy_wait_step.map_or(Ok(()), |step| time_within("busy_wait_step", step, 0..=self.timeout.0))?;
         self.check_choices()?;
         self.commands().iter().try_for_each(|(key, command)| check_command(key, command))?;
         self.check_top()?;
@@ -120,6 +122,7 @@ impl Description {
             return Err(format!("names: there are {}, and {} nodes need one each", self.names.len(), self.nodes));
         }
         check_names("names", (0..self.machines()).map(|node| self.name(NodeId(node))).collect::<Vec<_>>().iter())?;
+        self.check_tasks()?;
         self.faults.check(self)
     }
 
@@ -225,6 +228,16 @@ impl Workload {
         self.most_value_bytes.map_or(Ok(()), |most| within("workload.most_value_bytes", most, lengths))?;
         self.port.map_or(Ok(()), |port| within("workload.port", port, 1..=u16::MAX.into()))?;
         self.check_kind()?;
+        check_headers("workload.headers", &self.headers)?;
+        if let Some((name, _)) =
+            self.headers.iter().find(|(_, value)| fill(value, &mut |_| Some(String::new())) != **value)
+        {
+            return Err(format!("workload.headers.{name}: a header of the workload can have no placeholder"));
+        }
+        let texts: Vec<&String> = self.bodies.values().flatten().collect();
+        if let Some((_, text)) = texts.iter().enumerate().find(|(place, text)| texts[..*place].contains(text)) {
+            return Err(format!("workload.bodies: {text:?} is there twice"));
+        }
         if self.refusals.iter().any(String::is_empty) {
             return Err("workload.refusals: an empty text would match every error".to_owned());
         }
@@ -241,6 +254,8 @@ impl Workload {
             ("refusals", !self.refusals.is_empty(), has_templates, false),
             ("value_at", self.value_at.is_some(), is_http, false),
             ("swapped_at", self.swapped_at.is_some(), is_http, false),
+            ("headers", !self.headers.is_empty(), is_http, false),
+            ("bodies", !self.bodies.is_empty(), is_http, false),
             ("base64", self.base64, is_http, false),
             ("value_bytes", self.value_bytes > 0, self.protocol != Protocol::Maelstrom, false),
             ("most_value_bytes", self.most_value_bytes.is_some(), self.protocol != Protocol::Maelstrom, false),

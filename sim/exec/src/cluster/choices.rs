@@ -65,7 +65,10 @@ impl Description {
             role.extra.values().chain(&role.bootstrap).chain(role.env.values()).chain(role.files.values())
         });
         let others = commands.iter().map(|(_, command)| *command).chain(self.files.values());
-        of_roles.chain(others).any(|text| mentions(text, name))
+        let requests = self.own_requests();
+        let of_requests =
+            requests.iter().flat_map(|(_, own)| own.headers.values().chain(&own.expect).chain([&own.request]));
+        of_roles.chain(others).chain(of_requests).any(|text| mentions(text, name))
     }
 
     pub(super) fn check_choices(&self) -> Result<(), String> {

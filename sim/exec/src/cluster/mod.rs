@@ -16,6 +16,7 @@ mod roles;
 mod rounds;
 mod start;
 mod suite;
+mod tasks;
 mod template;
 mod workload;
 
@@ -33,17 +34,19 @@ pub(crate) use self::goals::Goal;
 pub(crate) use self::roles::Role;
 pub(crate) use self::start::{FIRST_START_ONE_IN, FirstStarts, Start};
 pub(crate) use self::suite::Suite;
-pub(crate) use self::template::{Machine, fill, short_command, split};
-pub(crate) use self::workload::{Operation, Protocol, ServedBy, Workload};
+pub(crate) use self::tasks::{Headers, OwnRequest, Task, parts_of_request, parts_of_url};
+pub(crate) use self::template::{Machine, fill, split};
+pub(crate) use self::workload::{Meaning, Operation, Protocol, ServedBy, Workload};
 
 use self::choices::{Alternative, Alternatives};
 use self::origin::Origin;
 use self::programs::Program;
 use self::start::Ready;
+use self::template::short_command;
 use crate::kernel::Moved;
 
 /// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
-const MODEL: u32 = 4;
+const MODEL: u32 = 5;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
 #[derive(Clone, Serialize, Deserialize)]
@@ -79,8 +82,8 @@ pub(crate) struct Description {
     pub(crate) cluster_setup: Vec<String>,
     ready: Option<Ready>,
     ready_within: Option<Span>,
-    /// A command that succeeds on the machine whose server leads.
-    pub(crate) leader: Option<String>,
+    /// It succeeds on the machine whose server leads.
+    pub(crate) leader: Option<Task>,
     #[serde(default, deserialize_with = "raft::word_or_table", skip_serializing_if = "Option::is_none")]
     pub(crate) raft: Option<raft::Raft>,
     pub(crate) first_starts: Option<FirstStarts>,
@@ -89,6 +92,9 @@ pub(crate) struct Description {
     pub(crate) kill_after: Option<Span>,
     /// The real CPU time that a thread may use between two system calls.
     pub(crate) longest_computation: Option<Span>,
+    /// The longest step in which time passes for a thread that only polls.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    busy_wait_step: Option<Span>,
     /// So many needless messages from one server to another are a storm.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) storm_after: Option<u32>,
@@ -164,9 +170,12 @@ pub(crate) struct Description {
     /// The hashes of the programs in the arguments of commands, as after `sh -c`.
     #[serde(skip)]
     wrapped_programs: Vec<String>,
-    /// For a tape in another checkout. All paths above are those that processes see.
+    /// For a tape in another checkout. All paths above are those with which it was made.
     #[serde(skip)]
     pub(crate) moved: Moved,
+    /// How processes see the folder of the file.
+    #[serde(skip)]
+    pub(crate) view: Moved,
     /// What a tape cannot find on this machine. The tape still opens, but no machine of it boots.
     #[serde(skip)]
     pub(crate) missing: Option<String>,
@@ -190,11 +199,19 @@ pub(crate) enum FileSystemKind {
     Ext4,
 }
 
-/// A command that runs at random times while the faults last.
+/// A task that runs at random times while the faults last.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OwnOperation {
-    pub(crate) command: String,
+    /// This and the next three keys are its [`Task`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expect: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    headers: Headers,
     /// The ids of the servers that run it. By default, all.
     pub(crate) nodes: Option<Vec<u8>>,
     /// The mean pause between two runs on one server.
@@ -212,17 +229,29 @@ pub(crate) struct OwnOperation {
 }
 
 impl OwnOperation {
+    pub(crate) fn task(&self) -> Task {
+        Task::of(self.command.as_ref(), self.request.as_ref(), self.expect.as_ref(), &self.headers)
+    }
+
     /// What reports call it.
     pub(crate) fn title(&self) -> String {
-        self.name.clone().unwrap_or_else(|| short_command(&self.command))
+        self.name.clone().unwrap_or_else(|| self.task().title())
     }
 }
 
-/// A command that must succeed once the cluster has recovered.
+/// A task that must succeed once the cluster has recovered.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OwnCheck {
-    pub(crate) command: String,
+    /// This and the next three keys are its [`Task`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    command: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expect: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    headers: Headers,
     /// The ids of the servers that run it. By default, all.
     pub(crate) nodes: Option<Vec<u8>>,
     /// The names of the workloads whose runs have it. By default, all.
@@ -230,9 +259,25 @@ pub(crate) struct OwnCheck {
     workloads: Option<Vec<String>>,
 }
 
+impl OwnCheck {
+    pub(crate) fn task(&self) -> Task {
+        Task::of(self.command.as_ref(), self.request.as_ref(), self.expect.as_ref(), &self.headers)
+    }
+}
+
 impl Description {
     pub(crate) fn cpus(&self) -> u8 {
         self.cpus.unwrap_or(2)
+    }
+
+    /// True unless this is an early tape, whose runs depend on the user's `PATH` and folder.
+    pub(crate) fn is_portable(&self) -> bool {
+        self.model >= 5
+    }
+
+    /// A real scheduler may keep a thread waiting for 10 ms too.
+    pub(crate) fn busy_wait_step_ns(&self) -> u64 {
+        self.busy_wait_step.map_or((self.timeout.0 / 100).min(10_000_000), |step| step.0)
     }
 
     /// True if `node` is a server, and among these `ids` if there are any.

@@ -26,6 +26,9 @@ pub(super) struct Origin {
     processor: Option<String>,
     /// The [`fingerprint`] of each library that the programs are linked with, by path.
     libraries: BTreeMap<String, String>,
+    /// The [`state`](cache_state) of the caches of each Python that the commands run, by the folder of its library.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    python_caches: BTreeMap<String, String>,
 }
 
 impl Origin {
@@ -38,6 +41,7 @@ impl Origin {
             checkout: root_of(file).filter(|root| here.starts_with(root)).map(Path::to_owned),
             processor: processor(),
             libraries: libraries(cluster).into_iter().filter_map(with_fingerprint).collect(),
+            python_caches: python_libraries(cluster).map(|folder| (folder.clone(), cache_state(&folder))).collect(),
         }
     }
 
@@ -49,6 +53,11 @@ impl Origin {
             libraries.filter(|(path, hash)| fingerprint(path).as_ref() != Some(hash)).map(|(path, _)| path).collect();
         if !changed.is_empty() {
             changes.push(format!("the tape was made with another build of {}", changed.join(", ")));
+        }
+        for (folder, _) in
+            self.python_caches.iter().filter(|(folder, state)| cache_state(&moved.real(folder)) != **state)
+        {
+            changes.push(format!("the tape was made with other caches of Python (__pycache__) in {folder}"));
         }
         if let Some((then, now)) = self.processor.clone().zip(processor()).filter(|(then, now)| then != now) {
             changes.push(format!("the tape was made on the processor {then:?}, and this is {now:?}"));
@@ -71,6 +80,31 @@ fn libraries(cluster: &Description) -> Vec<String> {
     String::from_utf8_lossy(&output.stdout).lines().filter_map(path_in).collect()
 }
 
+/// The folders `lib/python3.*` of the installations whose programs the commands run.
+fn python_libraries(cluster: &Description) -> impl Iterator<Item = String> {
+    let is_python = |path: &Path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("python3"));
+    let programs =
+        cluster.programs.values().map(|program| PathBuf::from(&program.path)).filter(move |path| is_python(path));
+    // A virtual environment has a link to the program, and a library of its own.
+    let both = programs.flat_map(|path| [path.canonicalize().ok(), Some(path)]).flatten();
+    let folders = both.filter_map(|path| std::fs::read_dir(path.parent()?.with_file_name("lib")).ok()).flatten();
+    folders.filter_map(move |entry| {
+        entry.ok().map(|entry| entry.path()).filter(|path| is_python(path))?.to_str().map(str::to_owned)
+    })
+}
+
+/// A hash of the names of the cached modules and packages in a library. Python compiles those that are missing, and
+/// then makes other system calls.
+fn cache_state(library: &str) -> String {
+    let inside = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let library = Path::new(library);
+    let packages =
+        inside(library).chain(inside(&library.join("site-packages"))).chain(inside(&library.join("dist-packages")));
+    let folders = packages.map(|entry| entry.path()).chain([library.to_owned()]);
+    let names = folders.flat_map(|folder| inside(&folder.join("__pycache__"))).map(|entry| entry.file_name());
+    format!("{:016x}", names.fold(0_u64, |sum, name| sum.wrapping_add(xxh3_64_with_seed(name.as_encoded_bytes(), 0))))
+}
+
 /// A hash of the length and the beginning of a file. All libraries of a server may have hundreds of megabytes.
 fn fingerprint(path: &str) -> Option<String> {
     let (metadata, mut head) = (std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file)?, Vec::new());
@@ -84,13 +118,17 @@ mod tests {
     use crate::cluster::Suite;
 
     #[test]
-    fn another_library_and_another_processor_are_named() {
+    fn other_libraries_caches_and_processors_are_named() {
         let suite = Suite::read(Path::new("../../examples/real-servers/redis.toml")).expect("Redis is in PATH");
         let mut origin = suite.0[0].0.origin.clone();
         assert_eq!(origin.changes(&Moved::default()), [""; 0]);
         origin.libraries.iter_mut().find(|(path, _)| path.contains("libc.so")).expect("it needs libc").1.clear();
         origin.processor = Some("Z80".to_owned());
+        origin.python_caches.insert("/usr/lib/python3".to_owned(), String::new());
         let changes = origin.changes(&Moved::default());
-        assert!(changes[0].contains("libc.so") && changes[1].contains("Z80"), "{changes:?}");
+        assert!(
+            changes[0].contains("libc.so") && changes[1].contains("__pycache__") && changes[2].contains("Z80"),
+            "{changes:?}"
+        );
     }
 }

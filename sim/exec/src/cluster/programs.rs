@@ -10,7 +10,8 @@ use std::sync::{Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Description, fill, split};
+use super::{Description, Task, fill, split};
+use crate::kernel::{OTHER_PROGRAMS, USUAL_FOLDERS};
 
 /// How much of a program Linux reads to find its format.
 const HEAD_BYTES: u64 = 256;
@@ -45,17 +46,17 @@ impl Description {
         add("", "upgrade", &mut self.upgrade.iter());
         add("", "setup", &mut self.setup.iter());
         add("", "cluster_setup", &mut self.cluster_setup.iter());
-        add("", "ready", &mut self.ready_command().into_iter());
-        add("", "leader", &mut self.leader.iter());
+        add("", "ready", &mut self.ready_task().and_then(Task::command).into_iter());
+        add("", "leader", &mut self.leader.iter().filter_map(Task::command));
         add("workload.", "command", &mut self.workload.command.iter());
-        add("operation.", "command", &mut self.operation.iter().map(|operation| &operation.command));
-        add("check.", "command", &mut self.check.iter().map(|check| &check.command));
+        add("operation.", "command", &mut self.operation.iter().flat_map(|operation| &operation.command));
+        add("check.", "command", &mut self.check.iter().flat_map(|check| &check.command));
         for role in &self.role {
             let prefix = format!("role.{}.", role.name);
             add(&prefix, "command", &mut [&role.command].into_iter());
             add(&prefix, "upgrade", &mut role.upgrade.iter());
             add(&prefix, "setup", &mut role.setup.iter());
-            add(&prefix, "ready", &mut role.ready.iter());
+            add(&prefix, "ready", &mut role.ready.iter().filter_map(Task::command));
         }
         all
     }
@@ -99,14 +100,18 @@ impl Description {
     /// The `PATH` of a command whose program is at `program`. Its folder comes first, and the usual ones last.
     pub(super) fn path_for(&self, program: &str) -> String {
         let (own, mut folders) = (program.rsplit_once('/').map_or("", |(folder, _)| folder), Vec::new());
-        for folder in
-            [own].into_iter().chain(self.path.iter().map(String::as_str)).chain(["/usr/local/bin", "/usr/bin", "/bin"])
-        {
+        let others = if self.is_portable() { &[OTHER_PROGRAMS.to_owned()][..] } else { &self.path };
+        for folder in [own].into_iter().chain(others.iter().map(String::as_str)).chain(USUAL_FOLDERS) {
             if !folders.contains(&folder) {
                 folders.push(folder);
             }
         }
         folders.join(":")
+    }
+
+    /// Where the folders of the user's `PATH` are now.
+    pub(crate) fn real_path(&self) -> Vec<String> {
+        self.path.iter().map(|folder| self.moved.real(folder)).collect()
     }
 
     pub(super) fn with_dir(&self, word: &str) -> String {

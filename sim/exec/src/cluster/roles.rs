@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use sim::NodeId;
 
-use super::{Description, ServedBy, Span, Start};
+use super::{Description, ServedBy, Span, Start, Task};
 
 /// A process that some machines run. A file without roles has one, whose keys are at its top.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub(crate) struct Role {
     pub(crate) bootstrap: Option<String>,
     #[serde(default)]
     pub(crate) setup: Vec<String>,
-    pub(crate) ready: Option<String>,
+    pub(crate) ready: Option<Task>,
     #[serde(default)]
     pub(crate) files: BTreeMap<String, String>,
 

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use sim::subject::Deployment;
 use sim::{Choice, NodeId};
 
-use super::Role;
-use super::{Cluster, Description, Workload};
+use super::tasks::Given;
+use super::{Cluster, Description, Role, Task, Workload};
 
 /// One in so many seeds is a first start.
 pub(crate) const FIRST_START_ONE_IN: u64 = 8;
@@ -15,12 +15,21 @@ pub(crate) const FIRST_START_ONE_IN: u64 = 8;
 const WAIT_IN_TIMEOUTS: u64 = 100;
 const SHORTEST_WAIT_NS: u64 = 60_000_000_000;
 
-/// The key `ready`. With `true` or a command, each server must also answer a read.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(untagged, expecting = "ready: expected true, or a command")]
+/// The key `ready`. With `true` or a task, each server must also answer a read.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
 pub(crate) enum Ready {
     Waits(bool),
-    Command(String),
+    Task(Task),
+}
+
+impl<'de> Deserialize<'de> for Ready {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(match deserializer.deserialize_any(Given::Switch(true))? {
+            Given::Switch(waits) => Self::Waits(waits),
+            Given::Task(task) => Self::Task(task),
+        })
+    }
 }
 
 /// The seeds that start from empty disks, and whose faults do not wait until the cluster is ready.
@@ -50,14 +59,14 @@ pub(crate) enum Start {
 impl Description {
     /// True if the file has a set-up, or a probe.
     pub(crate) fn waits_until_ready(&self) -> bool {
-        matches!(self.ready, Some(Ready::Waits(true) | Ready::Command(_)))
+        matches!(self.ready, Some(Ready::Waits(true) | Ready::Task(_)))
             || !self.setup.is_empty()
             || !self.cluster_setup.is_empty()
             || self.role.iter().any(|role| !role.setup.is_empty() || role.ready.is_some())
     }
 
-    pub(crate) fn ready_command(&self) -> Option<&String> {
-        if let Some(Ready::Command(command)) = &self.ready { Some(command) } else { None }
+    pub(crate) fn ready_task(&self) -> Option<&Task> {
+        if let Some(Ready::Task(task)) = &self.ready { Some(task) } else { None }
     }
 
     pub(crate) fn ready_within_ns(&self) -> u64 {

@@ -37,6 +37,7 @@ impl Suite {
                 _ => problem,
             })?;
             cluster.origin = Origin::of(&file, cluster);
+            cluster.set_view();
         }
         if let Some(name) = all[0].choices.keys().find(|name| !all.iter().any(|cluster| cluster.uses_choice(name))) {
             return Err(format!("choices.{name}: no command, variable or file has the placeholder {{{name}}}"));

@@ -16,7 +16,7 @@ pub(crate) fn split(command: &str) -> Result<Vec<String>, String> {
 }
 
 /// The beginning of a command, on one line and in quotes.
-pub(crate) fn short_command(command: &str) -> String {
+pub(super) fn short_command(command: &str) -> String {
     format!("`{:.60}`", command.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
@@ -66,6 +66,14 @@ impl<'a> Machine<'a> {
         (0..self.addresses.len() as u8).map(NodeId).find(|node| self.cluster.name(*node).eq_ignore_ascii_case(name))
     }
 
+    /// The address that a program on this machine would find for `host`.
+    pub(crate) fn address_named(self, host: &str) -> Option<Ipv4Addr> {
+        match host {
+            _ if host.eq_ignore_ascii_case("localhost") => Some(Ipv4Addr::LOCALHOST),
+            host => host.parse().ok().or_else(|| Some(self.address_of(self.node_named(host)?))),
+        }
+    }
+
     pub(crate) fn address_of(self, node: NodeId) -> Ipv4Addr {
         self.addresses[usize::from(node.0)]
     }
@@ -91,6 +99,7 @@ impl<'a> Machine<'a> {
             "server" => self.cluster.name(self.server),
             "address" => self.address_of(self.node).to_string(),
             "data" => DATA.to_owned(),
+            "dir" if self.cluster.is_portable() => self.cluster.view.seen.clone(),
             "dir" => self.cluster.dir.clone(),
             "nodes" => self.servers().count().to_string(),
             _ => return None,
@@ -101,7 +110,7 @@ impl<'a> Machine<'a> {
     pub(crate) fn command(self, command: &str) -> Result<(Vec<String>, Vec<String>), String> {
         let words = split(&self.cluster.with_choices(command))?;
         let (first, arguments) = words.split_first().ok_or("a command is empty")?;
-        let program = self.cluster.program(first)?;
+        let program = self.cluster.seen(&self.cluster.program(first)?);
         let env = self.role.map_or(&self.cluster.env, |role| &role.env);
         let usual = [
             ("HOME", DATA.to_owned()),

@@ -1,6 +1,10 @@
 //! The table `[workload]` of a cluster file.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
+
+use super::Headers;
 
 /// What clients ask for, and how they say it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,6 +34,11 @@ pub(crate) struct Workload {
     pub(crate) cas: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) delete: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) headers: Headers,
+    /// A reply in HTTP whose body contains one of these texts has this meaning, whatever its status is.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) bodies: BTreeMap<Meaning, Vec<String>>,
     /// JSON pointers into the body of a reply.
     pub(crate) value_at: Option<String>,
     pub(crate) swapped_at: Option<String>,
@@ -85,6 +94,19 @@ pub(crate) enum Operation {
     Delete,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Meaning {
+    /// The key has no value.
+    Missing,
+    /// A compare-and-set has found another value.
+    Mismatch,
+    /// The request has had no effect.
+    Refused,
+    /// It may have had its effect.
+    Error,
+}
+
 /// The nodes that must carry out requests after the faults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -137,6 +159,13 @@ impl Workload {
 
     pub(crate) fn is_refusal(&self, reply: &str) -> bool {
         self.refusals.iter().any(|refusal| reply.contains(refusal))
+    }
+
+    /// That of the longest text which `body` contains. The empty text stands for an empty body.
+    pub(crate) fn meaning_of(&self, body: &str) -> Option<Meaning> {
+        let rules = self.bodies.iter().flat_map(|(meaning, texts)| texts.iter().map(|text| (text, *meaning)));
+        let fitting = rules.filter(|(text, _)| body.contains(*text) && text.is_empty() == body.trim().is_empty());
+        fitting.max_by_key(|(text, _)| text.len()).map(|(_, meaning)| meaning)
     }
 
     pub(crate) fn template(&self, operation: Operation) -> Option<&str> {

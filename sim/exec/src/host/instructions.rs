@@ -6,8 +6,8 @@ use std::sync::{Mutex, PoisonError};
 
 use super::{Limit, Tracee};
 
-/// Executes the instruction at which a thread has faulted, if it is `rdtsc`, `rdtscp` or `cpuid`. Returns whether it was.
-pub(crate) fn emulate_instruction(tracee: Tracee, now_ns: u64) -> Result<bool, Limit> {
+/// Executes the instruction at which a thread has faulted, if it is `rdtsc`, `rdtscp` or `cpuid`. Returns its end then.
+pub(crate) fn emulate_instruction(tracee: Tracee, now_ns: u64) -> Result<Option<u64>, Limit> {
     let mut registers = tracee.registers()?;
     let ticks = (now_ns & 0xffff_ffff, now_ns >> 32);
     registers.rip += match tracee.memory().array(registers.rip) {
@@ -24,9 +24,9 @@ pub(crate) fn emulate_instruction(tracee: Tracee, now_ns: u64) -> Result<bool, L
             [registers.rax, registers.rbx, registers.rcx, registers.rdx] = [eax, ebx, ecx, edx].map(u64::from);
             2
         }
-        _ => return Ok(false),
+        _ => return Ok(None),
     };
-    tracee.set_registers(&registers).map(|()| true)
+    tracee.set_registers(&registers).map(|()| Some(registers.rip))
 }
 
 /// What the real processor says, without the number of the core and without features that do not repeat.

@@ -22,10 +22,12 @@
 //! | Ids of processes, and addresses | `sandbox.rs`: namespaces, and no randomised layout |
 //! | Clocks, which programs read without a call | `shared.rs` replaces the code that does so |
 //! | The instructions `rdtsc` and `cpuid` | they are made to fault, and `instructions.rs` emulates them |
+//! | A seccomp filter around the tracer | `filters.rs` |
 //! | How long a thread spins without a call | `spin.rs` |
 
 #[cfg(feature = "tools")]
 pub(crate) mod debugging;
+mod filters;
 mod instructions;
 mod lending;
 mod memory;
@@ -42,7 +44,7 @@ mod trapping;
 pub(crate) use self::instructions::emulate_instruction;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::regions::Region;
-pub(crate) use self::sandbox::Sandbox;
+pub(crate) use self::sandbox::{MOST_STACK_BYTES, STACK_BYTES, Sandbox};
 use self::shared::SHARED_FD;
 pub(crate) use self::shared::SharedPages;
 pub(crate) use self::spin::run;

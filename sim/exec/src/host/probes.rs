@@ -86,7 +86,7 @@ pub(crate) fn program() -> Probe {
 pub(crate) fn watchpoints() -> Probe {
     with_program(|tracee| {
         let watch = Trap::Watch { at: tracee.registers()?.rsp - 8, length: 8, with_reads: false };
-        match (Debuggee { tracee, run: &|| super::run(tracee, 0, 1_000_000_000, false) }).advance(&[watch])? {
+        match (Debuggee { tracee, run: &|| super::run(tracee, 0, (1_000_000_000, false), &|| {}) }).advance(&[watch])? {
             Reached::Traps(_) => Ok(()),
             Reached::EndOfTurn(_) => Err(Limit("a watchpoint has not fired".to_owned())),
         }

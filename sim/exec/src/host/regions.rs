@@ -10,6 +10,8 @@ pub(crate) struct Region {
     pub(crate) access: String,
     /// Where it begins in its file.
     pub(crate) offset: u64,
+    /// That of its file. It differs from run to run.
+    pub(crate) inode: u64,
     /// A real path, a name such as `[stack]`, or nothing.
     pub(crate) name: String,
 }
@@ -23,7 +25,8 @@ impl Region {
             addresses: hex(start)?..hex(end)?,
             access: fields.next()?.to_owned(),
             offset: hex(fields.next()?)?,
-            name: fields.nth(2).unwrap_or_default().trim_start().to_owned(),
+            inode: fields.nth(1)?.parse().ok()?,
+            name: fields.next().unwrap_or_default().trim_start().to_owned(),
         })
     }
 

@@ -9,7 +9,6 @@
 //! Their only real descriptors are that of the [shared pages](SharedPages), and those by which they [map files](super::lending). A
 //! seccomp filter traps every call that could give them another, or use one.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::rc::Rc;
 use std::sync::LazyLock;
@@ -18,34 +17,17 @@ use libc::{c_int, c_void};
 use nix::errno::Errno;
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
-use seccompiler::{
-    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, TargetArch,
-};
+use seccompiler::BpfProgram;
 use syscalls::{Sysno, syscall};
 
 use super::lending::{LENDING_FD, Lender};
 use super::tracer::Tracer;
-use super::{Caller, Limit, Registers, SHARED_FD, SharedPages, Stop, Tracee, trapping};
+use super::{Caller, Limit, Registers, SHARED_FD, SharedPages, Stop, Tracee, filters, trapping};
 
-/// These calls never block, and their results repeat as long as one thread runs at a time. So does `mmap` without a file.
-const UNTRAPPED: [Sysno; 12] = [
-    Sysno::munmap,
-    Sysno::mprotect,
-    Sysno::madvise,
-    Sysno::mremap,
-    Sysno::brk,
-    Sysno::rt_sigreturn,
-    Sysno::sigaltstack,
-    Sysno::getpid,
-    Sysno::gettid,
-    Sysno::arch_prctl,
-    Sysno::set_robust_list,
-    Sysno::restart_syscall,
-];
-
-/// The layout of memory depends on this limit.
-const STACK_BYTES: u64 = 8 << 20;
+/// The soft limit of the stack at a start.
+pub(crate) const STACK_BYTES: u64 = 8 << 20;
+/// A larger stack would reach the shared pages, and would change the layout of memory.
+pub(crate) const MOST_STACK_BYTES: u64 = 96 << 20;
 /// The stack on which the first process prepares itself.
 const FIRST_STACK_BYTES: usize = 64 << 10;
 
@@ -79,8 +61,9 @@ impl Sandbox {
     pub(crate) fn new() -> Result<Self, Limit> {
         trapping::check_cpuid();
         let (tracer, pages, lender) = (Tracer::current()?, SharedPages::new()?, Lender::new()?);
-        let filter = filter().map_err(Limit::of("make the seccomp filter"))?;
-        let mut given = Given { pages: pages.descriptor(), lending: lender.descriptor(), parent: *OWN_PROCESS, filter };
+        let filters = filters::BOTH.as_ref().map_err(Limit::of("make the seccomp filter"))?;
+        let mut given =
+            Given { pages: pages.descriptor(), lending: lender.descriptor(), parent: *OWN_PROCESS, filters };
         let mut stack = vec![0_u8; FIRST_STACK_BYTES];
         let flags = libc::CLONE_VM | libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWIPC | libc::SIGCHLD;
         // SAFETY: the child uses `stack` and `given` only until its first trap. Before this function returns, it has got there,
@@ -152,23 +135,13 @@ impl Drop for Sandbox {
     }
 }
 
-/// A call of another architecture kills the process.
-fn filter() -> Result<BpfProgram, BackendError> {
-    let mut rules: BTreeMap<i64, Vec<SeccompRule>> =
-        UNTRAPPED.iter().map(|call| (call.id().into(), Vec::new())).collect();
-    let flag = libc::MAP_ANONYMOUS as u64;
-    let has_no_file = SeccompCondition::new(3, SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(flag), flag)?;
-    rules.insert(Sysno::mmap.id().into(), vec![SeccompRule::new(vec![has_no_file])?]);
-    SeccompFilter::new(rules, SeccompAction::Trace(0), SeccompAction::Allow, TargetArch::x86_64)?.try_into()
-}
-
 /// What the first process gets from the tracer.
 struct Given {
     pages: c_int,
     lending: c_int,
     /// See [`OWN_PROCESS`].
     parent: c_int,
-    filter: BpfProgram,
+    filters: &'static [BpfProgram; 2],
 }
 
 /// Drops what it has inherited from the user's process, stops for its tracer, and then makes calls for ever. The tracer turns each of
@@ -177,13 +150,15 @@ extern "C" fn be_first_process(given: *mut c_void) -> c_int {
     #[allow(clippy::enum_glob_use, reason = "it is a list of these calls")]
     use Sysno::*;
     // SAFETY: `Sandbox::new` passes a `Given`, and keeps it.
-    let Given { pages, lending, parent, ref filter } = *unsafe { &*given.cast::<Given>() };
-    let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut().cast() };
+    let Given { pages, lending, parent, filters } = *unsafe { &*given.cast::<Given>() };
+    let [first, second] = filters
+        .each_ref()
+        .map(|code| libc::sock_fprog { len: code.len() as u16, filter: code.as_ptr().cast_mut().cast() });
     let mut user = libc::pollfd { fd: parent, events: libc::POLLIN, revents: 0 };
     // Two `sigaction`s of the kernel. With the second, ended children leave no zombies, and interrupt no `clone`. Unlike `SIG_IGN`, that
     // flag ends at their `execve`.
     let (default, no_zombies) = ([0_u64; 4], [0, libc::SA_NOCLDWAIT as u64, 0, 0]);
-    let (blocked, stack_limit, no_core) = (1_u64 << (libc::SIGCHLD - 1), [STACK_BYTES; 2], [0_u64; 2]);
+    let (blocked, mut stack_limit, no_core) = (1_u64 << (libc::SIGCHLD - 1), [0_u64; 2], [0_u64; 2]);
     // SAFETY: this process shares even `errno` with the tracer's thread, so it calls no function of the C library. The pointers are to
     // local variables. `int3` only stops the process for its tracer, and the loop at the end touches no memory.
     unsafe {
@@ -206,6 +181,8 @@ extern "C" fn be_first_process(given: *mut c_void) -> c_int {
         }
         _ = syscall!(rt_sigaction, libc::SIGCHLD, no_zombies.as_ptr(), 0, 8);
         _ = syscall!(rt_sigprocmask, libc::SIG_SETMASK, &raw const blocked, 0, 8);
+        _ = syscall!(getrlimit, libc::RLIMIT_STACK, stack_limit.as_mut_ptr());
+        stack_limit = [STACK_BYTES, stack_limit[1].min(MOST_STACK_BYTES)];
         _ = syscall!(setrlimit, libc::RLIMIT_STACK, stack_limit.as_ptr());
         _ = syscall!(setrlimit, libc::RLIMIT_CORE, no_core.as_ptr());
         if syscall!(personality, libc::ADDR_NO_RANDOMIZE).is_err() {
@@ -216,7 +193,9 @@ extern "C" fn be_first_process(given: *mut c_void) -> c_int {
             _ = syscall!(prctl, libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV);
             _ = syscall!(prctl, libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
             let (mode, flags) = (libc::SECCOMP_SET_MODE_FILTER, libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW);
-            if syscall!(seccomp, mode, flags, &raw const program).is_ok() {
+            if syscall!(seccomp, mode, flags, &raw const first).is_ok()
+                && syscall!(seccomp, mode, flags, &raw const second).is_ok()
+            {
                 std::arch::asm!("2: mov eax, {}; syscall; jmp 2b", const libc::SYS_pause, options(noreturn));
             }
         }

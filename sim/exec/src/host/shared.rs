@@ -150,6 +150,16 @@ impl SharedPages {
         self.put_strings(&[path.as_bytes(), &[0]].concat()).map(|()| ADDRESS + STRINGS as u64)
     }
 
+    /// The same for `path`, and for a list of arguments that has the text `first` and then the pointers `rest`.
+    pub(crate) fn lend_arguments(&mut self, [path, first]: [&str; 2], rest: &[u64]) -> Result<[u64; 2], Limit> {
+        let list = ADDRESS + STRINGS as u64;
+        let strings = list + 8 * (rest.len() as u64 + 2);
+        let pointers = [strings + path.len() as u64 + 1].into_iter().chain(rest.iter().copied()).chain([0]);
+        let text = [path, first].into_iter().flat_map(|text| text.bytes().chain([0]));
+        self.put_strings(&pointers.flat_map(u64::to_le_bytes).chain(text).collect::<Vec<u8>>())
+            .map(|()| [strings, list])
+    }
+
     /// The same for a struct.
     pub(crate) fn lend_words(&mut self, words: &[u64]) -> Result<u64, Limit> {
         let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();

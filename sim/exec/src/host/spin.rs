@@ -20,12 +20,21 @@ const FEWEST_STEPS: u64 = 200;
 const MOST_STEPS: u64 = 100_000;
 const NS_PER_STEP: u64 = 32_000;
 
+/// A thread that has run for this long is worth a note.
+const LONG_NS: u64 = 5_000_000_000;
+
 /// The registers, with `rip` first, and the word in memory that the last instruction has counted in.
 type State = [u64; 19];
 
 /// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked in a spin. It may use
-/// `longest_ns` of CPU time. `expects_spin` changes only how soon a spin is noticed.
-pub(crate) fn run(tracee: Tracee, signal: i32, longest_ns: u64, expects_spin: bool) -> Result<Option<Stop>, Limit> {
+/// `longest_ns` of CPU time. `expects_spin` changes only how soon a spin is noticed. `is_slow` is called with the thread
+/// stopped, once that has run for seconds.
+pub(crate) fn run(
+    tracee: Tracee,
+    signal: i32,
+    (longest_ns, expects_spin): (u64, bool),
+    is_slow: &dyn Fn(),
+) -> Result<Option<Stop>, Limit> {
     let (mut began_ns, mut look_ns) = (None, if expects_spin { FIRST_LOOK_NS } else { FIRST_LOOK_WITHOUT_SPINS_NS });
     trapping::begin();
     tracee.resume(libc::PTRACE_CONT, signal)?;
@@ -46,7 +55,8 @@ pub(crate) fn run(tracee: Tracee, signal: i32, longest_ns: u64, expects_spin: bo
             tracee.wait()?;
             return Err(Limit(format!(
                 "a thread has run for {} ms without a system call, in a computation or a spin that cannot be parked. If it \
-                 needs longer, raise longest_computation",
+                 needs longer, raise longest_computation\nNo other thread runs meanwhile. So if it waits for one in a \
+                 loop that counts, or in an interpreter, give that loop a sleep or a yield.",
                 longest_ns / 1_000_000
             )));
         }
@@ -55,8 +65,10 @@ pub(crate) fn run(tracee: Tracee, signal: i32, longest_ns: u64, expects_spin: bo
             match look(tracee, (FEWEST_STEPS + used_ns / NS_PER_STEP).min(MOST_STEPS) as usize)? {
                 Look::Spins => return Ok(None),
                 Look::Stopped(stop) => return Ok(Some(stop)),
-                Look::Works => tracee.resume(libc::PTRACE_CONT, 0)?,
+                Look::Works if used_ns >= LONG_NS => is_slow(),
+                Look::Works => {}
             }
+            tracee.resume(libc::PTRACE_CONT, 0)?;
         }
     }
 }

@@ -12,7 +12,7 @@ use super::{Limit, Memory};
 pub(crate) type Registers = libc::user_regs_struct;
 
 /// The length of the instruction `syscall`.
-const SYSCALL_BYTES: u64 = 2;
+pub(super) const SYSCALL_BYTES: u64 = 2;
 
 /// The arguments of the system call at which a thread stands.
 pub(crate) fn arguments(registers: &Registers) -> [u64; 6] {
@@ -117,11 +117,19 @@ impl Tracee {
         Ok(ptrace::getsiginfo(self.0).map_err(Limit::of("read a signal"))?.si_code > 0)
     }
 
-    /// Says where the signal comes from at which it stands.
-    pub(crate) fn set_sender(self, signal: c_int, code: c_int, process: c_int, status: c_int) -> Result<(), Limit> {
-        // The fields of `siginfo_t`.
-        let mut details: [c_int; 32] = [0; 32];
-        (details[0], details[2], details[4], details[6]) = (signal, code, process, status);
+    /// The `siginfo_t` of the signal at which it stands, if it does.
+    #[cfg(feature = "tools")]
+    pub(crate) fn signal_details(self) -> Option<[u64; 16]> {
+        let mut details = [0; 16];
+        // SAFETY: the kernel writes a `siginfo_t`, which is as large as `details`.
+        let result = unsafe { libc::ptrace(libc::PTRACE_GETSIGINFO, self.0, 0_usize, details.as_mut_ptr()) };
+        (result == 0).then_some(details)
+    }
+
+    /// Says where the signal comes from at which it stands. `head` is the beginning of a `siginfo_t`.
+    pub(crate) fn set_sender(self, head: [u64; 4]) -> Result<(), Limit> {
+        let mut details = [0; 16];
+        details[..head.len()].copy_from_slice(&head);
         // SAFETY: the kernel reads a `siginfo_t`, which is as large as `details`.
         let result = unsafe { libc::ptrace(libc::PTRACE_SETSIGINFO, self.0, 0_usize, details.as_ptr()) };
         Errno::result(result).map(drop).map_err(Limit::of("set a signal"))
@@ -129,22 +137,28 @@ impl Tracee {
 
     /// Waits for its next stop. `None` if a signal to the tracer came first.
     pub(super) fn try_wait(self) -> Result<Option<Stop>, Limit> {
+        Ok(Self::try_wait_for(self.0.as_raw())?.map(|(_, stop)| stop))
+    }
+
+    /// The same for the first argument of `waitpid`, which may name a group.
+    fn try_wait_for(wanted: libc::pid_t) -> Result<Option<(Self, Stop)>, Limit> {
         let mut status = 0;
         // SAFETY: the kernel writes to `status`.
-        match Errno::result(unsafe { libc::waitpid(self.0.as_raw(), &raw mut status, libc::__WALL) }) {
+        let id = match Errno::result(unsafe { libc::waitpid(wanted, &raw mut status, libc::__WALL) }) {
             Err(Errno::EINTR) => return Ok(None),
             result => result.map_err(Limit::of("wait for a process"))?,
         };
         // The status of a stopped thread has a signal in its second byte, and the event of ptrace, if any, in its third. The option
         // `PTRACE_O_TRACESYSGOOD` sets the highest bit of the signal at the boundaries of calls.
-        Ok(Some(match (status >> 16, libc::WSTOPSIG(status)) {
+        let stop = match (status >> 16, libc::WSTOPSIG(status)) {
             _ if !libc::WIFSTOPPED(status) => Stop::Ended(status),
             (libc::PTRACE_EVENT_SECCOMP, _) => Stop::Trap,
             (libc::PTRACE_EVENT_EXEC, _) => Stop::Executed,
             (1.., _) => Stop::Cloned,
             (_, signal) if signal == libc::SIGTRAP | 0x80 => Stop::Boundary,
             (_, signal) => Stop::Signal(signal),
-        }))
+        };
+        Ok(Some((Self(Pid::from_raw(id)), stop)))
     }
 
     pub(super) fn wait(self) -> Result<Stop, Limit> {
@@ -219,8 +233,10 @@ impl Caller {
         self.tracee.memory()
     }
 
-    /// Makes the call `execve`. If it succeeds, the thread stands in it.
+    /// Makes the call `execve`. If it succeeds, the first thread of the process stands in it, and all others are gone.
     pub(crate) fn execute(&self, [rdi, rsi, rdx, ..]: [u64; 6]) -> Result<Result<(), Errno>, Limit> {
+        // Linux waits until the tracer has collected the other threads. All processes of a machine are in one group.
+        let group = nix::unistd::getpgid(Some(self.tracee.0)).map_err(Limit::of("find the group of a process"))?;
         self.tracee.set_registers(&Registers {
             orig_rax: Sysno::execve.id() as u64,
             rdi,
@@ -229,10 +245,14 @@ impl Caller {
             ..self.registers
         })?;
         self.tracee.resume(libc::PTRACE_SYSCALL, 0)?;
-        match self.tracee.wait()? {
-            Stop::Executed => Ok(Ok(())),
-            Stop::Boundary => Ok(Err(Errno::from_raw(-(self.tracee.registers()?.rax as i32)))),
-            _ => Err(Limit("a program has stopped while it was loaded".to_owned())),
+        loop {
+            return match Tracee::try_wait_for(-group.as_raw())? {
+                None => continue,
+                Some((other, Stop::Ended(_))) if other != self.tracee => continue,
+                Some((_, Stop::Executed)) => Ok(Ok(())),
+                Some((_, Stop::Boundary)) => Ok(Err(Errno::from_raw(-(self.tracee.registers()?.rax as i32)))),
+                _ => Err(Limit("a program has stopped while it was loaded".to_owned())),
+            };
         }
     }
 

@@ -1,7 +1,10 @@
 //! Linux's native asynchronous I/O: see io_setup(2) and io_submit(2).
 //!
-//! A request is made as the plain call for it would be, during `io_submit`. Only its sync, or the wait of a poll, goes
-//! on after that call. The events are in a ring in the memory of the process, where libraries also take them without a
+//! A request is made as the plain call for it would be, during `io_submit`. Its sync, or the wait of a poll, goes on
+//! after that call. As in Linux, a transfer with `O_DIRECT` inside a file is in flight: it uses its buffer a little
+//! later, and others may overtake it.
+//!
+//! The events are in a ring in the memory of the process, where libraries also take them without a
 //! call.
 
 use std::collections::BTreeMap;
@@ -15,11 +18,12 @@ use super::paths::Place;
 use super::rights::NOBODY;
 use super::scheduler::{NEVER, On, Wait};
 use super::time::deadline_after;
-use super::{Id, Kernel, Waiter};
-use crate::host::{Caller, Memory};
+use super::transfers::Transfer;
+use super::{Id, Kernel, Limit, Waiter};
+use crate::host::Memory;
 
 /// `aio-max-nr`.
-const MOST_EVENTS: u64 = 65_536;
+pub(super) const MOST_EVENTS: u64 = 65_536;
 const PAGE: u64 = 4_096;
 /// The size of a `struct io_event`, and of the head of a ring.
 const EVENT_BYTES: u64 = 32;
@@ -43,6 +47,9 @@ const WRITE_VECTOR: u16 = 8;
 const SIGNALS_EVENTFD: u32 = 1;
 const RW_FLAGS: i32 = libc::RWF_HIPRI | libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_NOWAIT | libc::RWF_APPEND;
 
+/// The least and the most time that a transfer is in flight.
+const FLIGHT_NS: (u64, u64) = (10_000, 200_000);
+
 /// The process whose memory has the ring, and the address of the ring. Programs get that address as the id.
 type ContextId = (Id, u64);
 
@@ -51,6 +58,8 @@ pub(super) struct Aio {
     contexts: BTreeMap<ContextId, Context>,
     /// The requests that have not ended, by their numbers.
     pending: BTreeMap<u64, (Request, Awaited)>,
+    /// For those that are in flight: the plain call, and its arguments as they were at `io_submit`.
+    flights: BTreeMap<u64, (Call, Transfer)>,
 }
 
 #[derive(Clone, Copy)]
@@ -78,6 +87,8 @@ enum Awaited {
     },
     /// The request is a holder of the file.
     Events(FileId, u32),
+    /// The end of its flight. The request is a holder of the file.
+    Time(FileId, u64),
 }
 
 /// The fields of a `struct iocb` that say what to do.
@@ -94,6 +105,7 @@ enum Begun {
     /// An error is its negative number.
     Ended(i64),
     Waits(Awaited),
+    Flies(Box<(Call, Transfer)>),
 }
 
 impl Kernel {
@@ -102,12 +114,9 @@ impl Kernel {
         if self.aio.contexts.contains_key(&id) { Ok(id) } else { Err(Errno::EINVAL) }
     }
 
-    fn call_for_real(&self, call: &Call, number: Sysno, arguments: [u64; 6]) -> Result<i64, Error> {
-        let thread = &self.threads[&call.thread];
-        match Caller::at_trap(thread.tracee, &thread.registers).call(number, arguments)? {
-            result @ 0.. => Ok(result),
-            code => Err(Errno::from_raw(-code as i32).into()),
-        }
+    /// The number of events that all contexts have asked for.
+    pub(super) fn asked_events(&self) -> u64 {
+        self.aio.contexts.values().map(|context| context.asked).sum()
     }
 
     /// `io_setup`.
@@ -116,7 +125,7 @@ impl Kernel {
         if call.memory.words(id_at)? != [0] || asked == 0 || 2 * asked * EVENT_BYTES > 0x1000_0000 {
             return Err(Errno::EINVAL.into());
         }
-        if self.aio.contexts.values().map(|context| context.asked).sum::<u64>() + asked > MOST_EVENTS {
+        if self.asked_events() + asked > MOST_EVENTS {
             return Err(Errno::EAGAIN.into());
         }
         // As in Linux, the ring has more than twice the slots that were asked for, and fills whole pages.
@@ -207,9 +216,21 @@ impl Kernel {
             }
             _ => Err(Errno::EINVAL.into()),
         };
-        let request = Request { context, at, data, eventfd };
-        match begun.inspect_err(|_| eventfd.into_iter().for_each(|file| self.release(NOBODY, file)))? {
+        let begun = begun.inspect_err(|_| eventfd.into_iter().for_each(|file| self.release(NOBODY, file)))?;
+        self.follow(Request { context, at, data, eventfd }, begun);
+        Ok(())
+    }
+
+    fn follow(&mut self, request: Request, begun: Begun) {
+        match begun {
             Begun::Ended(result) => self.end_request(&request, result),
+            Begun::Flies(flight) => {
+                let (file, due_ns) = (flight.1.file, self.now_ns + self.choice.within(FLIGHT_NS));
+                self.file(file).holders += 1;
+                self.last_number += 1;
+                self.aio.pending.insert(self.last_number, (request, Awaited::Time(file, due_ns)));
+                self.aio.flights.insert(self.last_number, *flight);
+            }
             Begun::Waits(awaited) => {
                 self.last_number += 1;
                 self.aio.pending.insert(self.last_number, (request, awaited));
@@ -219,7 +240,6 @@ impl Kernel {
                 self.end_ready_polls();
             }
         }
-        Ok(())
     }
 
     /// The errors are those that Linux returns from `io_submit`. All others go into the event.
@@ -227,7 +247,7 @@ impl Kernel {
         let &Command { opcode, descriptor, rw_flags, buffer, count, offset } = command;
         let (is_read, open) = (matches!(opcode, READ | READ_VECTOR), &self.files[&file]);
         let (list_at, buffers) = if matches!(opcode, READ | WRITE) { (at + BUFFER_AT, 1) } else { (buffer, count) };
-        let is_directory = self.status(&Place::Open(file), true)?.mode & libc::S_IFMT == libc::S_IFDIR;
+        let is_directory = self.status(&Place::Open(file), true)?.is_directory();
         if rw_flags & !RW_FLAGS != 0 {
             return Err(Errno::EOPNOTSUPP.into());
         } else if !(if is_read { open.may_read() } else { open.may_write() }) {
@@ -237,38 +257,91 @@ impl Kernel {
         }
         let list = call.memory.read(list_at, 16 * buffers as usize)?;
         let length = self.length_of(file);
+        let lengths = list.as_chunks().0.iter().skip(1).step_by(2).map(|word| u64::from_le_bytes(*word));
+        let appends = open.has(libc::O_APPEND) || rw_flags & libc::RWF_APPEND != 0;
+        let grows = !is_read && (appends || Some(lengths.fold(offset, u64::saturating_add)) > length);
+        let flies = open.has(libc::O_DIRECT) && self.inode_of(file).is_some() && !grows;
         if rw_flags & libc::RWF_NOWAIT != 0 && !is_read && self.inode_of(file).is_some() {
             // ext4 refuses this without `O_DIRECT`, and would wait for its journal to make the file longer.
-            let lengths = list.as_chunks().0.iter().skip(1).step_by(2).map(|word| u64::from_le_bytes(*word));
-            let appends = open.has(libc::O_APPEND) || rw_flags & libc::RWF_APPEND != 0;
             if !open.has(libc::O_DIRECT) {
                 return Ok(Begun::Ended(-(Errno::EOPNOTSUPP as i64)));
-            } else if appends || Some(lengths.fold(offset, u64::saturating_add)) > length {
+            } else if grows {
                 return Ok(Begun::Ended(-(Errno::EAGAIN as i64)));
             }
         }
         let (number, offset) =
             (if is_read { Sysno::preadv2 } else { Sysno::pwritev2 }, length.map_or(u64::MAX, |_| offset));
         let arguments = [descriptor, list_at, buffers, offset, 0, (rw_flags & !libc::RWF_NOWAIT) as u64];
-        self.begin_call(&Call { number, arguments, ..*call })
+        let plain = Call { number, arguments, ..*call };
+        if !flies {
+            return self.begin_call(&plain);
+        }
+        let transfer = self.transfer(&plain, is_read)?;
+        self.note_call(&plain);
+        Ok(Begun::Flies(Box::new((plain, transfer))))
     }
 
     /// Makes the plain call for a request. Faults aim at it as at any other.
     fn begin_call(&mut self, plain: &Call) -> Result<Begun, Error> {
         let answer = self.dispatch(plain);
         self.threads.entry(plain.thread).and_modify(|thread| thread.progress = 0);
-        let begun = match answer {
+        if answer.is_ok() {
+            self.note_call(plain);
+        }
+        self.begun_by(plain, answer)
+    }
+
+    fn begun_by(&mut self, plain: &Call, answer: Answer) -> Result<Begun, Error> {
+        Ok(match answer {
             Ok(Outcome::Done(result)) => Begun::Ended(result),
             Ok(Outcome::Waits(Wait { on: On::Sync { result }, .. })) => Begun::Waits(Awaited::Sync { result }),
             Ok(_) => return Err(unsupported("an io_submit that waits for a pipe or a socket")),
             Err(Error::Code(code)) => {
                 self.note_error(plain, code);
-                return Ok(Begun::Ended(-(code as i64)));
+                Begun::Ended(-(code as i64))
             }
             Err(limit) => return Err(limit),
-        };
-        self.note_call(plain);
-        Ok(begun)
+        })
+    }
+
+    /// Carries out the transfers whose flight is over, and all of the process that is `ending`.
+    pub(super) fn land(&mut self, ending: Option<Id>) -> Result<(), Limit> {
+        while let Some((_, number)) = self
+            .flights()
+            .filter(|(due_ns, number)| *due_ns <= self.now_ns || Some(self.aio.pending[number].0.context.0) == ending)
+            .min()
+        {
+            let Some(((request, _), (plain, transfer))) =
+                self.aio.pending.remove(&number).zip(self.aio.flights.remove(&number))
+            else {
+                break;
+            };
+            // The thread that has submitted it may have ended.
+            let first = request.context.0;
+            let plain = Call { thread: first, process: first, memory: self.threads[&first].tracee.memory(), ..plain };
+            let progress = std::mem::take(&mut self.thread(first).progress);
+            self.disk.set_time(self.wall_ns());
+            let answer = match plain.number {
+                Sysno::preadv2 => self.read_into(&plain, &transfer),
+                _ => self.write_from(&plain, &transfer),
+            };
+            self.thread(first).progress = progress;
+            match self.begun_by(&plain, answer) {
+                Ok(begun) => self.follow(request, begun),
+                Err(Error::Code(code)) => self.end_request(&request, -(code as i64)),
+                Err(Error::Limit(limit)) => return Err(limit),
+            }
+            self.release(NOBODY, transfer.file);
+        }
+        Ok(())
+    }
+
+    /// When each flight ends, and the number of its request.
+    fn flights(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.aio.pending.iter().filter_map(|(number, (_, awaited))| match *awaited {
+            Awaited::Time(_, due_ns) => Some((due_ns, *number)),
+            _ => None,
+        })
     }
 
     /// `io_cancel`. As in Linux, only a poll can be cancelled, and its event comes through the ring.
@@ -293,7 +366,7 @@ impl Kernel {
     fn polls(&self) -> impl Iterator<Item = (u64, FileId, u32)> {
         self.aio.pending.iter().filter_map(|(number, (_, awaited))| match *awaited {
             Awaited::Events(file, wanted) => Some((*number, file, wanted)),
-            Awaited::Sync { .. } => None,
+            _ => None,
         })
     }
 
@@ -304,10 +377,10 @@ impl Kernel {
         }
     }
 
-    /// When [`end_ready_polls`](Self::end_ready_polls) must be called next, if nothing else happens.
-    pub(super) fn polls_due_ns(&self) -> u64 {
+    /// When the next request ends, if nothing else happens.
+    pub(super) fn requests_due_ns(&self) -> u64 {
         let due_ns = |(_, file, wanted)| if self.found(file, wanted) == 0 { self.ready_at_ns(file) } else { 0 };
-        self.polls().map(due_ns).min().unwrap_or(NEVER)
+        self.polls().map(due_ns).chain(self.flights().map(|(due_ns, _)| due_ns)).min().unwrap_or(NEVER)
     }
 
     /// Called when the sync of the request `number` has ended.
@@ -321,7 +394,8 @@ impl Kernel {
 
     fn end_pending(&mut self, number: u64, result: i64) {
         let Some((request, awaited)) = self.aio.pending.remove(&number) else { return };
-        if let Awaited::Events(file, _) = awaited {
+        self.aio.flights.remove(&number);
+        if let Awaited::Events(file, _) | Awaited::Time(file, _) = awaited {
             self.release(NOBODY, file);
         }
         self.end_request(&request, result);
@@ -355,23 +429,29 @@ impl Kernel {
 
     /// `io_getevents` and `io_pgetevents`.
     pub(super) fn take_events(&mut self, call: &Call) -> Answer {
-        let [_, least, most, events_at, timeout_at, mask_pointer] = call.arguments;
+        let [_, least, most, _, timeout_at, mask_pointer] = call.arguments;
         let (until_ns, id) = (deadline_after(call, timeout_at)?, self.context_of(call)?);
         let has_mask = call.number == Sysno::io_pgetevents && mask_pointer != 0;
         let [mask_at, mask_bytes] = if has_mask { call.memory.words(mask_pointer)? } else { [0, 0] };
         if !(0..=most as i64).contains(&(least as i64)) || mask_at != 0 && mask_bytes != 8 {
             return Err(Errno::EINVAL.into());
         }
-        let ((head, count), slots) = (self.ring(call.memory, id)?, self.aio.contexts[&id].slots);
-        if count < least && until_ns > self.now_ns {
+        if self.ring(call.memory, id)?.1 < least && until_ns > self.now_ns {
             return Ok(Outcome::Waits(On::Change.until(until_ns).with_mask(call, mask_at)?));
         }
+        Ok(Outcome::Done(self.copy_events(call)? as i64))
+    }
+
+    /// Gives a call of `io_getevents` the events that are there, and returns their number.
+    pub(super) fn copy_events(&self, call: &Call) -> Result<u64, Errno> {
+        let ([_, _, most, events_at, ..], id) = (call.arguments, self.context_of(call)?);
+        let ((head, count), slots) = (self.ring(call.memory, id)?, self.aio.contexts[&id].slots);
         let count = count.min(most);
         for place in 0..count {
             let event: [u64; 4] = call.memory.words(id.1 + (1 + (head + place) % slots) * EVENT_BYTES)?;
             call.memory.write_words(events_at.wrapping_add(place * EVENT_BYTES), &event)?;
         }
         call.memory.write_int(id.1 + HEAD_AT, ((head + count) % slots) as i32)?;
-        Ok(Outcome::Done(count as i64))
+        Ok(count)
     }
 }

@@ -1,4 +1,5 @@
-//! The table of system calls. A call that is not here is a limit of the simulator.
+//! The table of system calls. A call that is not here is a limit of the simulator, unless programs must expect it to
+//! be missing.
 
 use std::io::{self, ErrorKind};
 
@@ -8,7 +9,10 @@ use syscalls::Sysno;
 use super::files::Synced;
 use super::scheduler::{NEVER, On, Thread, Wait};
 use super::{Ending, Id, Kernel, Limit};
-use crate::host::{Memory, arguments};
+use crate::host::{Caller, Memory, arguments};
+
+/// The calls from this number on came with Linux 2.6.37 or later.
+const FIRST_RECENT: i32 = 300;
 
 /// The call at which a thread stands.
 #[derive(Clone, Copy)]
@@ -114,6 +118,15 @@ pub(super) fn code_of(kind: ErrorKind) -> Errno {
 }
 
 impl Kernel {
+    /// Lets the real kernel make a call in place of `call`.
+    pub(super) fn call_for_real(&self, call: &Call, number: Sysno, arguments: [u64; 6]) -> Result<i64, Error> {
+        let thread = &self.threads[&call.thread];
+        match Caller::at_trap(thread.tracee, &thread.registers).call(number, arguments)? {
+            result @ 0.. => Ok(result),
+            code => Err(Errno::from_raw(-code as i32).into()),
+        }
+    }
+
     #[allow(clippy::enum_glob_use, reason = "it is a table of these names")]
     pub(super) fn dispatch(&mut self, call: &Call) -> Answer {
         use Sysno::*;
@@ -122,8 +135,9 @@ impl Kernel {
         let [a, b, c, d, e, f] = call.arguments;
         match call.number {
             // ---- Reading, writing and waiting ----
-            read | readv | pread64 | preadv | preadv2 | recvfrom | recvmsg | recvmmsg => self.read(call),
-            write | writev | pwrite64 | pwritev | pwritev2 | sendto | sendmsg | sendmmsg => self.write(call),
+            read | readv | pread64 | preadv | preadv2 | recvfrom | recvmsg => self.read(call),
+            write | writev | pwrite64 | pwritev | pwritev2 | sendto | sendmsg => self.write(call),
+            recvmmsg | sendmmsg => self.transfer_several(call),
             sendfile | splice | copy_file_range => self.copy(call),
             poll | ppoll => self.poll(call),
             select | pselect6 => self.select(call),
@@ -156,13 +170,15 @@ impl Kernel {
             openat => self.open(call, (a, b), c as i32, d),
             mkdir => self.make_directory(call, (HERE, a), b),
             mkdirat => self.make_directory(call, (a, b), c),
+            mknod => self.make_node(call, (HERE, a), b),
+            mknodat => self.make_node(call, (a, b), c),
             unlink | rmdir => self.remove(call, (HERE, a), call.number == rmdir),
             unlinkat => self.remove(call, (a, b), c & libc::AT_REMOVEDIR as u64 != 0),
             rename => self.rename(call, [(HERE, a), (HERE, b)], 0),
             renameat => self.rename(call, [(a, b), (c, d)], 0),
             renameat2 => self.rename(call, [(a, b), (c, d)], e as u32),
-            link => self.link(call, [(HERE, a), (HERE, b)]),
-            linkat => self.link(call, [(a, b), (c, d)]),
+            link => self.link(call, [(HERE, a), (HERE, b)], 0),
+            linkat => self.link(call, [(a, b), (c, d)], e),
             symlink => self.make_symlink(call, (HERE, b)),
             symlinkat => self.make_symlink(call, (b, c)),
             readlink => self.read_link(call, (HERE, a), b, c),
@@ -179,15 +195,19 @@ impl Kernel {
             newfstatat => self.stat(call, (a, b), d, c),
             statfs => self.stat_disk(call, (HERE, a)),
             fstatfs => self.stat_disk(call, (a, 0)),
-            access => self.access(call, (HERE, a), b),
-            faccessat | faccessat2 => self.access(call, (a, b), c),
-            chmod => self.change_access(call, (HERE, a), Some(b)),
-            fchmod => self.change_access(call, (a, 0), Some(b)),
-            fchmodat => self.change_access(call, (a, b), Some(c)),
-            chown | lchown => self.change_access(call, (HERE, a), None),
-            fchown => self.change_access(call, (a, 0), None),
-            fchownat => self.change_access(call, (a, b), None),
-            utimensat => self.change_times(call),
+            access => self.access(call, (HERE, a), b, 0),
+            faccessat => self.access(call, (a, b), c, 0),
+            faccessat2 => self.access(call, (a, b), c, d),
+            chmod => self.change_mode(call, (HERE, a), Some(b), 0),
+            fchmod => self.change_mode(call, (a, 0), Some(b), 0),
+            fchmodat => self.change_mode(call, (a, b), Some(c), 0),
+            chown => self.change_owner(call, (HERE, a), [b, c], 0),
+            lchown => self.change_owner(call, (HERE, a), [b, c], LINK_ITSELF),
+            fchown => self.change_owner(call, (a, 0), [b, c], 0),
+            fchownat => self.change_owner(call, (a, b), [c, d], e),
+            utime | utimes => self.change_times(call, (HERE, a), b, 0),
+            futimesat => self.change_times(call, (a, b), c, 0),
+            utimensat => self.change_times(call, (a, b), c, d),
             truncate | ftruncate => self.truncate(call),
             fallocate => self.allocate(call),
             lseek => self.seek(call),
@@ -196,8 +216,7 @@ impl Kernel {
             syncfs => self.file_of(call, a).map_err(Error::from).and_then(|_| self.begin_sync(call, Synced::All, 0)),
             flock => self.lock_whole_file(call),
             mmap => self.map(call),
-            // The machine has an IPC namespace of its own.
-            shmget | shmat | shmdt | shmctl => Ok(Outcome::Real),
+            shmget | shmat | shmdt | shmctl => self.share_memory(call),
             msync => self.sync_mapping(call),
 
             // ---- Sockets ----
@@ -229,33 +248,38 @@ impl Kernel {
                 Ok(Outcome::Real)
             }
             getppid | getpgrp | getpgid | getsid | setpgid | setsid | umask => self.process_attribute(call),
-            kill | tkill | tgkill => self.send_signal(call),
+            kill | tkill | tgkill | rt_sigqueueinfo | rt_tgsigqueueinfo => self.send_signal(call),
             rt_sigaction => self.set_action(call),
             rt_sigprocmask => self.set_mask(call),
             rt_sigpending => self.list_pending(call),
             rt_sigtimedwait => self.take_signal(call),
-            signalfd4 => self.create_signal_file(call),
+            signalfd => self.create_signal_file(call, 0),
+            signalfd4 => self.create_signal_file(call, d),
             rt_sigsuspend => Ok(Outcome::Waits(On::Time.until(NEVER).with_mask(call, a)?)),
             pause => Ok(Outcome::Waits(On::Time.until(NEVER))),
 
             // ---- Time ----
-            clock_gettime | gettimeofday | time | clock_getres | times => self.read_clock(call),
+            clock_gettime | gettimeofday | time | clock_getres | times | getrusage => self.read_clock(call),
+            adjtimex => self.describe_clock(call, a),
+            clock_adjtime => self.describe_clock(call, b),
             nanosleep => self.sleep(call, libc::CLOCK_MONOTONIC as u64, 0, a),
             clock_nanosleep => self.sleep(call, a, b, c),
             sched_yield => Ok(self.yield_turn()),
             alarm | setitimer | getitimer => self.set_alarm(call),
+            timer_create => self.create_alarm(call),
+            timer_settime | timer_gettime | timer_getoverrun | timer_delete => self.use_alarm(call),
             timerfd_create => self.create_timer(call),
             timerfd_settime | timerfd_gettime => self.set_timer(call),
 
             // ---- The machine ----
-            getrandom | uname | sysinfo | getrusage | sched_getaffinity | getcpu | capget | sched_getparam => {
+            getrandom | uname | sysinfo | sched_getaffinity | getcpu | capget | sched_getparam => {
                 self.describe_machine(call)
             }
             getuid | geteuid | getgid | getegid | getresuid | getresgid | getpriority => Self::describe_user(call),
-            getrlimit => self.limit(call, a, 0, b),
-            setrlimit => self.limit(call, a, b, 0),
-            prlimit64 => self.limit(call, b, c, d),
-            prctl => Self::control_process(call),
+            getrlimit => self.limit(call, 0, a, [0, b]),
+            setrlimit => self.limit(call, 0, a, [b, 0]),
+            prlimit64 => self.limit(call, a as i32, b, [c, d]),
+            prctl => self.control_process(call),
 
             // Hints, and what only one thread at a time makes needless.
             fadvise64
@@ -279,18 +303,16 @@ impl Kernel {
             | ioprio_get => OK,
             // What only root may do.
             setuid | setgid | setreuid | setregid | setresuid | setresgid => Self::change_user(call),
-            setgroups | chroot | mount | unshare | setns | ptrace | capset | settimeofday | clock_settime => {
-                Err(Errno::EPERM.into())
-            }
+            setgroups | chroot | mount | unshare | setns | ptrace | capset | settimeofday | clock_settime
+            | sethostname => Err(Errno::EPERM.into()),
             getxattr | lgetxattr | fgetxattr | setxattr | lsetxattr | fsetxattr | listxattr | llistxattr
-            | flistxattr => Err(Errno::EOPNOTSUPP.into()),
-            // Newer forms of other calls. Libraries try them, and then use the old ones.
-            clone3 | rseq | statx | openat2 | fchmodat2 | pidfd_open | pidfd_send_signal | pkey_alloc => {
-                Err(Errno::ENOSYS.into())
-            }
-            // Optional features of Linux, which most programs can do without.
-            io_uring_setup | memfd_create | inotify_init | inotify_init1 | get_mempolicy | set_mempolicy | mbind
-            | mincore | perf_event_open | sched_getattr => Err(Errno::ENOSYS.into()),
+            | flistxattr | removexattr | lremovexattr | fremovexattr => Err(Errno::EOPNOTSUPP.into()),
+            // Features that Linux can be built without.
+            inotify_init | inotify_init1 | get_mempolicy | set_mempolicy | mbind | migrate_pages | move_pages
+            | mincore | perf_event_open | semget | msgget | mq_open | mq_unlink | add_key | request_key | keyctl
+            | quotactl | acct | syslog | get_robust_list | modify_ldt => Err(Errno::ENOSYS.into()),
+            // Libraries try these, and then use older ones.
+            other if other.id() >= FIRST_RECENT => Err(Errno::ENOSYS.into()),
             other => Err(unknown(other.name()).into()),
         }
     }

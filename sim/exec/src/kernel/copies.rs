@@ -14,7 +14,8 @@ use super::transfers::{MOST_BYTES, MOST_STREAM_BYTES, Transfer};
 impl Kernel {
     fn is_pipe(&self, file: FileId) -> bool {
         let object = &self.files[&file].object;
-        matches!(object, Object::Stream { .. } | Object::Output { .. }) && !object.is_socket()
+        matches!(object, Object::Stream { .. } | Object::NamedPipe { .. } | Object::Output { .. })
+            && !object.is_socket()
     }
 
     /// One side of a copy: the descriptor `number`, at the position that is stored at `position_at` unless that is 0.

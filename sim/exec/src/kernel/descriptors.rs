@@ -66,6 +66,12 @@ pub(super) enum Object {
         from: Option<u64>,
         to: Option<u64>,
     },
+    /// An end of a named pipe. A reader sees no hang-up before a writer has been there.
+    NamedPipe {
+        inode: u64,
+        channel: u64,
+        has_had_writer: bool,
+    },
     /// A Unix socket that has no connection yet. If it listens, it has the channels of the connections that wait.
     Unix {
         address: UnixAddress,
@@ -203,6 +209,10 @@ impl Kernel {
     pub(super) fn destroy(&mut self, object: Object) {
         match object {
             Object::Disk(inode) => self.disk.release(inode),
+            Object::NamedPipe { inode, channel, .. } => {
+                self.disk.release(inode);
+                self.count_ends(inode, channel);
+            }
             Object::Socket { id, .. } => self.network.close(id),
             Object::Stream { from, to } => {
                 from.inspect(|channel| self.close_channel(*channel, true));
@@ -323,6 +333,7 @@ impl Kernel {
                 let count = match self.files[&id].object {
                     Object::Socket { id, .. } => self.network.unread(id) as u64,
                     Object::Stream { from, .. } => from.map_or(0, |channel| self.channels[&channel].bytes.len() as u64),
+                    Object::NamedPipe { channel, .. } => self.channels[&channel].bytes.len() as u64,
                     Object::Datagrams { inbox, .. } => self.channels[&inbox].next_length() as u64,
                     _ => self.length_of(id).ok_or(Errno::ENOTTY)?.saturating_sub(self.files[&id].position),
                 };

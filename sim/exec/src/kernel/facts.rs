@@ -4,23 +4,16 @@ use nix::errno::Errno;
 use syscalls::Sysno;
 
 use super::calls::{Answer, Call, OK, Outcome};
+use super::signals::SIGNALS;
 use super::time::SECOND;
 use super::{Id, Kernel};
+use crate::host::{MOST_STACK_BYTES, STACK_BYTES};
 
 /// The ids of `nobody`, which the real processes have in their user namespace.
 pub(super) const USER: u64 = 65_534;
 pub(super) const MEMORY_BYTES: u64 = 8 << 30;
 pub(super) const RELEASE: &str = "6.1.0";
-const MOST_DESCRIPTORS: u64 = 16_384;
-
-pub(super) fn hard_limit(resource: u32) -> u64 {
-    match resource {
-        libc::RLIMIT_NOFILE => MOST_DESCRIPTORS,
-        libc::RLIMIT_STACK => 8 << 20,
-        libc::RLIMIT_CORE => 0,
-        _ => libc::RLIM_INFINITY,
-    }
-}
+pub(super) const MOST_DESCRIPTORS: u64 = 16_384;
 
 impl Kernel {
     /// Answers the calls that ask for the machine's name, memory, processors, capabilities or entropy.
@@ -44,8 +37,6 @@ impl Kernel {
                 // total and free high memory.
                 memory.write_words(a, &[uptime_s, 0, 0, 0, total, free, 0, 0, 0, 0, processes, 0, 0, unit_bytes])?;
             }
-            // All of `struct rusage` is zero, because real usage differs from run to run.
-            Sysno::getrusage => memory.write_words(b, &[0; 18])?,
             // The mask of processors has 8 bytes, and the call returns that length.
             Sysno::sched_getaffinity if (b as u32) < 8 => return Err(Errno::EINVAL.into()),
             Sysno::sched_getaffinity => {
@@ -86,38 +77,72 @@ impl Kernel {
         if is_same { OK } else { Err(Errno::EPERM.into()) }
     }
 
-    pub(super) fn soft_limit(&self, process: Id, resource: u32) -> u64 {
-        self.processes[&process].limits.get(&resource).copied().unwrap_or_else(|| hard_limit(resource))
+    /// The soft and the hard limit.
+    pub(super) fn limits(&self, process: Id, resource: u32) -> [u64; 2] {
+        self.processes[&process].limits.get(&resource).copied().unwrap_or(match resource {
+            libc::RLIMIT_NOFILE => [MOST_DESCRIPTORS; 2],
+            libc::RLIMIT_STACK => [STACK_BYTES, libc::RLIM_INFINITY],
+            libc::RLIMIT_CORE => [0; 2],
+            _ => [libc::RLIM_INFINITY; 2],
+        })
     }
 
-    /// Reads and sets a limit. Only that for descriptors has an effect.
-    pub(super) fn limit(&mut self, call: &Call, resource: u64, new_at: u64, old_at: u64) -> Answer {
-        let resource = resource as u32;
-        let old = [self.soft_limit(call.process, resource), hard_limit(resource)];
+    pub(super) fn soft_limit(&self, process: Id, resource: u32) -> u64 {
+        self.limits(process, resource)[0]
+    }
+
+    /// Reads and sets a limit of a `process`. Only those for descriptors and for the stack have an effect.
+    pub(super) fn limit(&mut self, call: &Call, process: Id, resource: u64, [new_at, old_at]: [u64; 2]) -> Answer {
+        const RESOURCES: u32 = 16;
+        let process = self.threads.get(&if process == 0 { call.thread } else { process }).ok_or(Errno::ESRCH)?.process;
+        let resource = Some(resource as u32).filter(|resource| *resource < RESOURCES).ok_or(Errno::EINVAL)?;
+        let old = self.limits(process, resource);
         if new_at != 0 {
-            match call.memory.words(new_at)? {
-                [soft, hard] if soft > hard => return Err(Errno::EINVAL.into()),
-                [_, hard] if hard > old[1] => return Err(Errno::EPERM.into()),
-                [soft, _] => self.process(call.process).limits.insert(resource, soft),
-            };
+            let [soft, hard] = call.memory.words(new_at)?;
+            if soft > hard || hard > old[1] {
+                return Err(if soft > hard { Errno::EINVAL } else { Errno::EPERM }.into());
+            }
+            if resource == libc::RLIMIT_STACK && process == call.process {
+                let at = self.sandbox.pages.lend_words(&[soft.min(MOST_STACK_BYTES), MOST_STACK_BYTES])?;
+                // It fails if the user's own limit is lower. The stack then stays as it is.
+                let _ = self.call_for_real(call, Sysno::prlimit64, [0, resource.into(), at, 0, 0, 0]);
+            }
+            self.process(process).limits.insert(resource, [soft, hard]);
         }
         call.memory.offer(old_at, &old)?;
         OK
     }
 
     /// `prctl`. Other options fail as in a kernel that does not know them.
-    pub(super) fn control_process(call: &Call) -> Answer {
-        match call.arguments[0] as i32 {
+    pub(super) fn control_process(&mut self, call: &Call) -> Answer {
+        let ([option, value, ..], signal) = (call.arguments, &mut self.process(call.process).death_signal.1);
+        match option as i32 {
             libc::PR_SET_NAME | libc::PR_GET_NAME | libc::PR_GET_DUMPABLE | libc::PR_GET_NO_NEW_PRIVS => {
-                Ok(Outcome::Real)
+                return Ok(Outcome::Real);
             }
-            libc::PR_SET_DUMPABLE
-            | libc::PR_SET_PDEATHSIG
-            | libc::PR_SET_TIMERSLACK
-            | libc::PR_SET_THP_DISABLE
-            | libc::PR_SET_NO_NEW_PRIVS => OK,
-            _ => Err(Errno::EINVAL.into()),
+            libc::PR_SET_PDEATHSIG if value <= SIGNALS as u64 => *signal = value as i32,
+            libc::PR_GET_PDEATHSIG => call.memory.write_int(value, *signal)?,
+            libc::PR_SET_DUMPABLE | libc::PR_SET_TIMERSLACK | libc::PR_SET_THP_DISABLE | libc::PR_SET_NO_NEW_PRIVS => {}
+            _ => return Err(Errno::EINVAL.into()),
         }
+        OK
+    }
+
+    /// The calls for System V's shared memory. The machine has an IPC namespace of its own, so the real kernel makes
+    /// them. Each time in the status of a segment is that of the machine's last such call.
+    pub(super) fn share_memory(&mut self, call: &Call) -> Answer {
+        const SHM_STAT: [i32; 2] = [13, 15];
+        const TIMES_AT: u64 = 56;
+        let [_, command, at, ..] = call.arguments;
+        if call.number != Sysno::shmctl || command as i32 != libc::IPC_STAT && !SHM_STAT.contains(&(command as i32)) {
+            self.shared_memory_s = self.wall_ns() / SECOND;
+            return Ok(Outcome::Real);
+        }
+        let result = self.call_for_real(call, Sysno::shmctl, call.arguments)?;
+        let times = call.memory.words::<3>(at + TIMES_AT)?.map(|time| if time == 0 { 0 } else { self.shared_memory_s });
+        call.memory.write_words(at + TIMES_AT, &times)?;
+        self.keeps_turn = true;
+        Ok(Outcome::Done(result))
     }
 
     /// A file about the machine, outside of `/proc`.
@@ -130,6 +155,7 @@ impl Kernel {
             "/etc/passwd" => format!("root:x:0:0:root:/root:/bin/sh\nnobody:x:{USER}:{USER}:nobody:/data:/bin/sh\n"),
             "/etc/group" => format!("root:x:0:\nnogroup:x:{USER}:\n"),
             "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => format!("0-{}\n", cpus - 1),
+            "/sys/devices/system/cpu/present" if self.hardware.has_all_files => format!("0-{}\n", cpus - 1),
             _ => return None,
         })
     }

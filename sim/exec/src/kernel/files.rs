@@ -41,6 +41,8 @@ pub(super) struct Status {
     /// The numbers of a device.
     special: u64,
     length: u64,
+    /// `None` if it is the length.
+    used_bytes: Option<u64>,
     modified_ns: u64,
 }
 
@@ -49,26 +51,14 @@ pub(super) fn format_of(kind: FileKind) -> u32 {
         FileKind::Directory => libc::S_IFDIR,
         FileKind::Symlink => libc::S_IFLNK,
         FileKind::Socket => libc::S_IFSOCK,
+        FileKind::Pipe => libc::S_IFIFO,
         _ => libc::S_IFREG,
     }
 }
 
 impl Status {
-    fn of_real(metadata: &fs::Metadata) -> Self {
-        let known = Self {
-            device: metadata.dev() + 2,
-            inode: metadata.ino(),
-            links: 1,
-            mode: metadata.mode(),
-            ..Self::default()
-        };
-        // Python compares the times of its sources with those in its caches.
-        let modified_ns = (metadata.mtime() as u64).saturating_mul(SECOND).saturating_add(metadata.mtime_nsec() as u64);
-        if metadata.is_dir() {
-            Self { length: BLOCK, ..known }
-        } else {
-            Self { length: metadata.len(), modified_ns, ..known }
-        }
+    pub(super) fn is_directory(&self) -> bool {
+        self.mode & libc::S_IFMT == libc::S_IFDIR
     }
 
     fn of_other(mode: u32, inode: u64) -> Self {
@@ -106,17 +96,28 @@ impl Kernel {
             device: 1,
             links,
             length: metadata.length,
+            used_bytes: (metadata.kind != FileKind::Directory).then(|| self.disk.room_of(inode)),
             modified_ns: metadata.modified_ns,
             ..Status::of_other(mode, inode)
         }
     }
 
+    /// `path` is the one that processes see.
+    fn real_status(&self, path: &str, metadata: &fs::Metadata) -> Status {
+        // The user's umask decides who else may write.
+        let mode = metadata.mode() & if metadata.is_symlink() { u32::MAX } else { !0o022 };
+        let (length, modified_ns) =
+            if metadata.is_dir() { (BLOCK, 0) } else { (metadata.len(), self.real_time_ns(path, metadata)) };
+        let inode = self.real_inode(&self.hardware.moved.real(path), metadata.is_symlink());
+        Status { device: 2, inode, links: 1, mode, length, modified_ns, ..Status::default() }
+    }
+
     pub(super) fn status(&self, place: &Place, follows: bool) -> Result<Status, Error> {
         Ok(match place {
-            Place::Disk(path) => self.status_on_disk(self.disk.find(path, follows)?),
+            Place::Disk(path) => self.status_on_disk(self.disk.find(path, false)?),
             Place::Real(path) => {
-                let path = self.hardware.moved.real(path);
-                Status::of_real(&if follows { fs::metadata(path) } else { fs::symlink_metadata(path) }?)
+                let real = self.hardware.moved.real(path);
+                self.real_status(path, &if follows { fs::metadata(real) } else { fs::symlink_metadata(real) }?)
             }
             Place::Text(text, modified_ns) => Status::of_text(text, *modified_ns),
             Place::Directory(_) => Status::of_directory(),
@@ -125,8 +126,8 @@ impl Kernel {
             Place::Open(id) => match &self.files[id].object {
                 // The SDK for C++ never flushes. For a terminal, the C library does that after each line.
                 Object::Disk(inode) if self.is_for_assertions(*inode) => Status::of_terminal(*inode),
-                Object::Disk(inode) => self.status_on_disk(*inode),
-                Object::Real { file, .. } => Status::of_real(&file.metadata()?),
+                Object::Disk(inode) | Object::NamedPipe { inode, .. } => self.status_on_disk(*inode),
+                Object::Real { file, path, .. } => self.real_status(path, &file.metadata()?),
                 Object::Text(text, modified_ns) => Status::of_text(text, *modified_ns),
                 Object::Directory(_) => Status::of_directory(),
                 Object::Device(device) => Status::of_device(*device),
@@ -140,8 +141,8 @@ impl Kernel {
     /// Writes a `struct stat` to `at`.
     pub(super) fn stat(&self, call: &Call, name: Name, flags: u64, at: u64) -> Answer {
         let follows = flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0;
-        let Status { device, inode, links, mode, owner, special, length, modified_ns } =
-            self.status(&self.locate(call, name, follows)?, follows)?;
+        let Status { device, inode, links, mode, owner, special, length, used_bytes, modified_ns } =
+            self.status(&self.locate_with(call, name, flags)?, follows)?;
         let head = [
             device,
             inode,
@@ -151,7 +152,7 @@ impl Kernel {
             special,
             length,
             BLOCK,
-            length.div_ceil(BLOCK) * 8,
+            used_bytes.unwrap_or(length).div_ceil(BLOCK) * 8,
         ];
         call.memory.write_words(at, &[&head[..], &timespec(modified_ns).repeat(3), &[0; 3]].concat())?;
         OK
@@ -160,6 +161,7 @@ impl Kernel {
     /// `statfs` and `fstatfs`. Every path gets the answer for the simulated disk.
     pub(super) fn stat_disk(&mut self, call: &Call, name: Name) -> Answer {
         self.status(&self.locate(call, name, true)?, true)?;
+        self.free_unmapped();
         if self.disk.free_bytes().is_some() {
             self.note_bad_disk(call.process);
         }
@@ -171,34 +173,47 @@ impl Kernel {
         OK
     }
 
-    pub(super) fn access(&self, call: &Call, name: Name, wanted: u64) -> Answer {
-        let place = self.locate(call, name, true)?;
-        let mode = self.status(&place, true)?.mode;
+    pub(super) fn access(&self, call: &Call, name: Name, wanted: u64, flags: u64) -> Answer {
+        let (place, wanted) = (self.locate_with(call, name, flags)?, wanted as i32);
+        let mode = self.status(&place, flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0)?.mode;
         match place {
-            Place::Real(_) | Place::Text(..) if wanted as i32 & libc::W_OK != 0 => Err(Errno::EROFS.into()),
-            _ if wanted as i32 & libc::X_OK != 0 && mode & 0o111 == 0 => Err(Errno::EACCES.into()),
+            _ if wanted & !(libc::R_OK | libc::W_OK | libc::X_OK) != 0 => Err(Errno::EINVAL.into()),
+            Place::Disk(path) => Ok(self.check_permission(self.disk.find(&path, false)?, wanted)?).and(OK),
+            Place::Real(_) | Place::Text(..) if wanted & libc::W_OK != 0 => Err(Errno::EROFS.into()),
+            _ if wanted & libc::X_OK != 0 && mode & 0o111 == 0 => Err(Errno::EACCES.into()),
             _ => OK,
         }
     }
 
-    /// `chmod`, or `chown` if there is no `mode`. Owners are not stored, nor are the modes of sockets and pipes.
-    pub(super) fn change_access(&mut self, call: &Call, name: Name, mode: Option<u64>) -> Answer {
-        if !matches!(self.locate(call, name, true)?, Place::Open(file) if self.length_of(file).is_none()) {
-            let inode = self.inode_to_change(call, name)?;
+    /// `chmod`, or only its checks if there is no `mode`. The modes of sockets and pipes are not stored.
+    pub(super) fn change_mode(&mut self, call: &Call, name: Name, mode: Option<u64>, flags: u64) -> Answer {
+        if !matches!(self.locate_with(call, name, flags)?, Place::Open(file) if self.length_of(file).is_none()) {
+            let inode = self.inode_to_change(call, name, flags)?;
             mode.inspect(|mode| self.disk.set_mode(inode, *mode as u32));
         }
         OK
     }
 
-    /// `utimensat`. Only the time of the last change is stored.
-    pub(super) fn change_times(&mut self, call: &Call) -> Answer {
-        let [directory, path, at, ..] = call.arguments;
-        let inode = self.inode_to_change(call, (directory, path))?;
-        match if at == 0 { libc::UTIME_NOW } else { call.memory.words::<4>(at)?[3] as i64 } {
-            libc::UTIME_OMIT => {}
-            libc::UTIME_NOW => self.disk.set_modified(inode, self.wall_ns()),
-            _ => self.disk.set_modified(inode, read_time(call, at + 16, 1)?),
-        }
+    /// `chown`. Only root may give a file away.
+    pub(super) fn change_owner(&mut self, call: &Call, name: Name, ids: [u64; 2], flags: u64) -> Answer {
+        self.change_mode(call, name, None, flags)?;
+        if ids.iter().all(|id| [USER as u32, u32::MAX].contains(&(*id as u32))) { OK } else { Err(Errno::EPERM.into()) }
+    }
+
+    /// `utimensat` and its older forms, whose times are at `at`. Only the time of the last change is stored.
+    pub(super) fn change_times(&mut self, call: &Call, name: Name, at: u64, flags: u64) -> Answer {
+        let inode = self.inode_to_change(call, name, flags)?;
+        let modified_ns = match call.number {
+            _ if at == 0 => self.wall_ns(),
+            Sysno::utime => call.memory.words::<2>(at)?[1].saturating_mul(SECOND),
+            Sysno::utimensat => match call.memory.words::<4>(at)?[3] as i64 {
+                libc::UTIME_OMIT => return OK,
+                libc::UTIME_NOW => self.wall_ns(),
+                _ => read_time(call, at + 16, 1)?,
+            },
+            _ => read_time(call, at + 16, 1_000)?,
+        };
+        self.disk.set_modified(inode, modified_ns);
         OK
     }
 
@@ -248,7 +263,10 @@ impl Kernel {
         let [path, length, ..] = call.arguments;
         let inode = match call.number {
             _ if (length as i64) < 0 => return Err(Errno::EINVAL.into()),
-            Sysno::truncate => self.inode_to_change(call, (libc::AT_FDCWD as u64, path))?,
+            Sysno::truncate => {
+                let inode = self.inode_to_change(call, (libc::AT_FDCWD as u64, path), 0)?;
+                self.check_permission(inode, libc::W_OK).map(|()| inode)?
+            }
             _ => self.inode_to_write(call, Errno::EINVAL)?,
         };
         self.set_length(inode, length).and(OK)
@@ -265,6 +283,7 @@ impl Kernel {
             libc::FALLOC_FL_PUNCH_HOLE if keeps_length => (true, false),
             _ => return Err(Errno::EOPNOTSUPP.into()),
         };
+        self.make_room();
         if clears {
             self.read_back(inode, part.clone())?;
             self.disk.punch_hole(inode, part.clone())?;
@@ -292,8 +311,12 @@ impl Kernel {
     pub(super) fn begin_sync(&mut self, call: &Call, synced: Synced, result: i64) -> Answer {
         let path = match synced {
             Synced::All => self.read_back_all().map(|()| Some("all files".to_owned())),
-            Synced::File(inode) | Synced::Data(inode) | Synced::Part(inode, _) => {
+            Synced::File(inode) | Synced::Data(inode) => {
                 self.read_back(inode, 0..u64::MAX).map(|()| self.disk.path_of(inode))
+            }
+            Synced::Part(inode, ref part) => {
+                let pages = part.start / BLOCK * BLOCK..part.end.next_multiple_of(BLOCK);
+                self.read_back(inode, pages).map(|()| self.disk.path_of(inode))
             }
         }?;
         let sync = match synced {

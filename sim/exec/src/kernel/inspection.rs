@@ -1,6 +1,6 @@
 //! What the debugging tools ask of a machine.
 
-use super::{Id, Kernel, Limit, Notice};
+use super::{Id, Kernel, Limit, Moved, Notice};
 use crate::host::Tracee;
 
 /// A runtime has this much virtual time to print its threads.
@@ -16,6 +16,7 @@ pub(crate) struct ServerProcess {
     pub(crate) id: Id,
     /// Its real path.
     pub(crate) program: String,
+    pub(crate) moved: Moved,
 }
 
 impl Kernel {
@@ -33,7 +34,14 @@ impl Kernel {
         let process = self.processes.get(&id)?;
         let role = self.jobs.get(&process.job)?.role.clone()?;
         let program = self.hardware.moved.real(&process.program);
-        Some(ServerProcess { host: self.hardware.name.clone(), boot: self.hardware.boots, role, id, program })
+        Some(ServerProcess {
+            host: self.hardware.name.clone(),
+            boot: self.hardware.boots,
+            role,
+            id,
+            program,
+            moved: self.hardware.moved.clone(),
+        })
     }
 
     pub(crate) fn servers(&self) -> impl Iterator<Item = ServerProcess> {

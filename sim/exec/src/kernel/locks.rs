@@ -49,6 +49,9 @@ impl Kernel {
         }
         let lock =
             Lock { inode, owner: Owner::WholeFile(file), range: 0..u64::MAX, is_exclusive: kind == libc::LOCK_EX };
+        // As in Linux, a lock is not converted atomically.
+        let changes = |old: &mut Lock| old.owner == lock.owner && old.is_exclusive != lock.is_exclusive;
+        self.has_changed |= self.locks.extract_if(.., changes).count() > 0;
         self.set_lock(lock, kind == libc::LOCK_UN, kind == operation)
     }
 
@@ -88,14 +91,40 @@ impl Kernel {
         match kind {
             libc::F_WRLCK if !self.file(file).may_write() => Err(Errno::EBADF.into()),
             libc::F_RDLCK if !self.file(file).may_read() => Err(Errno::EBADF.into()),
+            _ if !matches!(kind, libc::F_RDLCK | libc::F_WRLCK | libc::F_UNLCK) => Err(Errno::EINVAL.into()),
             _ if inode.is_none() => OK,
             _ => self.set_lock(lock, kind == libc::F_UNLCK, matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW)),
         }
     }
 
+    /// True if the process that asks for `lock` would wait for one that waits for it, perhaps through others.
+    fn would_deadlock<'a>(&'a self, lock: &'a Lock) -> bool {
+        let (mut wanted, mut visited) = (vec![lock], Vec::new());
+        while let Some(next) = wanted.pop() {
+            for held in self.locks.iter().filter(|held| matches!(held.owner, Owner::Process(_)) && held.excludes(next))
+            {
+                if held.owner == lock.owner {
+                    return true;
+                } else if !visited.contains(&held.owner) {
+                    visited.push(held.owner);
+                    let awaited = self.threads.values().filter_map(|thread| match thread.waits_on() {
+                        Some(On::Lock(other)) if other.owner == held.owner => Some(other),
+                        _ => None,
+                    });
+                    wanted.extend(awaited);
+                }
+            }
+        }
+        false
+    }
+
     fn set_lock(&mut self, lock: Lock, unlocks: bool, waits: bool) -> Answer {
         if !unlocks && self.locks.iter().any(|other| other.excludes(&lock)) {
-            return if waits { Ok(Outcome::Waits(On::Change.until(NEVER))) } else { Err(Errno::EAGAIN.into()) };
+            return match waits {
+                false => Err(Errno::EAGAIN.into()),
+                true if self.would_deadlock(&lock) => Err(Errno::EDEADLK.into()),
+                true => Ok(Outcome::Waits(On::Lock(lock).until(NEVER))),
+            };
         }
         let replaced: Vec<Lock> =
             self.locks.extract_if(.., |old| old.owner == lock.owner && old.overlaps(&lock)).collect();

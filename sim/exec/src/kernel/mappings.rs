@@ -4,7 +4,7 @@
 //! in the copy is read back before each read and each sync, and when the power fails. The copy is as long as the file, so the real
 //! kernel sends `SIGBUS` for an access behind its end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
@@ -20,7 +20,7 @@ use super::descriptors::{FileId, Object};
 use super::files::Synced;
 use super::paths::Device;
 use super::{Id, Kernel, Limit};
-use crate::host::Caller;
+use crate::host::{Caller, Region};
 
 /// The copies, by the inodes of their files.
 pub(super) type Mappings = BTreeMap<u64, Mapped>;
@@ -29,8 +29,25 @@ pub(super) struct Mapped {
     copy: File,
     /// That of the copy. It differs from run to run.
     real_inode: u64,
-    /// True if a process may store into the copy.
+    /// True if `mprotect` could let a process store into the copy.
+    may_become_writable: bool,
+    /// True once a process can. Only such a copy is read back.
     is_writable: bool,
+}
+
+impl Mapped {
+    /// The pieces of a `part` of the copy that are no holes.
+    fn data_in(&self, part: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+        let next =
+            move |at: u64, what| lseek(&self.copy, at as i64, what).map_or(part.end, |at| part.end.min(at as u64));
+        let from = move |at: u64| Some(next(at, Whence::SeekData)).filter(|at| *at < part.end);
+        let piece = move |at: u64| from(at).map(|start| start..next(start, Whence::SeekHole));
+        std::iter::successors(piece(part.start), move |last| piece(last.end))
+    }
+}
+
+fn is_copy(region: &Region) -> bool {
+    region.name.starts_with("/memfd:")
 }
 
 impl Kernel {
@@ -50,7 +67,9 @@ impl Kernel {
         let descriptor = match file.object {
             Object::Real { .. } => self.real_descriptor(call, &mut caller, id)?,
             Object::Disk(inode) => {
-                self.make_copy(inode, may_store)?;
+                let mapped = self.copy_of(inode)?;
+                mapped.may_become_writable |= may_store;
+                mapped.is_writable |= may_store && access as i32 & libc::PROT_WRITE != 0;
                 self.real_descriptor(call, &mut caller, id)?
             }
             Object::Device(Device::Zero) => {
@@ -79,14 +98,18 @@ impl Kernel {
     }
 
     /// Gives a file its copy, unless it has one.
-    fn make_copy(&mut self, inode: u64, is_writable: bool) -> Result<(), Limit> {
-        if let Some(mapped) = self.mappings.get_mut(&inode) {
-            mapped.is_writable |= is_writable;
-            return Ok(());
+    fn copy_of(&mut self, inode: u64) -> Result<&mut Mapped, Limit> {
+        if !self.mappings.contains_key(&inode) {
+            self.free_unmapped();
+            self.make_copy(inode)?;
         }
+        Ok(self.mappings.get_mut(&inode).expect("it has one now"))
+    }
+
+    fn make_copy(&mut self, inode: u64) -> Result<(), Limit> {
         let copy = File::from(memfd_create(c"sim", MFdFlags::MFD_CLOEXEC).map_err(Limit::of("copy a mapped file"))?);
         let real_inode = copy.metadata().map_err(Limit::of("copy a mapped file"))?.ino();
-        self.mappings.insert(inode, Mapped { copy, real_inode, is_writable });
+        self.mappings.insert(inode, Mapped { copy, real_inode, may_become_writable: false, is_writable: false });
         self.disk.hold(inode);
         self.resize_mapping(inode, self.disk.metadata(inode).length)?;
         self.disk.parts(inode).iter().try_for_each(|(at, bytes)| self.write_through(inode, *at, bytes))
@@ -116,26 +139,70 @@ impl Kernel {
     /// Puts what processes have stored into a part of a file into the page cache.
     pub(super) fn read_back(&mut self, inode: u64, part: Range<u64>) -> Result<(), Limit> {
         const PAGE: usize = 4_096;
-        let Some(Mapped { copy, is_writable: true, .. }) = self.mappings.get(&inode) else { return Ok(()) };
-        let end = part.end.min(self.disk.metadata(inode).length);
-        let next = |at: u64, what| lseek(copy, at as i64, what).map_or(end, |at| end.min(at as u64));
-        let mut at = next(part.start.min(end), Whence::SeekData);
-        while at < end {
-            let mut bytes = vec![0; (next(at, Whence::SeekHole) - at) as usize];
-            copy.read_exact_at(&mut bytes, at).map_err(Limit::of("read the copy of a mapped file"))?;
-            // A page that was only read is in the copy too, and must stay as it is.
-            for (at, page) in (at..).step_by(PAGE).zip(bytes.chunks(PAGE)) {
-                let has_changed = self.disk.read(inode, at, page.len()).is_ok_and(|cached| cached != page);
-                // The store has happened, so it gets room even on a full disk.
-                if has_changed && self.disk.write(inode, at, page) != Ok(page.len()) {
-                    self.disk.set_full(false);
-                    let _ = self.disk.write(inode, at, page);
-                    self.disk.set_full(true);
+        const AT_ONCE: u64 = 64 << 10;
+        let Some(mapped @ Mapped { is_writable: true, .. }) = self.mappings.get(&inode) else { return Ok(()) };
+        let mut buffer = Vec::new();
+        for data in mapped.data_in(part.start..part.end.min(self.disk.metadata(inode).length)) {
+            for at in data.clone().step_by(AT_ONCE as usize) {
+                buffer.resize((data.end - at).min(AT_ONCE) as usize, 0);
+                mapped.copy.read_exact_at(&mut buffer, at).map_err(Limit::of("read the copy of a mapped file"))?;
+                let cached = self.disk.read(inode, at, buffer.len()).unwrap_or_default();
+                // A page that was only read is in the copy too, and must stay as it is.
+                for (at, (page, old)) in (at..).step_by(PAGE).zip(buffer.chunks(PAGE).zip(cached.chunks(PAGE))) {
+                    // The store has happened, so it gets room even on a full disk.
+                    if page != old && self.disk.write(inode, at, page) != Ok(page.len()) {
+                        self.disk.set_full(false);
+                        let _ = self.disk.write(inode, at, page);
+                        self.disk.set_full(true);
+                    }
                 }
             }
-            at = next(at + bytes.len() as u64, Whence::SeekData);
         }
         Ok(())
+    }
+
+    /// Called before a thread allows writes to these addresses.
+    pub(super) fn allow_stores(&mut self, thread: Id, addresses: Range<u64>) {
+        if self.mappings.values().any(|mapped| mapped.may_become_writable && !mapped.is_writable) {
+            let changed = self.shared_mappings(thread, addresses);
+            for mapped in self.mappings.values_mut() {
+                mapped.is_writable |= changed.iter().any(|(real, _)| *real == mapped.real_inode);
+            }
+        }
+    }
+
+    /// Gives back the room of the removed files that no process has open or mapped any more.
+    pub(super) fn free_unmapped(&mut self) {
+        let is_open = |inode: &u64| self.files.keys().any(|file| self.inode_of(*file) == Some(*inode));
+        let removed = self.mappings.keys().filter(|inode| self.disk.metadata(**inode).links == 0 && !is_open(inode));
+        let removed: Vec<u64> = removed.copied().collect();
+        if removed.is_empty() {
+            return;
+        }
+        let regions =
+            self.processes.keys().filter_map(|id| self.threads.get(id)).flat_map(|first| first.tracee.regions());
+        let in_use: BTreeSet<u64> = regions.filter(is_copy).map(|region| region.inode).collect();
+        for inode in removed {
+            if !in_use.contains(&self.mappings[&inode].real_inode) {
+                self.mappings.remove(&inode);
+                self.disk.release(inode);
+            }
+        }
+    }
+
+    /// Called before a call that needs room on the disk.
+    pub(super) fn make_room(&mut self) {
+        if !self.mappings.is_empty() && self.disk.free_bytes().is_some() {
+            self.free_unmapped();
+        }
+    }
+
+    /// The parts of a `region` that may hold anything but zeros, as offsets. `None` unless it maps a simulated file.
+    #[cfg(feature = "tools")]
+    pub(crate) fn data_in(&self, region: &Region) -> Option<Vec<Range<u64>>> {
+        let mapped = self.mappings.values().find(|mapped| is_copy(region) && mapped.real_inode == region.inode)?;
+        let parts = mapped.data_in(region.offset..region.offset + (region.addresses.end - region.addresses.start));
+        Some(parts.map(|part| part.start - region.offset..part.end - region.offset).collect())
     }
 
     /// The same for all files that have a name.
@@ -154,14 +221,13 @@ impl Kernel {
     /// The real inode and position of each shared mapping that a thread has at these addresses. Programs move and
     /// remove mappings without a trap, so only the real kernel knows.
     pub(super) fn shared_mappings(&self, thread: Id, addresses: Range<u64>) -> Vec<(u64, u64)> {
-        let parse = |line: &str| {
-            let [range, access, position, _, inode] = *line.splitn(6, ' ').collect::<Vec<_>>().first_chunk()?;
-            let ((start, end), hex) = (range.split_once('-')?, |text| u64::from_str_radix(text, 16).ok());
-            let is_meant = access.ends_with('s') && hex(start)? < addresses.end && addresses.start < hex(end)?;
-            is_meant.then_some((inode.parse().ok()?, hex(position)? + addresses.start.saturating_sub(hex(start)?)))
-        };
-        let maps = std::fs::read(self.threads[&thread].tracee.proc_file("maps")).unwrap_or_default();
-        String::from_utf8_lossy(&maps).lines().filter_map(parse).collect()
+        let mut regions = self.threads[&thread].tracee.regions();
+        regions.retain(|one| one.access.ends_with('s') && one.addresses.start < addresses.end);
+        regions.retain(|one| addresses.start < one.addresses.end);
+        regions
+            .iter()
+            .map(|one| (one.inode, one.offset + addresses.start.saturating_sub(one.addresses.start)))
+            .collect()
     }
 
     /// `msync`. It syncs all files if the addresses belong to several.
@@ -170,6 +236,8 @@ impl Kernel {
         if at % 4_096 != 0 {
             return Err(Errno::EINVAL.into());
         }
+        // The real call changes nothing, and knows which flags and addresses are wrong.
+        self.call_for_real(call, Sysno::msync, call.arguments)?;
         if flags as i32 & libc::MS_SYNC == 0 {
             return OK;
         }

@@ -2,19 +2,21 @@
 //!
 //! | Concern | Files |
 //! |---|---|
-//! | Which thread runs, and what each call leads to | `scheduler.rs`, `calls.rs` |
+//! | Which thread runs, and what each call leads to | `scheduler.rs`, `calls.rs`, `busy_waits.rs` |
 //! | Faults | `sites.rs` (at calls), `backlog.rs` (after a pause), `damage.rs` (in files) |
-//! | Threads and processes | `processes.rs`, `signals.rs`, `futex.rs` |
-//! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes), `aio.rs` |
-//! | Files | `paths.rs`, `moved.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
+//! | Threads and processes | `processes.rs`, `signals.rs`, `senders.rs` (pending signals), `futex.rs` |
+//! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes), `named_pipes.rs`, `aio.rs` |
+//! | Files | `paths.rs`, `moved.rs`, `real_files.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
 //! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `option_table.rs`, `packet_info.rs`, `interfaces.rs` |
-//! | Clocks, and other facts about the machine | `time.rs`, `facts.rs`, `proc.rs` |
+//! | Clocks, and other facts about the machine | `time.rs`, `alarms.rs`, `facts.rs`, `proc.rs` |
 //! | Stacks and debuggers | `threads.rs`, `observer.rs`, `inspection.rs` |
 //! | The summary of a campaign | `accounting.rs` |
 
 mod accounting;
 mod aio;
+mod alarms;
 mod backlog;
+mod busy_waits;
 mod calls;
 mod channels;
 mod copies;
@@ -29,6 +31,7 @@ mod interfaces;
 mod locks;
 mod mappings;
 mod moved;
+mod named_pipes;
 mod names;
 pub(crate) mod observer;
 mod option_table;
@@ -37,8 +40,10 @@ mod paths;
 mod polling;
 mod proc;
 mod processes;
+mod real_files;
 mod rights;
 mod scheduler;
+mod senders;
 mod signals;
 mod sites;
 mod socket_options;
@@ -59,6 +64,7 @@ pub(crate) use self::accounting::read_stopwatch;
 pub(crate) use self::moved::Moved;
 pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
+pub(crate) use self::real_files::{OTHER_PROGRAMS, USUAL_FOLDERS};
 pub(crate) use self::sites::{Holds, SiteCounts};
 pub(crate) use self::threads::{Crash, signal_name};
 pub(crate) use crate::host::Limit;
@@ -92,6 +98,12 @@ pub(crate) struct Hardware {
     /// Real paths that are visible although they are below a [writable](WRITABLE) directory.
     pub(crate) shared: Vec<String>,
     pub(crate) moved: Moved,
+    /// The real folders of the user's `PATH`.
+    pub(crate) path: Vec<String>,
+    /// False for an early tape, whose machines lack some files of `/proc`.
+    pub(crate) has_all_files: bool,
+    /// The longest rest of a thread that [only polls](busy_waits).
+    pub(crate) busy_wait_step_ns: u64,
     /// The real CPU time that a thread may use between two calls.
     pub(crate) longest_computation_ns: u64,
     /// True if the disk gets changes [by itself](FileSystem::write_back).
@@ -147,7 +159,12 @@ pub(crate) struct Kernel {
     wall_offset_ns: u64,
     /// When the current event of the simulator began, on the monotonic clock.
     pub(crate) event_ns: u64,
+    seed: u64,
     choice: Choice,
+    /// Grows whenever something happens that a thread which polls may wait for.
+    activity: u64,
+    /// When a segment of System V was last used, on the wall clock.
+    shared_memory_s: u64,
     /// A thread's turn ends at one in this many calls.
     turn_length: u64,
     /// The thread that ran last.
@@ -212,7 +229,10 @@ impl Kernel {
             wall_offset_ns: wall_ns.wrapping_sub(now_ns),
             turn_length: 1 << choice.below(6),
             event_ns: now_ns,
+            seed,
             choice,
+            activity: 0,
+            shared_memory_s: 0,
             current: 0,
             keeps_turn: false,
             rested_ns: NEVER,
@@ -241,6 +261,10 @@ impl Kernel {
 
     pub(crate) fn now_ns(&self) -> u64 {
         self.now_ns
+    }
+
+    pub(crate) fn moved(&self) -> &Moved {
+        &self.hardware.moved
     }
 
     /// Sets the contents of `/etc/hosts`.

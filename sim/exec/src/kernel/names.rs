@@ -1,11 +1,8 @@
 //! The calls that open, make, remove and list the names of files.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::os::unix::ffi::OsStringExt;
-use std::os::unix::fs::DirEntryExt;
-use std::sync::{Mutex, PoisonError};
 
 use nix::errno::Errno;
 use sim::os::FileKind;
@@ -13,7 +10,7 @@ use sim::os::FileKind;
 use super::Kernel;
 use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::descriptors::{Descriptor, FileId, Object};
-use super::paths::{Name, Place, read_path};
+use super::paths::{Change, Directory, Name, Place, bytes_of_path, read_path};
 
 /// `fcntl` shows this flag for every file that was opened by name.
 const LARGE_FILE: i32 = 0o100_000;
@@ -29,17 +26,23 @@ impl Kernel {
         }
         self.free_number(call.process, 0)?;
         let follows = !(has(libc::O_NOFOLLOW) || has(libc::O_CREAT) && has(libc::O_EXCL));
+        let path = Some(read_path(call, name.1)?).filter(|path| !path.is_empty()).ok_or(Errno::ENOENT)?;
+        if has(libc::O_CREAT) && path.ends_with('/') {
+            return Err(Errno::EISDIR.into());
+        }
         // A file that is opened again through `/proc` has a position of its own.
-        let place = match self.locate(call, name, follows)? {
+        let place = match self.locate_path(call, name.0, &path, follows)? {
             Place::Open(file) if let Object::Real { path, .. } = &self.files[&file].object => Place::Real(path.clone()),
             place => place,
         };
         let object = match place {
             Place::Disk(path) => {
                 let inode = self.find_or_create(call, &path, flags, mode)?;
-                self.open_inode(inode, flags)?
+                return self.open_inode(call, inode, flags);
             }
-            Place::Open(file) if let Some(inode) = self.inode_of(file) => self.open_inode(inode, flags)?,
+            Place::Open(file) if let Some(inode) = self.inode_of(file) => {
+                return self.open_inode(call, (inode, false), flags);
+            }
             Place::Real(path) => {
                 let metadata = match fs::metadata(self.hardware.moved.real(&path)) {
                     Err(_) if has(libc::O_CREAT) => return Err(Errno::EROFS.into()),
@@ -71,30 +74,39 @@ impl Kernel {
         self.install(call.process, object, flags | LARGE_FILE)
     }
 
-    fn find_or_create(&mut self, call: &Call, path: &str, flags: i32, mode: u64) -> Result<u64, Error> {
+    /// Returns the inode, and whether it is new.
+    fn find_or_create(&mut self, call: &Call, path: &str, flags: i32, mode: u64) -> Result<(u64, bool), Error> {
         let has = |flag| flags & flag != 0;
-        Ok(match self.disk.find(path, !has(libc::O_NOFOLLOW)) {
+        Ok(match self.disk.find(path, false) {
             Ok(_) if has(libc::O_CREAT) && has(libc::O_EXCL) => return Err(Errno::EEXIST.into()),
             Err(ErrorKind::NotFound) if has(libc::O_CREAT) => {
-                self.disk.create_file(path, self.masked(call, mode)).inspect(|_| self.note_name(call, path, false))?
+                self.check_parent(path)?;
+                let inode = self.disk.create_file(path, self.masked(call, mode))?;
+                self.note_name(call, path, false);
+                (inode, true)
             }
-            found => found?,
+            found => (found?, false),
         })
     }
 
-    fn open_inode(&mut self, inode: u64, flags: i32) -> Result<Object, Error> {
-        let (has, writes) = (|flag| flags & flag != 0, flags & libc::O_ACCMODE != libc::O_RDONLY);
-        match self.disk.metadata(inode).kind {
+    /// A file that the call has made opens whatever its permissions are.
+    fn open_inode(&mut self, call: &Call, (inode, is_new): (u64, bool), flags: i32) -> Answer {
+        let (has, access) = (|flag| flags & flag != 0, flags & libc::O_ACCMODE);
+        let (kind, writes) = (self.disk.metadata(inode).kind, access != libc::O_RDONLY || has(libc::O_TRUNC));
+        let wanted = if writes { libc::W_OK } else { 0 } | if access == libc::O_WRONLY { 0 } else { libc::R_OK };
+        match kind {
+            _ if kind != FileKind::Directory && has(libc::O_DIRECTORY) => return Err(Errno::ENOTDIR.into()),
+            _ if has(libc::O_PATH) => {}
             FileKind::Directory if writes || has(libc::O_CREAT) => return Err(Errno::EISDIR.into()),
-            FileKind::Directory => {}
-            _ if has(libc::O_DIRECTORY) => return Err(Errno::ENOTDIR.into()),
-            FileKind::Symlink if !has(libc::O_PATH) => return Err(Errno::ELOOP.into()),
-            FileKind::Socket if !has(libc::O_PATH) => return Err(Errno::ENXIO.into()),
+            FileKind::Symlink => return Err(Errno::ELOOP.into()),
+            _ if !is_new && let Err(code) = self.check_permission(inode, wanted) => return Err(code.into()),
+            FileKind::Socket => return Err(Errno::ENXIO.into()),
+            FileKind::Pipe => return self.open_pipe(call, inode, flags | LARGE_FILE),
             FileKind::File if has(libc::O_TRUNC) => self.set_length(inode, 0)?,
             _ => {}
         }
         self.disk.hold(inode);
-        Ok(Object::Disk(inode))
+        self.install(call.process, Object::Disk(inode), flags | LARGE_FILE)
     }
 
     fn masked(&self, call: &Call, mode: u64) -> u32 {
@@ -102,21 +114,28 @@ impl Kernel {
     }
 
     pub(super) fn make_directory(&mut self, call: &Call, name: Name, mode: u64) -> Answer {
-        match self.locate(call, name, false)? {
-            Place::Disk(path) => {
-                self.disk.create_directory(&path, self.masked(call, mode))?;
-                self.note_name(call, &path, false);
-                OK
-            }
-            Place::Real(path) if fs::symlink_metadata(self.hardware.moved.real(&path)).is_err() => {
-                Err(Errno::EROFS.into())
-            }
-            _ => Err(Errno::EEXIST.into()),
-        }
+        let path = self.path_to_change(call, name, Change::MakesDirectory)?;
+        self.disk.create_directory(&path, self.masked(call, mode))?;
+        self.note_name(call, &path, false);
+        OK
+    }
+
+    /// `mknod`. Only root may make a device.
+    pub(super) fn make_node(&mut self, call: &Call, name: Name, mode: u64) -> Answer {
+        let path = self.path_to_change(call, name, Change::Makes)?;
+        match mode as u32 & libc::S_IFMT {
+            0 | libc::S_IFREG => self.disk.create_file(&path, self.masked(call, mode))?,
+            libc::S_IFIFO => self.disk.create_pipe(&path, self.masked(call, mode))?,
+            libc::S_IFSOCK => self.disk.create_socket(&path)?,
+            libc::S_IFCHR | libc::S_IFBLK | libc::S_IFDIR => return Err(Errno::EPERM.into()),
+            _ => return Err(Errno::EINVAL.into()),
+        };
+        self.note_name(call, &path, false);
+        OK
     }
 
     pub(super) fn remove(&mut self, call: &Call, name: Name, is_directory: bool) -> Answer {
-        let path = self.path_to_change(call, name)?;
+        let path = self.path_to_change(call, name, Change::Removes)?;
         let has_bytes = self.disk.find(&path, false).is_ok_and(|inode| self.disk.metadata(inode).length > 0);
         let held_data = self.holds_data(&path);
         self.disk.remove(&path, is_directory)?;
@@ -126,7 +145,12 @@ impl Kernel {
     }
 
     pub(super) fn rename(&mut self, call: &Call, [from, to]: [Name; 2], flags: u32) -> Answer {
-        let (from, to) = (self.path_to_change(call, from)?, self.path_to_change(call, to)?);
+        let from = self.path_to_change(call, from, Change::Removes)?;
+        let is_file = self.disk.metadata(self.disk.find(&from, false)?).kind != FileKind::Directory;
+        if is_file && read_path(call, to.1)?.ends_with('/') {
+            return Err(Errno::ENOTDIR.into());
+        }
+        let to = self.path_to_change(call, to, Change::Replaces)?;
         let held_data = self.holds_data(&to);
         match flags {
             libc::RENAME_NOREPLACE if self.disk.find(&to, false).is_ok() => return Err(Errno::EEXIST.into()),
@@ -138,17 +162,23 @@ impl Kernel {
         OK
     }
 
-    pub(super) fn link(&mut self, call: &Call, [from, to]: [Name; 2]) -> Answer {
-        let inode = self.disk.find(&self.path_to_change(call, from)?, false)?;
-        let to = self.path_to_change(call, to)?;
+    pub(super) fn link(&mut self, call: &Call, [from, to]: [Name; 2], flags: u64) -> Answer {
+        let stays = if flags as i32 & libc::AT_SYMLINK_FOLLOW == 0 { libc::AT_SYMLINK_NOFOLLOW as u64 } else { 0 };
+        let inode = match self.inode_to_change(call, from, flags | stays) {
+            Err(Error::Code(Errno::EROFS)) => return Err(Errno::EXDEV.into()),
+            Ok(inode) if self.disk.metadata(inode).links == 0 => return Err(Errno::ENOENT.into()),
+            other => other?,
+        };
+        let to = self.path_to_change(call, to, Change::Makes)?;
         self.disk.link(inode, &to)?;
         self.note_name(call, &to, false);
         OK
     }
 
     pub(super) fn make_symlink(&mut self, call: &Call, name: Name) -> Answer {
-        let path = self.path_to_change(call, name)?;
-        self.disk.create_symlink(&path, &read_path(call, call.arguments[0])?)?;
+        let target = Some(read_path(call, call.arguments[0])?).filter(|path| !path.is_empty()).ok_or(Errno::ENOENT)?;
+        let path = self.path_to_change(call, name, Change::Makes)?;
+        self.disk.create_symlink(&path, &target)?;
         self.note_name(call, &path, false);
         OK
     }
@@ -158,7 +188,9 @@ impl Kernel {
             return Err(Errno::EINVAL.into());
         }
         let mut target = match self.locate(call, name, false)? {
-            Place::Disk(path) => self.disk.link_target(self.disk.find(&path, false)?).ok_or(Errno::EINVAL)?.into(),
+            Place::Disk(path) => {
+                bytes_of_path(self.disk.link_target(self.disk.find(&path, false)?).ok_or(Errno::EINVAL)?)
+            }
             Place::Real(path) => fs::read_link(self.hardware.moved.real(&path))?.into_os_string().into_vec(),
             Place::Link(target) => target.into_bytes(),
             Place::Open(file) => self.describe_file(file).into_bytes(),
@@ -211,11 +243,11 @@ impl Kernel {
                     let kind = super::files::format_of(self.disk.metadata(*inode).kind) >> 12;
                     entries.insert(
                         self.choice.below(entries.len() as u64 + 1) as usize,
-                        (name.clone().into_bytes(), *inode, kind as u8),
+                        (bytes_of_path(name), *inode, kind as u8),
                     );
                 }
             }
-            Object::Real { path, .. } => entries = real_listing(&self.hardware.moved.real(path))?,
+            Object::Real { path, .. } => entries = self.real_listing(path)?,
             Object::Directory(path) => entries = self.listing_in_proc(call, path),
             _ => return Err(Errno::ENOTDIR.into()),
         }
@@ -224,49 +256,31 @@ impl Kernel {
 
     pub(super) fn change_directory(&mut self, call: &Call, name: Name) -> Answer {
         let place = self.locate(call, name, true)?;
-        if self.status(&place, true)?.mode & libc::S_IFMT != libc::S_IFDIR {
+        if !self.status(&place, true)?.is_directory() {
             return Err(Errno::ENOTDIR.into());
         }
-        let path = match place {
-            Place::Disk(path) => self.disk.path_of(self.disk.find(&path, true)?),
-            Place::Real(path) => {
-                fs::canonicalize(self.hardware.moved.real(&path))?.to_str().map(|path| self.hardware.moved.seen(path))
-            }
-            Place::Directory(path) => Some(path),
-            Place::Open(file) => self.path_of(file),
+        let inode = match &place {
+            Place::Disk(path) => Some(self.disk.find(path, false)?),
+            Place::Open(file) => self.inode_of(*file),
             _ => None,
         };
-        self.process(call.process).directory = path.ok_or(Errno::ENOENT)?;
+        self.process(call.process).directory = match (inode, place) {
+            (Some(inode), _) => self.check_permission(inode, libc::X_OK).map(|()| Directory::OnDisk(inode))?,
+            (_, Place::Real(path)) => Directory::Other(self.without_real_links(call, path)?),
+            (_, Place::Directory(path)) => Directory::Other(path),
+            (_, Place::Open(file)) => Directory::Other(self.path_of(file).ok_or(Errno::ENOENT)?),
+            _ => return Err(Errno::ENOENT.into()),
+        };
         OK
     }
 
     pub(super) fn current_directory(&self, call: &Call) -> Answer {
-        let ([at, most, ..], path) = (call.arguments, format!("{}\0", self.processes[&call.process].directory));
+        let ([at, most, ..], path) = (call.arguments, self.directory_of(call.process).ok_or(Errno::ENOENT)?);
+        let path = bytes_of_path(&format!("{}\0", if path.is_empty() { "/" } else { &path }));
         if path.len() as u64 > most {
             return Err(Errno::ERANGE.into());
         }
-        call.memory.write(at, path.as_bytes())?;
+        call.memory.write(at, &path)?;
         Ok(Outcome::Done(path.len() as i64))
     }
-}
-
-/// In the order of the names. A process reads each directory once, so that files which appear meanwhile change no run.
-fn real_listing(path: &str) -> io::Result<Listing> {
-    static KNOWN: Mutex<BTreeMap<String, Listing>> = Mutex::new(BTreeMap::new());
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    if !known.contains_key(path) {
-        let describe = |entry: io::Result<fs::DirEntry>| {
-            let entry = entry?;
-            let kind = match entry.file_type()? {
-                kind if kind.is_dir() => libc::DT_DIR,
-                kind if kind.is_symlink() => libc::DT_LNK,
-                _ => libc::DT_REG,
-            };
-            Ok((entry.file_name().into_vec(), entry.ino(), kind))
-        };
-        let mut entries = fs::read_dir(path)?.map(describe).collect::<io::Result<Listing>>()?;
-        entries.sort_unstable();
-        known.insert(path.to_owned(), entries);
-    }
-    Ok(known[path].clone())
 }

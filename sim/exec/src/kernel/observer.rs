@@ -68,6 +68,7 @@ impl Kernel {
     /// See [`host::run`].
     pub(crate) fn run_thread(&self, id: Id, signal: i32) -> Result<Option<Stop>, Limit> {
         let thread = &self.threads[&id];
-        host::run(thread.tracee, signal, self.hardware.longest_computation_ns, thread.has_spun)
+        let is_slow = || self.note_slow(id, "has run for seconds without a system call");
+        host::run(thread.tracee, signal, (self.hardware.longest_computation_ns, thread.has_spun), &is_slow)
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use nix::errno::Errno;
+use sim::os::SocketId;
 use syscalls::Sysno;
 
 use super::Kernel;
@@ -31,6 +32,7 @@ pub(super) struct Interest {
     reported: Option<u64>,
     /// Grows with each report. The interests that were reported longest ago come first.
     turn: u64,
+    socket: Option<SocketId>,
 }
 
 fn bits(conditions: [(bool, u32); 5]) -> u32 {
@@ -86,6 +88,14 @@ impl Kernel {
                 ]);
                 (events, from.map_or(0, |from| from.reader_wakeups) + to.map_or(0, |to| to.writer_wakeups))
             }
+            Object::NamedPipe { channel, has_had_writer, .. } => {
+                let (channel, reads, writes) = (&self.channels[channel], file.may_read(), file.may_write());
+                let events = if_true(reads && !channel.is_empty(), READABLE)
+                    | if_true(reads && channel.has_no_writer && *has_had_writer, HUNG_UP)
+                    | if_true(writes && channel.has_room(), WRITABLE)
+                    | if_true(writes && channel.has_no_reader, FAILED);
+                (events, channel.reader_wakeups + channel.writer_wakeups)
+            }
             Object::Unix { waiting: Some(waiting), wakeups, .. } => (if_true(!waiting.is_empty(), READABLE), *wakeups),
             Object::Unix { .. } => (WRITABLE | HUNG_UP, 0),
             Object::Datagrams { inbox, peer, .. } => {
@@ -129,8 +139,17 @@ impl Kernel {
         self.events(file).0 & (wanted | ALWAYS)
     }
 
+    /// True if one of `files` has become ready. None of them was when the network's changes were last forgotten.
     pub(super) fn is_any_ready(&self, files: &[(FileId, u32)]) -> bool {
-        files.iter().any(|(file, wanted)| self.found(*file, *wanted) != 0)
+        files.iter().any(|(file, wanted)| match self.files.get(file).map(|file| &file.object) {
+            Some(Object::Epoll(interests)) if wanted & READABLE != 0 => {
+                interests.iter().any(|((_, file), interest)| {
+                    interest.socket.is_none_or(|socket| self.network.may_have_changed(socket))
+                        && self.due(*file, interest).is_some()
+                })
+            }
+            _ => self.found(*file, *wanted) != 0,
+        })
     }
 
     /// When time alone makes a file ready.
@@ -263,6 +282,7 @@ impl Kernel {
         if self.leads_to(file, epoll) {
             return Err(if file == epoll { Errno::EINVAL } else { Errno::ELOOP }.into());
         }
+        let socket = if let Object::Socket { id, .. } = self.files[&file].object { Some(id) } else { None };
         let interest = || -> Result<Interest, Error> {
             let [low, high] = call
                 .memory
@@ -273,6 +293,7 @@ impl Kernel {
                 data: u64::from_le_bytes(high),
                 reported: None,
                 turn: 0,
+                socket,
             })
         };
         let (interests, key) = (self.interests(epoll)?, (watched as i32, file));
@@ -283,6 +304,7 @@ impl Kernel {
             (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false) => return Err(Errno::ENOENT.into()),
             _ => return Err(Errno::EINVAL.into()),
         };
+        socket.into_iter().for_each(|socket| self.network.note_change(socket));
         if self.ready_at_ns(file) != NEVER {
             self.rethink_waits();
         }

@@ -3,9 +3,13 @@
 
 use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use super::aio::MOST_EVENTS;
 use super::calls::Call;
+use super::channels::CAPACITY;
 use super::descriptors::{FileId, Object};
-use super::facts::{MEMORY_BYTES, RELEASE, USER, hard_limit};
+use super::facts::{MEMORY_BYTES, MOST_DESCRIPTORS, RELEASE, USER};
 use super::names::Listing;
 use super::paths::{Device, Place, VOLATILE, WRITABLE};
 use super::sockets::LONGEST_BACKLOG;
@@ -32,7 +36,7 @@ impl Kernel {
             }
             ["thread-self", ..] => return self.in_process(call, call.thread, &names[1..]),
             [first, ..] if let Ok(id) = first.parse() => return self.in_process(call, id, &names[1..]),
-            _ => self.about_machine(&names.join("/"))?,
+            _ => self.about_machine(&names.join("/")).or_else(|| self.more_about_machine(&names.join("/")))?,
         };
         Some(Place::Text(text.into_bytes(), 0))
     }
@@ -47,7 +51,7 @@ impl Kernel {
                 return Some(Place::Directory([&["/proc", &id.to_string()], names].concat().join("/")));
             }
             ["exe"] => return Some(Place::Link(process.program.clone())),
-            ["cwd"] => return Some(Place::Link(process.directory.clone())),
+            ["cwd"] => return Some(Place::Link(self.directory_of(thread.process)?)),
             ["root"] => return Some(Place::Link("/".to_owned())),
             ["fd", number] => return Some(Place::Open(process.descriptors.get(&number.parse().ok()?)?.file)),
             ["task", other, ..] => return self.in_process(call, other.parse().ok()?, &names[2..]),
@@ -58,8 +62,7 @@ impl Kernel {
             }
             ["statm"] => "0 0 0 0 0 0 0\n".to_owned(),
             ["limits"] => {
-                let (soft, hard) =
-                    (self.soft_limit(thread.process, libc::RLIMIT_NOFILE), hard_limit(libc::RLIMIT_NOFILE));
+                let [soft, hard] = self.limits(thread.process, libc::RLIMIT_NOFILE);
                 let row = |name, soft, hard, unit| format!("{name:<26}{soft:<21}{hard:<21}{unit}\n");
                 row("Limit", "Soft Limit".to_owned(), "Hard Limit".to_owned(), "Units")
                     + &row("Max open files", soft.to_string(), hard.to_string(), "files")
@@ -70,6 +73,16 @@ impl Kernel {
                 .map(|(id, (path, kind, device))| format!("{id} 1 0:1 / {path} rw - {kind} {device} rw\n"))
                 .collect(),
             ["net", name] => self.about_network(name)?,
+            _ if !self.hardware.has_all_files => return None,
+            ["auxv"] => return Some(Place::Text(real("auxv")?, 0)),
+            ["cgroup"] => "0::/\n".to_owned(),
+            ["smaps"] => {
+                let maps = without_inodes(&String::from_utf8_lossy(&real("maps")?), &self.hardware.moved);
+                let sizes = zeros("Rss: Pss: Shared_Clean: Shared_Dirty: Private_Clean: Private_Dirty: Swap:", " kB");
+                maps.lines().flat_map(|line| [line, "\n", &sizes]).collect()
+            }
+            ["io"] => zeros("rchar: wchar: syscr: syscw: read_bytes: write_bytes: cancelled_write_bytes:", ""),
+            ["oom_score" | "oom_score_adj"] => "0\n".to_owned(),
             _ => return None,
         };
         Some(Place::Text(text.into_bytes(), 0))
@@ -81,7 +94,7 @@ impl Kernel {
         let parts: Vec<&str> = path.split('/').skip(2).collect();
         let process = parts.first().and_then(|id| self.threads.get(&id.parse().ok()?)).map(|thread| thread.process);
         let names = match (process, parts.get(1).copied()) {
-            _ if parts.is_empty() => [words(IN_ROOT), self.processes.keys().map(Id::to_string).collect()].concat(),
+            _ if path == "/proc" => [words(IN_ROOT), self.processes.keys().map(Id::to_string).collect()].concat(),
             (None, _) => Vec::new(),
             (Some(_), None) => words(IN_PROCESS),
             (Some(id), Some("fd")) => self.processes[&id].descriptors.keys().map(i32::to_string).collect(),
@@ -158,6 +171,28 @@ impl Kernel {
         Some(line + if name == "cpuinfo" { "\n\n" } else { "\n" })
     }
 
+    /// The files that the machines of early tapes lack.
+    fn more_about_machine(&self, name: &str) -> Option<String> {
+        let line = match name {
+            _ if !self.hardware.has_all_files => return None,
+            "cmdline" | "diskstats" => return Some(String::new()),
+            "swaps" => "Filename\tType\tSize\tUsed\tPriority".to_owned(),
+            "vmstat" => return Some(zeros("pgpgin pgpgout pswpin pswpout pgfault pgmajfault", "")),
+            "sys/fs/aio-max-nr" => MOST_EVENTS.to_string(),
+            "sys/fs/aio-nr" => self.asked_events().to_string(),
+            "sys/fs/file-nr" => format!("{}\t0\t{}", self.files.len(), 1 << 20),
+            "sys/fs/nr_open" => MOST_DESCRIPTORS.to_string(),
+            "sys/fs/pipe-max-size" => CAPACITY.to_string(),
+            "sys/kernel/ngroups_max" | "sys/kernel/threads-max" => (1 << 16).to_string(),
+            "sys/kernel/ostype" => "Linux".to_owned(),
+            "sys/kernel/random/boot_id" => uuid(self.seed, 0),
+            "sys/kernel/random/uuid" => uuid(self.seed, self.now_ns),
+            "sys/kernel/randomize_va_space" | "sys/vm/swappiness" | "sys/vm/zone_reclaim_mode" => "0".to_owned(),
+            _ => return None,
+        };
+        Some(line + "\n")
+    }
+
     /// A file in `/proc/net`.
     fn about_network(&self, name: &str) -> Option<String> {
         let (head, row): (&str, &dyn Fn(FileId) -> Option<String>) = match name {
@@ -222,6 +257,17 @@ impl Kernel {
         let row = format!("00000002 00000000 {flags:08X} {:04X} {state:02X} {}", self.socket_type(file), file.0);
         Some(format!("{row} {}", name.unwrap_or_default()).trim_end().to_owned())
     }
+}
+
+/// A line for each of the `names`, with a count of zero.
+fn zeros(names: &str, unit: &str) -> String {
+    names.split(' ').flat_map(|name| [name, " 0", unit, "\n"]).collect()
+}
+
+/// A UUID of version 4.
+fn uuid(seed: u64, number: u64) -> String {
+    let digits = format!("{:032x}", xxh3_128_with_seed(&number.to_le_bytes(), seed));
+    format!("{}-{}-4{}-8{}-{}", &digits[..8], &digits[8..12], &digits[13..16], &digits[17..20], &digits[20..])
 }
 
 /// The mount points, each with its type and its device.

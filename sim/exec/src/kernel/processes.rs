@@ -6,15 +6,17 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use nix::errno::Errno;
+use sim::os::FileKind;
 use syscalls::Sysno;
 
+use super::alarms::{Alarm, REAL};
 use super::calls::{Answer, Call, OK, Outcome, unsupported};
 use super::descriptors::{Descriptor, FileId, Object};
-use super::paths::{DATA, Place};
+use super::paths::{DATA, Directory, Place, is_below, read_path};
 use super::scheduler::{NEVER, On, State, Thread};
-use super::signals::{Action, Sender};
-use super::time::Timer;
-use super::{Id, Kernel, Limit, Notice, signal_name};
+use super::senders::{Pending, Sender};
+use super::signals::Action;
+use super::{Id, Kernel, Limit, Notice, OTHER_PROGRAMS, signal_name};
 use crate::host::{Caller, Registers, SharedPages};
 
 /// The parent of jobs and of orphans.
@@ -26,6 +28,9 @@ const MOST_THREADS: usize = 2_000;
 const CALLS_TO_GIVE_UP: u64 = 10;
 /// It does so within this time, too.
 const TIME_TO_GIVE_UP_NS: u64 = 100_000_000;
+
+const NEEDS_PERMISSION: &str = "\nServers run in a user namespace, without the powers of root. So you must own the \
+                                program and its folders, or they must be open to all: chmod o+rx";
 
 /// How a process has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -79,15 +84,19 @@ pub(super) struct Process {
     pub(super) space: Id,
     pub(super) program: String,
     pub(super) started_ns: u64,
-    pub(super) directory: String,
+    pub(super) cpu_ns: u64,
+    pub(super) directory: Directory,
     pub(super) umask: u32,
     pub(super) descriptors: BTreeMap<i32, Descriptor>,
-    /// The soft limits that it has set, by resource.
-    pub(super) limits: BTreeMap<u32, u64>,
+    /// The soft and hard limits that it has set, by resource.
+    pub(super) limits: BTreeMap<u32, [u64; 2]>,
     pub(super) actions: BTreeMap<i32, Action>,
     /// The signals for any of its threads.
-    pub(super) pending: BTreeMap<i32, Sender>,
-    pub(super) alarm: Timer,
+    pub(super) pending: Pending,
+    /// By their ids.
+    pub(super) alarms: BTreeMap<i32, Alarm>,
+    /// The thread that has made it, and the signal that it gets when that ends. That is 0 for none.
+    pub(super) death_signal: (Id, i32),
     /// The file that it has mapped last, and its real descriptor.
     pub(super) mapped_file: Option<(FileId, u64)>,
     /// The children that have ended and are not waited for yet, each with its group.
@@ -134,20 +143,25 @@ impl Kernel {
             space: id,
             program: String::new(),
             started_ns: self.now_ns,
-            directory: DATA.to_owned(),
+            cpu_ns: 0,
+            directory: self.disk.find(DATA, false).map_or(Directory::Other(DATA.to_owned()), Directory::OnDisk),
             umask: 0o022,
             descriptors: BTreeMap::new(),
             limits: BTreeMap::new(),
             actions: BTreeMap::new(),
-            pending: BTreeMap::new(),
-            alarm: Timer::OFF,
+            pending: Pending::default(),
+            alarms: BTreeMap::new(),
+            death_signal: (INIT, 0),
             mapped_file: None,
             ended_children: Vec::new(),
         };
         self.processes.insert(id, process);
         // The next job overwrites the command, so this one is loaded at once.
         let result = Caller::at_trap(tracee, &registers).execute(crate::host::arguments(&registers))?;
-        result.map_err(|code| Limit(format!("cannot execute {}: {}", command[0], code.desc())))?;
+        result.map_err(|code| {
+            let advice = if code == Errno::EACCES { NEEDS_PERMISSION } else { "" };
+            Limit(format!("cannot execute {}: {}{advice}", self.hardware.moved.real(&command[0]), code.desc()))
+        })?;
         self.thread(id).state = State::Ready(None);
         self.after_exec(id, &command[0])?;
         let input = self.create_channel();
@@ -183,6 +197,7 @@ impl Kernel {
         let process = self.process(id);
         (process.space, process.program, process.mapped_file) = (id, program, None);
         process.actions.retain(|_, action| action.is_ignored());
+        process.alarms.retain(|id, _| *id == REAL);
         self.forget_contexts(id);
         self.close_all(id, |descriptor| descriptor.closes_on_exec);
         self.release_parent(id);
@@ -199,26 +214,55 @@ impl Kernel {
     }
 
     pub(super) fn execute(&mut self, call: &Call) -> Answer {
-        let path = match self.locate(call, (libc::AT_FDCWD as u64, call.arguments[0]), true)? {
+        let [path_at, mut arguments, environment, ..] = call.arguments;
+        let path = match self.locate(call, (libc::AT_FDCWD as u64, path_at), true)? {
             Place::Real(path) => path,
             Place::Disk(path) => {
-                self.disk.find(&path, true)?;
+                let inode = self.disk.find(&path, false)?;
+                if self.disk.metadata(inode).kind != FileKind::File || self.check_permission(inode, libc::X_OK).is_err()
+                {
+                    return Err(Errno::EACCES.into());
+                }
                 return Err(unsupported(format!("executing {path}, a file on the simulated disk,")));
             }
             _ => return Err(Errno::EACCES.into()),
         };
         std::fs::metadata(self.hardware.moved.real(&path))?;
-        if self.threads_of(call.process).len() > 1 {
-            return Err(unsupported("execve in a process with several threads"));
+        let executed = self.hardware.moved.to_execute(&path);
+        let mut rdi = self.sandbox.pages.lend_path(&executed)?;
+        // Programs such as Python look for their installation beside their first argument.
+        if is_below(&read_path(call, path_at)?, OTHER_PROGRAMS) && arguments != 0 {
+            let pointers =
+                (0..).map_while(|place| call.memory.words(arguments + 8 * place).ok().filter(|word| *word != [0]));
+            let rest: Vec<u64> = pointers.flatten().skip(1).collect();
+            [rdi, arguments] = self.sandbox.pages.lend_arguments([&executed, &path], &rest)?;
         }
-        let rdi = self.sandbox.pages.lend_path(&self.hardware.moved.to_execute(&path))?;
-        let [_, arguments, environment, ..] = call.arguments;
+        self.land(Some(call.process))?;
         let thread = self.thread(call.thread);
         Caller::at_trap(thread.tracee, &thread.registers).execute([rdi, arguments, environment, 0, 0, 0])??;
-        self.after_exec(call.thread, &path)?;
+        // As in Linux, the other threads are gone, and the caller has the id of the first.
+        let (tracee, all) = (self.thread(call.process).tracee, self.threads_of(call.process));
+        let mut caller = None;
+        for id in &all {
+            caller = self.threads.remove(id).filter(|_| *id == call.thread).or(caller);
+        }
         // Its registers are those of the new program.
-        self.thread(call.thread).state = State::Ready(None);
+        self.threads
+            .extend(caller.map(|thread| (call.process, Thread { tracee, state: State::Ready(None), ..thread })));
+        self.after_exec(call.process, &path)?;
+        self.signal_orphans(&|id| id != call.thread && all.contains(&id))?;
         Ok(Outcome::Gone)
+    }
+
+    /// Sends their signal to the processes that have asked for one at the end of the thread which has made them.
+    fn signal_orphans(&mut self, has_ended: &dyn Fn(Id) -> bool) -> Result<(), Limit> {
+        let is_orphan = |process: &Process| process.death_signal.1 != 0 && has_ended(process.death_signal.0);
+        while let Some((&id, process)) = self.processes.iter_mut().find(|(_, process)| is_orphan(process)) {
+            let (_, signal) = std::mem::replace(&mut process.death_signal, (INIT, 0));
+            let sender = Sender::of_process(libc::SI_USER, process.parent);
+            self.raise(id, None, signal, sender)?;
+        }
+        Ok(())
     }
 
     /// `clone`, with these arguments.
@@ -257,7 +301,7 @@ impl Kernel {
             let parent = self.process(call.process).clone();
             parent.descriptors.values().for_each(|descriptor| self.file(descriptor.file).holders += 1);
             let space = if has(CLONE_VM) { parent.space } else { id };
-            let (pending, ended_children) = Default::default();
+            let (pending, alarms, ended_children) = Default::default();
             self.processes.insert(
                 id,
                 Process {
@@ -265,7 +309,9 @@ impl Kernel {
                     space,
                     started_ns: self.now_ns,
                     pending,
-                    alarm: Timer::OFF,
+                    alarms,
+                    cpu_ns: 0,
+                    death_signal: (call.thread, 0),
                     ended_children,
                     ..parent
                 },
@@ -296,6 +342,7 @@ impl Kernel {
             self.wake_at_dead_owners();
         }
         self.wake_futex(call.process, (exit_futex, false), u32::MAX, 1);
+        self.signal_orphans(&|id| id == call.thread)?;
         Ok(Outcome::Gone)
     }
 
@@ -309,6 +356,8 @@ impl Kernel {
 
     /// Ends a process. If it is the first of its job, the whole job ends.
     pub(super) fn end_process(&mut self, id: Id, ending: Ending) -> Result<(), Limit> {
+        let threads = self.threads_of(id);
+        self.land(Some(id))?;
         self.kill_threads(id);
         self.wake_at_dead_owners();
         self.forget_contexts(id);
@@ -339,6 +388,7 @@ impl Kernel {
             }
             self.raise(parent, None, libc::SIGCHLD, Sender::of_child(id, ending))?;
         }
+        self.signal_orphans(&|id| threads.contains(&id))?;
         if self.processes.is_empty() { self.forget_mappings() } else { Ok(()) }
     }
 

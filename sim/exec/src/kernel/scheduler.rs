@@ -1,10 +1,14 @@
 //! Which thread runs next. Threads change only at system calls, and the seed decides.
 
 use nix::errno::Errno;
+use sim::subject::servers::note_missing_call;
 use syscalls::Sysno;
 
+use super::alarms::Alarm;
+use super::busy_waits::Polls;
 use super::calls::{Call, Error, Outcome};
 use super::descriptors::FileId;
+use super::locks::Lock;
 use super::observer::Sight;
 use super::paths::{is_below, read_path};
 use super::signals::Signals;
@@ -34,6 +38,11 @@ pub(super) struct Thread {
     pub(super) since_ns: u64,
     /// The bytes that its current call has transferred before it had to wait.
     pub(super) progress: usize,
+    /// The same for the messages of `sendmmsg` and `recvmmsg`.
+    pub(super) messages: u64,
+    /// The virtual time in which it has run.
+    pub(super) cpu_ns: u64,
+    pub(super) polls: Polls,
     /// How often it was parked since its last call.
     pub(super) spins: u8,
     pub(super) has_spun: bool,
@@ -70,8 +79,14 @@ pub(super) struct Wait {
 pub(super) enum On {
     /// Any of these events of these files.
     Files(Vec<(FileId, u32)>),
-    /// Any change of locks, children or signals.
+    /// Any change of children, signals or requests.
     Change,
+    Lock(Lock),
+    /// The other end of a named pipe that it opens with these flags.
+    Pipe {
+        inode: u64,
+        flags: i32,
+    },
     Futex {
         at: u64,
         bits: u32,
@@ -106,6 +121,9 @@ impl Thread {
             registers: *registers,
             since_ns: 0,
             progress: 0,
+            messages: 0,
+            cpu_ns: 0,
+            polls: Polls::default(),
             spins: 0,
             has_spun: false,
             naps: 0,
@@ -125,10 +143,11 @@ impl Thread {
 
     /// When it can run next, if nothing happens before.
     fn runs_at_ns(&self) -> u64 {
+        let free_ns = self.held_until_ns.max(self.polls.rests_until_ns);
         match &self.state {
             _ if self.is_paused => NEVER,
-            State::Waiting(wait) => wait.until_ns.max(self.held_until_ns),
-            _ => self.held_until_ns,
+            State::Waiting(wait) => wait.until_ns.max(free_ns),
+            _ => free_ns,
         }
     }
 }
@@ -147,6 +166,7 @@ impl Kernel {
     pub(crate) fn run(&mut self, now_ns: u64) -> Result<(), Limit> {
         let mut ready = Vec::new();
         (self.has_changed, self.rested_ns) = (true, self.rested_ns.min(self.now_ns));
+        self.activity += 1;
         self.write_back_if_due()?;
         self.add_to_backlog();
         while self.now_ns < now_ns + SLICE_NS && self.sites.made.is_none() {
@@ -156,6 +176,9 @@ impl Kernel {
                 self.threads.iter().filter(|(_, thread)| thread.runs_at_ns() <= self.now_ns).map(|(id, _)| *id),
             );
             if ready.is_empty() {
+                if self.wake_resting() {
+                    continue;
+                }
                 let next_ns = self.next_timeout_ns();
                 if next_ns > self.now_ns + SHORT_WAIT_NS {
                     self.rested_ns = NEVER;
@@ -174,8 +197,8 @@ impl Kernel {
     }
 
     fn next_timeout_ns(&self) -> u64 {
-        let alarms = self.processes.values().map(|process| process.alarm.next_ns);
-        self.threads.values().map(Thread::runs_at_ns).chain(alarms).fold(self.polls_due_ns(), u64::min)
+        let alarms = self.processes.values().flat_map(|process| process.alarms.values().map(Alarm::due_ns));
+        self.threads.values().map(Thread::runs_at_ns).chain(alarms).fold(self.requests_due_ns(), u64::min)
     }
 
     /// When [`run`](Self::run) must be called next, if nothing else happens.
@@ -183,7 +206,7 @@ impl Kernel {
         let is_woken = |thread: &Thread| match thread.waits_on() {
             _ if thread.is_paused => false,
             Some(On::Files(files)) => self.is_any_ready(files),
-            on => self.has_changed && matches!(on, Some(On::Change)),
+            on => self.has_changed && matches!(on, Some(On::Change | On::Lock(_))),
         };
         let next_ns = if self.threads.values().any(is_woken) { 0 } else { self.next_timeout_ns() };
         let next_ns = next_ns.min(self.write_back_ns).min(self.packets_due_ns().unwrap_or(NEVER));
@@ -192,6 +215,7 @@ impl Kernel {
 
     fn wake_threads(&mut self) -> Result<(), Limit> {
         self.ring_alarms()?;
+        self.land(None)?;
         self.end_ready_polls();
         if !std::mem::take(&mut self.has_changed) {
             return Ok(());
@@ -199,17 +223,20 @@ impl Kernel {
         self.network.deliver_locally(self.now_ns);
         let is_woken = |thread: &Thread| match thread.waits_on() {
             Some(On::Files(files)) => self.is_any_ready(files),
-            on => matches!(on, Some(On::Change)),
+            on => matches!(on, Some(On::Change | On::Lock(_))),
         };
         let woken: Vec<Id> = self.threads.iter().filter(|(_, thread)| is_woken(thread)).map(|(id, _)| *id).collect();
         woken.into_iter().for_each(|id| self.thread(id).state = State::Woken);
+        self.network.forget_changes();
         Ok(())
     }
 
     fn give_turn(&mut self, id: Id) -> Result<(), Limit> {
         match std::mem::replace(&mut self.thread(id).state, State::Ready(None)) {
             State::Ready(registers) => return self.resume(id, registers),
-            State::Woken | State::Waiting(Wait { on: On::Files(_) | On::Change, .. }) => return self.handle_call(id),
+            State::Woken | State::Waiting(Wait { on: On::Files(_) | On::Change | On::Lock(_), .. }) => {
+                return self.handle_call(id);
+            }
             State::Waiting(Wait { on: On::Futex { .. }, .. }) => self.finish(id, -(Errno::ETIMEDOUT as i64)),
             State::Waiting(Wait { on: On::Time, .. }) => self.finish(id, 0),
             State::Waiting(_) => {}
@@ -226,23 +253,30 @@ impl Kernel {
         self.send_next_signal(id)?;
         let mut signal = 0;
         while self.threads.contains_key(&id) {
+            let began_ns = self.now_ns - self.end_rest(id);
             self.sandbox.pages.lend_time(self.now_ns, self.wall_offset_ns);
-            let stop =
-                self.run_observed(id, std::mem::take(&mut signal)).map_err(|limit| self.with_stack(id, limit))?;
+            let stop = self.run_to_stop(id, std::mem::take(&mut signal));
+            let stop = stop.map_err(|limit| self.with_stack(id, "computes", limit))?;
             self.advance_to(self.sandbox.pages.time_ns());
             match stop {
                 Some(Stop::Trap) => {
-                    self.now_ns += CALL_NS << ((self.now_ns - self.rested_ns) / BUSY_NS).min(7);
+                    let doublings = ((self.now_ns - self.rested_ns) / BUSY_NS).min(7);
+                    self.now_ns += CALL_NS << doublings;
+                    self.add_cpu_time(id, began_ns);
+                    if doublings > 0 && self.threads[&id].cpu_ns >= BUSY_NS / 2 {
+                        self.note_slow(id, "makes system calls without ever waiting");
+                    }
                     let since_ns = self.now_ns;
                     self.job_of(process).into_iter().for_each(|job| job.calls += 1);
                     let thread = self.thread(id);
-                    (thread.registers, thread.since_ns) = (tracee.registers()?, since_ns);
-                    (thread.progress, thread.spins) = (0, 0);
+                    (thread.since_ns, thread.progress, thread.messages, thread.spins) = (since_ns, 0, 0, 0);
                     self.show(id, Sight::Call);
                     return self.handle_call(id);
                 }
-                Some(Stop::Signal(libc::SIGSEGV)) if host::emulate_instruction(tracee, self.now_ns)? => {
+                Some(Stop::Signal(libc::SIGSEGV)) if let Some(at) = host::emulate_instruction(tracee, self.now_ns)? => {
                     self.now_ns += CALL_NS;
+                    self.add_cpu_time(id, began_ns);
+                    self.note_poll(id, [u64::MAX, at, 0, 0]);
                     break;
                 }
                 Some(Stop::Signal(number)) => signal = self.signal_to_deliver(id, number)?,
@@ -267,11 +301,41 @@ impl Kernel {
         Ok(())
     }
 
+    /// Lets a thread run. At a trap, it has its registers afterwards. An `mprotect` is only noted, and takes no time.
+    fn run_to_stop(&mut self, id: Id, mut signal: i32) -> Result<Option<Stop>, Limit> {
+        let tracee = self.thread(id).tracee;
+        loop {
+            match self.run_observed(id, std::mem::take(&mut signal))? {
+                Some(Stop::Trap) => {}
+                Some(Stop::Signal(libc::SIGSYS)) if tracee.return_to_trap()? => {}
+                other => return Ok(other),
+            }
+            let registers = tracee.registers()?;
+            if registers.orig_rax != Sysno::mprotect.id() as u64 {
+                self.thread(id).registers = registers;
+                return Ok(Some(Stop::Trap));
+            }
+            self.allow_stores(id, registers.rdi..registers.rdi.saturating_add(registers.rsi));
+        }
+    }
+
+    fn add_cpu_time(&mut self, id: Id, since_ns: u64) {
+        let (used_ns, process) = (self.now_ns - since_ns, self.thread(id).process);
+        self.thread(id).cpu_ns += used_ns;
+        self.process(process).cpu_ns += used_ns;
+    }
+
     /// Handles the call at which a thread stands, for the first time or again.
     fn handle_call(&mut self, id: Id) -> Result<(), Limit> {
-        let call = Call::of(id, self.thread(id))?;
+        let Ok(call) = Call::of(id, self.thread(id)) else {
+            note_missing_call(&format!("the call {}", self.thread(id).registers.orig_rax));
+            self.finish(id, -(Errno::ENOSYS as i64));
+            return Ok(());
+        };
         self.disk.set_time(self.wall_ns());
-        match self.dispatch(&call) {
+        let answer = self.dispatch(&call);
+        self.watch_for_busy_wait(&call, &answer);
+        match answer {
             Ok(Outcome::Done(result)) => {
                 self.finish(id, result);
                 self.note_call(&call);
@@ -292,7 +356,9 @@ impl Kernel {
                 self.finish(id, -(code as i64));
                 self.note_look(&call);
             }
-            Err(Error::Limit(limit)) => return Err(limit),
+            Err(Error::Limit(limit)) => {
+                return Err(self.with_stack(id, &format!("calls {}", call.number.name()), limit));
+            }
         }
         Ok(())
     }
@@ -305,6 +371,9 @@ impl Kernel {
             (_, Sysno::rseq | Sysno::clone3 | Sysno::statx) => return,
             (Errno::ENOSYS | Errno::EOPNOTSUPP, number) | (Errno::EAFNOSUPPORT, number @ Sysno::socket) => {
                 let now_ns = self.now_ns;
+                if code == Errno::ENOSYS {
+                    note_missing_call(number.name());
+                }
                 self.job_of(call.process)
                     .into_iter()
                     .for_each(|job| job.refusal = Some((number.name(), job.calls, now_ns)));

@@ -1,8 +1,6 @@
 //! Signals. They wait here, and a real one is sent only when a thread is about to run its handler. Real signals that come
 //! from elsewhere are dropped.
 
-use std::collections::BTreeMap;
-
 use nix::errno::Errno;
 use syscalls::Sysno;
 
@@ -11,19 +9,16 @@ use super::descriptors::Object;
 use super::observer::Sight;
 use super::polling::offer_time_left;
 use super::scheduler::{On, State, Wait};
+use super::senders::{Pending, Sender, bit};
 use super::time::{deadline_after, timespec};
 use super::{Ending, Id, Kernel, Limit};
 use crate::host::{Caller, Registers};
 
-const SIGNALS: i32 = 64;
+pub(super) const SIGNALS: i32 = 64;
 /// A handler may crash in turn, so a thread remembers several faults.
 const KEPT_FAULTS: usize = 3;
 /// Emulated instructions trap with `SIGSEGV`. If that were blocked, the real kernel would remove its handler.
 const NEVER_BLOCKED: u64 = bit(libc::SIGSEGV) | bit(libc::SIGKILL) | bit(libc::SIGSTOP);
-
-const fn bit(signal: i32) -> u64 {
-    1 << (signal - 1)
-}
 
 /// What a process has asked for with `sigaction`.
 #[derive(Clone, Copy)]
@@ -46,34 +41,10 @@ impl Action {
     }
 }
 
-/// Where a signal comes from.
-#[derive(Clone, Copy)]
-pub(super) struct Sender {
-    code: i32,
-    process: Id,
-    status: i32,
-}
-
-impl Sender {
-    pub(super) const KERNEL: Self = Self { code: libc::SI_KERNEL, process: 0, status: 0 };
-
-    pub(super) fn of_child(process: Id, ending: Ending) -> Self {
-        match ending {
-            Ending::Code(code) => Self { code: libc::CLD_EXITED, process, status: code.into() },
-            Ending::Signal(status) => Self { code: libc::CLD_KILLED, process, status },
-        }
-    }
-
-    /// The beginning of a `siginfo_t`.
-    pub(super) fn details(self, signal: i32) -> [u64; 4] {
-        [signal, self.code, self.process, self.status].map(|field| u64::from(field as u32))
-    }
-}
-
 /// The signals of one thread.
 #[derive(Default)]
 pub(super) struct Signals {
-    pending: BTreeMap<i32, Sender>,
+    pub(super) pending: Pending,
     /// The signal that it gets when it runs next, whatever its mask is.
     chosen: Option<(i32, Sender)>,
     /// True if its call was replaced by `rt_sigsuspend`, so that its arguments must be restored.
@@ -123,9 +94,9 @@ impl Kernel {
             !matches!(first.waits_on(), Some(On::Nothing)) && first.tracee.signal_mask()? & bit(signal) == 0;
         let thread = thread.or(is_for_first.then_some(process));
         match thread {
-            Some(id) => self.thread(id).signals.pending.insert(signal, sender),
-            None => self.process(process).pending.insert(signal, sender),
-        };
+            Some(id) => self.thread(id).signals.pending.add(signal, sender),
+            None => self.process(process).pending.add(signal, sender),
+        }
         self.has_changed = true;
         for id in thread.map_or_else(|| self.threads_of(process), |id| vec![id]).into_iter().rev() {
             if self.threads.contains_key(&id) {
@@ -139,7 +110,7 @@ impl Kernel {
     fn choose_signal(&mut self, id: Id, mask: Option<u64>) -> Result<Option<Action>, Limit> {
         let (thread, process) = (&self.threads[&id], self.threads[&id].process);
         let shared = &self.processes[&process].pending;
-        if thread.signals.chosen.is_some() || thread.signals.pending.is_empty() && shared.is_empty() {
+        if thread.signals.chosen.is_some() || thread.signals.pending.set() | shared.set() == 0 {
             return Ok(None);
         }
         let mask = mask.map_or_else(|| thread.tracee.signal_mask(), Ok)?;
@@ -164,22 +135,24 @@ impl Kernel {
 
     /// Removes the lowest signal of the set `wanted` that is pending for a thread.
     fn take_pending(&mut self, id: Id, wanted: u64) -> Option<(i32, Sender)> {
-        let take =
-            |pending: &mut BTreeMap<i32, Sender>| pending.extract_if(.., |signal, _| wanted & bit(*signal) != 0).next();
         let process = self.thread(id).process;
-        take(&mut self.thread(id).signals.pending).or_else(|| take(&mut self.process(process).pending))
+        self.thread(id).signals.pending.take(wanted).or_else(|| self.process(process).pending.take(wanted))
     }
 
     /// Ends the wait of a thread for which a signal is pending.
     pub(super) fn interrupt_if_signalled(&mut self, id: Id) -> Result<(), Limit> {
         let thread = &self.threads[&id];
         let State::Waiting(Wait {
-            on: On::Files(_) | On::Change | On::Futex { .. } | On::Time, until_ns, mask, ..
+            on: On::Files(_) | On::Change | On::Lock(_) | On::Pipe { .. } | On::Futex { .. } | On::Time,
+            until_ns,
+            mask,
+            ..
         }) = thread.state
         else {
             return Ok(());
         };
         let (call, registers, progress) = (Call::of(id, thread)?, thread.registers, thread.progress);
+        let waits_for_change = matches!(thread.waits_on(), Some(On::Change));
         if call.number == Sysno::io_destroy {
             return Ok(());
         }
@@ -193,9 +166,17 @@ impl Kernel {
             return Ok(());
         }
         let Some(action) = self.choose_signal(id, mask.map(|(_, mask)| mask))? else { return Ok(()) };
-        let succeeds = progress > 0 && is_transfer(call.number) || call.number == Sysno::sched_yield;
+        let progress = match call.number {
+            Sysno::io_getevents | Sysno::io_pgetevents if mask.is_none() => self.copy_events(&call).unwrap_or(0),
+            Sysno::recvmmsg | Sysno::sendmmsg => self.threads[&id].messages,
+            number if is_transfer(number) => progress as u64,
+            _ => 0,
+        };
+        let succeeds = progress > 0 || call.number == Sysno::sched_yield;
         self.finish(id, if succeeds { progress as i64 } else { -(Errno::EINTR as i64) });
-        let restarts = action.flags & libc::SA_RESTART != 0 && until_ns == super::scheduler::NEVER && progress == 0;
+        // The wait for a futex with an owner is never interrupted.
+        let restarts = action.flags & libc::SA_RESTART != 0 && until_ns == super::scheduler::NEVER && progress == 0
+            || call.number == Sysno::futex && waits_for_change;
         let next = match (call.number, mask) {
             // The real call runs the handler under the mask of the wait, and then fails with `EINTR`.
             (_, Some((at, _))) => {
@@ -238,7 +219,7 @@ impl Kernel {
         let (tracee, process) = (thread.tracee, thread.process);
         let is_fault = matches!(number, libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE | libc::SIGTRAP);
         if let Some((_, sender)) = thread.signals.chosen.take_if(|(signal, _)| *signal == number) {
-            tracee.set_sender(number, sender.code, sender.process, sender.status)?;
+            tracee.set_sender(sender.details(number))?;
             if std::mem::take(&mut thread.signals.is_suspended) {
                 let Registers { rdi, rsi, .. } = thread.registers;
                 tracee.set_registers(&Registers { rdi, rsi, ..tracee.registers()? })?;
@@ -267,19 +248,27 @@ impl Kernel {
         Ok(number)
     }
 
-    /// `kill`, `tkill` and `tgkill`.
+    /// `kill`, `tkill` and `tgkill`, and their forms with a value.
     pub(super) fn send_signal(&mut self, call: &Call) -> Answer {
         let [a, b, c, ..] = call.arguments.map(|argument| argument as i32);
-        let (target, signal) = if call.number == Sysno::tgkill { (b, c) } else { (a, b) };
+        let names_both = matches!(call.number, Sysno::tgkill | Sysno::rt_tgsigqueueinfo);
+        let (target, signal) = if names_both { (b, c) } else { (a, b) };
         if !(0..=SIGNALS).contains(&signal) {
             return Err(Errno::EINVAL.into());
         }
         if matches!(signal, libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) {
             return Err(unsupported("a signal that stops a process"));
         }
-        let (group, code) =
-            (self.process(call.process).group, if call.number == Sysno::kill { libc::SI_USER } else { libc::SI_TKILL });
-        let targets: Vec<(Id, Option<Id>)> = if call.number == Sysno::kill {
+        let sender = match call.number {
+            Sysno::kill => Sender::of_process(libc::SI_USER, call.process),
+            Sysno::tkill | Sysno::tgkill => Sender::of_process(libc::SI_TKILL, call.process),
+            _ => {
+                let [_, code, ids, value] = call.memory.words(call.arguments[2 + usize::from(names_both)])?;
+                Sender { code: code as i32, process: ids as Id, user: (ids >> 32) as u32, value }
+            }
+        };
+        let group = self.process(call.process).group;
+        let targets: Vec<(Id, Option<Id>)> = if matches!(call.number, Sysno::kill | Sysno::rt_sigqueueinfo) {
             let is_meant = |id: Id, its_group: Id| match target {
                 0 => its_group == group,
                 -1 => id != call.process,
@@ -298,7 +287,7 @@ impl Kernel {
         }
         for (process, thread) in targets {
             if signal != 0 && self.processes.contains_key(&process) {
-                self.raise(process, thread, signal, Sender { code, process: call.process, status: 0 })?;
+                self.raise(process, thread, signal, sender)?;
             }
         }
         if self.threads.contains_key(&call.thread) { OK } else { Ok(Outcome::Gone) }
@@ -315,6 +304,11 @@ impl Kernel {
             let action = Action { handler, flags: flags as i32, mask };
             actions.insert(signal, action);
             actions.retain(|_, action| action.handler != libc::SIG_DFL as u64);
+            if action.is_ignored() {
+                self.process(call.process).pending.discard(signal);
+                let own = self.threads.values_mut().filter(|thread| thread.process == call.process);
+                own.for_each(|thread| thread.signals.pending.discard(signal));
+            }
             if action.blocks_faults(signal) {
                 let flags = flags | if signal == libc::SIGSEGV { libc::SA_NODEFER as u64 } else { 0 };
                 arguments[1] = self.sandbox.pages.lend_words(&[handler, flags, restorer, mask & !NEVER_BLOCKED])?;
@@ -351,9 +345,9 @@ impl Kernel {
         OK
     }
 
-    /// `signalfd4`. The file shows the signals of the thread that has made it.
-    pub(super) fn create_signal_file(&mut self, call: &Call) -> Answer {
-        let [number, at, _, flags, ..] = call.arguments;
+    /// `signalfd`. The file shows the signals of the thread that has made it.
+    pub(super) fn create_signal_file(&mut self, call: &Call, flags: u64) -> Answer {
+        let [number, at, ..] = call.arguments;
         let object = Object::Signals(call.memory.words::<1>(at)?[0], call.thread);
         if number as i32 == -1 {
             return self.install(call.process, object, libc::O_RDWR | flags as i32);
@@ -366,24 +360,18 @@ impl Kernel {
 
     /// Takes one signal of `set` as a `signalfd_siginfo`, if `room` is enough for that.
     pub(super) fn read_signal(&mut self, id: Id, set: u64, room: usize) -> Result<Vec<u8>, Errno> {
-        let mut fields = [0; 32];
-        if room < size_of_val(&fields) {
+        if room < size_of::<libc::signalfd_siginfo>() {
             return Err(Errno::EINVAL);
         }
         let (signal, sender) =
             self.threads.contains_key(&id).then(|| self.take_pending(id, set)).flatten().ok_or(Errno::EAGAIN)?;
-        [fields[0], fields[2], fields[3], fields[10]] = [signal, sender.code, sender.process, sender.status];
-        Ok(fields.map(i32::to_le_bytes).concat())
+        Ok(sender.for_file(signal))
     }
 
     pub(super) fn pending_set(&self, id: Id) -> u64 {
-        let Some(thread) = self.threads.get(&id) else { return 0 };
-        thread
-            .signals
-            .pending
-            .keys()
-            .chain(self.processes[&thread.process].pending.keys())
-            .fold(0, |set, signal| set | bit(*signal))
+        self.threads
+            .get(&id)
+            .map_or(0, |thread| thread.signals.pending.set() | self.processes[&thread.process].pending.set())
     }
 
     pub(super) fn list_pending(&self, call: &Call) -> Answer {
@@ -413,6 +401,8 @@ fn is_transfer(call: Sysno) -> bool {
 
 /// True for the calls that `SA_RESTART` applies to: see signal(7).
 fn is_restarted(call: Sysno) -> bool {
-    use Sysno::{accept, accept4, connect, fcntl, flock, futex, recvmmsg, wait4, waitid};
-    is_transfer(call) || matches!(call, accept | accept4 | connect | fcntl | flock | futex | recvmmsg | wait4 | waitid)
+    use Sysno::{accept, accept4, connect, fcntl, flock, futex, open, openat, recvmmsg, sendmmsg, wait4, waitid};
+    is_transfer(call)
+        || matches!(call, accept | accept4 | connect | fcntl | flock | futex | open | openat | wait4 | waitid)
+        || matches!(call, recvmmsg | sendmmsg)
 }

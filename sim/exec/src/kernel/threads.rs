@@ -1,6 +1,7 @@
 //! What threads are doing, for reports and debuggers. Nothing here changes a run.
 
 use std::rc::Rc;
+use std::sync::{Mutex, PoisonError};
 
 use syscalls::Sysno;
 
@@ -65,6 +66,7 @@ impl Kernel {
         let thread = &self.threads[&id];
         let wait = match &thread.state {
             _ if thread.is_paused || thread.held_until_ns > self.now_ns => return "is paused by a fault".to_owned(),
+            _ if thread.polls.rests_since_ns.is_some() => return "polls in a loop".to_owned(),
             State::Waiting(wait) => wait,
             _ => return "runs".to_owned(),
         };
@@ -78,6 +80,8 @@ impl Kernel {
             On::Time => format!("sleeps in {call}"),
             On::Sync { .. } => format!("waits in {call} for the disk"),
             On::Child(child) => format!("waits in {call} for process {child}"),
+            On::Lock(_) => format!("waits in {call} for a lock on a file"),
+            On::Pipe { .. } => format!("waits in {call} for the other end of a named pipe"),
             On::Change | On::Nothing => format!("waits in {call}, {limit}"),
         }
     }
@@ -130,11 +134,36 @@ impl Kernel {
         }
     }
 
-    /// Adds the stack of a thread to the limit that it has met while it ran.
-    pub(super) fn with_stack(&self, id: Id, Limit(text): Limit) -> Limit {
+    /// Further lines for a report, with a thread that does `activity`.
+    fn stack_of(&self, id: Id, activity: &str) -> String {
+        let thread = self.snapshot(id, activity.to_owned(), self.threads[&id].tracee.regions().into());
+        stacks::describe(thread.as_ref().as_slice())
+    }
+
+    /// Adds the program and the stack of a thread to the limit that it has met.
+    pub(super) fn with_stack(&self, id: Id, activity: &str, Limit(text): Limit) -> Limit {
+        if !self.threads.contains_key(&id) {
+            return Limit(text);
+        }
         self.show(id, Sight::Limit);
-        let thread = self.snapshot(id, "computes".to_owned(), self.threads[&id].tracee.regions().into());
-        Limit(text + &stacks::describe(thread.as_ref().as_slice()))
+        Limit(text + &self.stack_of(id, activity))
+    }
+
+    /// The job whose thread has run last.
+    pub(crate) fn current_job(&self) -> Option<Id> {
+        Some(self.processes.get(&self.threads.get(&self.current)?.process)?.job)
+    }
+
+    /// Tells the user why runs take long, once for each program and `activity`.
+    pub(super) fn note_slow(&self, id: Id, activity: &'static str) {
+        static TOLD: Mutex<Vec<(String, &str)>> = Mutex::new(Vec::new());
+        let (program, mut told) =
+            (&self.processes[&self.threads[&id].process].program, TOLD.lock().unwrap_or_else(PoisonError::into_inner));
+        if !told.iter().any(|known| known.0 == *program && known.1 == activity) {
+            told.push((program.clone(), activity));
+            let stack = self.stack_of(id, activity);
+            eprintln!("note: a run is slow, since the simulator cannot skip a loop on {}{stack}", self.hardware.name);
+        }
     }
 
     /// Further lines for a report, with the last crash and all threads of a job. Likely culprits come first.

@@ -3,18 +3,17 @@
 use nix::errno::Errno;
 use syscalls::Sysno;
 
+use super::Kernel;
 use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::descriptors::Object;
 use super::scheduler::{NEVER, On, State, Wait};
-use super::signals::Sender;
-use super::{Id, Kernel, Limit};
 
 pub(super) const SECOND: u64 = 1_000_000_000;
 /// As in Linux, timeouts may come this much later than asked for. They do, so that loops with short sleeps need fewer calls.
 const SLACK_NS: u64 = 50_000;
 /// A shorter sleep is a nap. A thread that naps again and again, and neither reads nor writes, polls its memory. Each of its naps
 /// lasts twice as long as the one before, up to `MOST_DOUBLINGS` times. That saves many calls of a Go program.
-const NAP_NS: u64 = 1_000_000;
+pub(super) const NAP_NS: u64 = 1_000_000;
 const MOST_DOUBLINGS: u8 = 9;
 
 /// The words of a `timespec`.
@@ -47,7 +46,7 @@ pub(super) fn deadline_after(call: &Call, at: u64) -> Result<u64, Error> {
     Ok(if at == 0 { NEVER } else { deadline_in(call, read_time(call, at, 1)?) })
 }
 
-fn is_wall(clock: u64) -> bool {
+pub(super) fn is_wall(clock: u64) -> bool {
     matches!(clock as i32, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI)
 }
 
@@ -56,10 +55,10 @@ fn is_wall(clock: u64) -> bool {
 pub(super) struct Timer {
     pub(super) next_ns: u64,
     /// 0 for a timer that expires once.
-    every_ns: u64,
+    pub(super) every_ns: u64,
 }
 
-/// What setting the wall clock does to the timer of a descriptor.
+/// What setting the wall clock does to a timer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Wall {
     /// It is on another clock.
@@ -86,7 +85,7 @@ impl Timer {
     }
 
     /// The interval and the time that is left, in the format of `words`.
-    fn describe(mut self, now_ns: u64, words: fn(u64) -> [u64; 2]) -> Vec<u64> {
+    pub(super) fn describe(mut self, now_ns: u64, words: fn(u64) -> [u64; 2]) -> Vec<u64> {
         self.take_expirations(now_ns);
         [words(self.every_ns), words(if self.next_ns == NEVER { 0 } else { self.next_ns - now_ns })].concat()
     }
@@ -115,6 +114,11 @@ impl Kernel {
                 *until_ns = until_ns.saturating_sub_signed(by_ns);
             }
         }
+        for alarm in self.processes.values_mut().flat_map(|process| process.alarms.values_mut()) {
+            if alarm.wall == Wall::Moves && alarm.timer.next_ns != NEVER {
+                alarm.timer.next_ns = alarm.timer.next_ns.saturating_sub_signed(by_ns);
+            }
+        }
         let mut has_moved = false;
         for file in self.files.values_mut() {
             if let Object::Timer { timer, wall: wall @ (Wall::Moves | Wall::Cancels | Wall::Cancelled), settings } =
@@ -140,26 +144,62 @@ impl Kernel {
         Ok(ns.saturating_sub(if is_wall { self.wall_offset_ns } else { 0 }).saturating_add(SLACK_NS))
     }
 
+    /// What a clock shows. CPU time is the virtual time that calls and busy waits have taken.
+    pub(super) fn time_of(&self, call: &Call, clock: u64) -> Result<u64, Errno> {
+        // A negative number has the id of a thread or a process: see `pthread_getcpuclockid(3)`.
+        let (id, is_thread) = match clock as i32 {
+            libc::CLOCK_PROCESS_CPUTIME_ID => (0, false),
+            libc::CLOCK_THREAD_CPUTIME_ID => (0, true),
+            clock @ ..0 => (!(clock >> 3), clock & 4 != 0),
+            ..=libc::CLOCK_TAI => return Ok(if is_wall(clock) { self.wall_ns() } else { self.now_ns }),
+            _ => return Err(Errno::EINVAL),
+        };
+        let used_ns = match is_thread {
+            true => self.threads.get(&if id == 0 { call.thread } else { id }).map(|thread| thread.cpu_ns),
+            false => self.processes.get(&if id == 0 { call.process } else { id }).map(|process| process.cpu_ns),
+        };
+        used_ns.ok_or(Errno::EINVAL)
+    }
+
     pub(super) fn read_clock(&self, call: &Call) -> Answer {
+        const TICK_NS: u64 = SECOND / 100;
         let ([a, b, ..], memory) = (call.arguments, call.memory);
         match call.number {
-            Sysno::clock_gettime | Sysno::clock_getres if a as i32 > libc::CLOCK_TAI => {
-                return Err(Errno::EINVAL.into());
-            }
-            // The clocks of CPU time run like the monotonic one.
-            Sysno::clock_gettime => {
-                memory.write_words(b, &timespec(if is_wall(a) { self.wall_ns() } else { self.now_ns }))?;
-            }
-            Sysno::clock_getres => memory.offer(b, &timespec(1))?,
+            Sysno::clock_gettime => memory.write_words(b, &timespec(self.time_of(call, a)?))?,
+            Sysno::clock_getres => self.time_of(call, a).and_then(|_| memory.offer(b, &timespec(1)))?,
             Sysno::gettimeofday => memory.offer(a, &timeval(self.wall_ns())).and(memory.offer(b, &[0]))?,
             Sysno::times => {
-                return Ok(memory.offer(a, &[0; 4]).map(|()| Outcome::Done((self.now_ns / (SECOND / 100)) as i64))?);
+                memory.offer(a, &[self.processes[&call.process].cpu_ns / TICK_NS, 0, 0, 0])?;
+                return Ok(Outcome::Done((self.now_ns / TICK_NS) as i64));
+            }
+            // The rest of `struct rusage` is zero, because real usage differs from run to run.
+            Sysno::getrusage => {
+                let used_ns = match a as i32 {
+                    libc::RUSAGE_SELF => self.processes[&call.process].cpu_ns,
+                    libc::RUSAGE_THREAD => self.threads[&call.thread].cpu_ns,
+                    libc::RUSAGE_CHILDREN => 0,
+                    _ => return Err(Errno::EINVAL.into()),
+                };
+                memory.write_words(b, &[&timeval(used_ns)[..], &[0; 16]].concat())?;
             }
             _ => {
                 let seconds = self.wall_ns() / SECOND;
                 return Ok(memory.offer(a, &[seconds]).map(|()| Outcome::Done(seconds as i64))?);
             }
         }
+        OK
+    }
+
+    /// `adjtimex`, with a `struct timex` at `at`. The clock claims to be synchronised, also while a fault has set it.
+    pub(super) fn describe_clock(&self, call: &Call, at: u64) -> Answer {
+        const MOST_ERROR_US: u64 = 1_000;
+        const TICK_US: u64 = 10_000;
+        if ![0, libc::ADJ_OFFSET_SS_READ].contains(&(call.memory.int(at)? as u32)) {
+            return Err(Errno::EPERM.into());
+        }
+        // The mode, offset, frequency, two errors, status, time constant, precision, tolerance, time and tick.
+        let head = [0, 0, 0, MOST_ERROR_US, MOST_ERROR_US, libc::STA_PLL as u64, 2, 1, 500 << 16];
+        call.memory.write_words(at, &[&head[..], &timeval(self.wall_ns()), &[TICK_US], &[0; 14]].concat())?;
         OK
     }
 
@@ -182,45 +222,6 @@ impl Kernel {
     /// A thread that yields mostly waits for another one, so it sleeps for a moment.
     pub(super) fn yield_turn(&self) -> Outcome {
         Outcome::Waits(On::Time.until(self.now_ns + SLACK_NS))
-    }
-
-    /// `alarm`, `setitimer` and `getitimer`. Computing takes no time, so timers of CPU time never expire.
-    pub(super) fn set_alarm(&mut self, call: &Call) -> Answer {
-        let ([a, b, c, ..], now_ns) = (call.arguments, self.now_ns);
-        let timer = |every_ns, in_ns: u64| {
-            if in_ns == 0 { Timer::OFF } else { Timer { next_ns: now_ns.saturating_add(in_ns), every_ns } }
-        };
-        let mut unused = Timer::OFF;
-        let is_real = call.number == Sysno::alarm || a as i32 == libc::ITIMER_REAL;
-        let alarm = if is_real { &mut self.process(call.process).alarm } else { &mut unused };
-        let old = alarm.describe(now_ns, timeval);
-        match call.number {
-            Sysno::alarm => {
-                *alarm = timer(0, u64::from(a as u32) * SECOND);
-                return Ok(Outcome::Done((old[2] + u64::from(old[3] >= 500_000 || old[2] == 0 && old[3] > 0)) as i64));
-            }
-            Sysno::getitimer => call.memory.write_words(b, &old)?,
-            _ => {
-                *alarm = if b == 0 {
-                    Timer::OFF
-                } else {
-                    timer(read_time(call, b, 1_000)?, read_time(call, b + 16, 1_000)?)
-                };
-                call.memory.offer(c, &old)?;
-            }
-        }
-        OK
-    }
-
-    /// Sends `SIGALRM` to the processes whose alarm is due.
-    pub(super) fn ring_alarms(&mut self) -> Result<(), Limit> {
-        let now_ns = self.now_ns;
-        let due =
-            |(id, process): (&Id, &mut super::Process)| (process.alarm.take_expirations(now_ns) > 0).then_some(*id);
-        while let Some(id) = self.processes.iter_mut().find_map(due) {
-            self.raise(id, None, libc::SIGALRM, Sender::KERNEL)?;
-        }
-        Ok(())
     }
 
     pub(super) fn create_timer(&mut self, call: &Call) -> Answer {

@@ -14,7 +14,7 @@ use super::interfaces::netlink_address;
 use super::packet_info::write_messages;
 use super::paths::Device;
 use super::polling::{READABLE, WRITABLE};
-use super::signals::Sender;
+use super::senders::Sender;
 use super::sockets::{error_of_send, write_address};
 use super::time::Wall;
 use super::{Kernel, Limit};
@@ -78,8 +78,8 @@ impl Kernel {
         if is_direct && bits % SECTOR != 0 && transfer.length() > 0 { Err(Errno::EINVAL) } else { Ok(()) }
     }
 
-    /// Of `sendmmsg` and `recvmmsg`, only the first message is transferred.
-    fn transfer(&self, call: &Call, is_read: bool) -> Result<Transfer, Error> {
+    /// Of `sendmmsg` and `recvmmsg`, it has the first message.
+    pub(super) fn transfer(&self, call: &Call, is_read: bool) -> Result<Transfer, Error> {
         use Sysno::{
             pread64, preadv, preadv2, pwrite64, pwritev, pwritev2, readv, recvfrom, recvmmsg, recvmsg, sendmmsg,
             sendmsg, sendto, writev,
@@ -133,16 +133,45 @@ impl Kernel {
         Ok(Outcome::Done(count as i64))
     }
 
+    /// `sendmmsg` and `recvmmsg`. An error after the first message only ends the call.
+    pub(super) fn transfer_several(&mut self, call: &Call) -> Answer {
+        let ([number, at, count, flags, timeout_at, _], is_read) = (call.arguments, call.number == Sysno::recvmmsg);
+        let waits_once = is_read && (flags as i32 & libc::MSG_WAITFORONE != 0 || timeout_at != 0);
+        self.file_of(call, number)?;
+        loop {
+            let done = self.thread(call.thread).messages;
+            let flags = flags | if done > 0 && waits_once { libc::MSG_DONTWAIT as u64 } else { 0 };
+            let one = Call { arguments: [number, at + done * (HEADER_BYTES + 8), 1, flags, 0, 0], ..*call };
+            let answer = match is_read {
+                _ if done == u64::from(count as u32).min(MOST_BUFFERS) => return Ok(Outcome::Done(done as i64)),
+                true => self.read(&one),
+                false => self.write(&one),
+            };
+            match (answer, self.threads.get_mut(&call.thread)) {
+                (Ok(Outcome::Done(_)), Some(thread)) => (thread.messages, thread.progress) = (done + 1, 0),
+                (Err(Error::Code(_)), _) if done > 0 => return Ok(Outcome::Done(done as i64)),
+                (other, _) => return other,
+            }
+        }
+    }
+
     pub(super) fn read(&mut self, call: &Call) -> Answer {
-        let transfer = self.transfer(call, true)?;
-        self.check_alignment(&transfer)?;
+        self.read_into(call, &self.transfer(call, true)?)
+    }
+
+    pub(super) fn read_into(&mut self, call: &Call, transfer: &Transfer) -> Answer {
+        // As in ext4, the end of a file comes before the check.
+        let position = transfer.position.unwrap_or(self.files[&transfer.file].position);
+        if Some(position) < self.length_of(transfer.file) {
+            self.check_alignment(transfer)?;
+        }
         let (has, progress) = (|flag| transfer.flags & flag != 0, self.thread(call.thread).progress);
         if has(libc::MSG_ERRQUEUE | libc::MSG_OOB) {
             return Err(Errno::EAGAIN.into());
         }
         let most = transfer.length() - progress;
         let (had_changed, messages) = (self.has_changed, self.packet_info(transfer.file));
-        let (bytes, Attached { sender, files }) = match self.take_bytes(&transfer, most.min(MOST_BYTES)) {
+        let (bytes, Attached { sender, files }) = match self.take_bytes(transfer, most.min(MOST_BYTES)) {
             Err(Error::Code(Errno::EAGAIN)) => {
                 self.has_changed = had_changed;
                 return self.wait_for(call, transfer.file, READABLE, transfer.flags);
@@ -193,7 +222,9 @@ impl Kernel {
                 ));
             }
             &mut Object::Signals(set, thread) => self.read_signal(thread, set, most)?,
-            &mut (Object::Stream { from: Some(channel), .. } | Object::Datagrams { inbox: channel, .. }) => {
+            &mut (Object::Stream { from: Some(channel), .. }
+            | Object::NamedPipe { channel, .. }
+            | Object::Datagrams { inbox: channel, .. }) => {
                 return Ok(self.channel(channel).read(most, is_peek)?);
             }
             Object::Directory(_) => return Err(Errno::EISDIR.into()),
@@ -238,9 +269,15 @@ impl Kernel {
     }
 
     pub(super) fn write(&mut self, call: &Call) -> Answer {
-        let transfer = self.transfer(call, false)?;
-        self.check_alignment(&transfer)?;
-        let is_stream = matches!(self.file(transfer.file).object, Object::Socket { .. } | Object::Stream { .. });
+        self.write_from(call, &self.transfer(call, false)?)
+    }
+
+    pub(super) fn write_from(&mut self, call: &Call, transfer: &Transfer) -> Answer {
+        self.check_alignment(transfer)?;
+        let is_stream = matches!(
+            self.file(transfer.file).object,
+            Object::Socket { .. } | Object::Stream { .. } | Object::NamedPipe { .. }
+        );
         let progress = self.thread(call.thread).progress;
         let mut bytes =
             vec![0; (transfer.length() - progress).min(if is_stream { MOST_STREAM_BYTES } else { MOST_BYTES })];
@@ -248,7 +285,7 @@ impl Kernel {
         for (at, count) in transfer.parts(progress, count) {
             call.memory.read_into(at, rest.split_off_mut(..count).unwrap_or_default())?;
         }
-        let count = match self.put_bytes(call, &transfer, &bytes) {
+        let count = match self.put_bytes(call, transfer, &bytes) {
             Err(Error::Code(Errno::EAGAIN))
                 if matches!(self.files[&transfer.file].object, Object::Datagrams { .. }) =>
             {
@@ -256,14 +293,14 @@ impl Kernel {
             }
             Err(Error::Code(Errno::EAGAIN)) => return self.wait_for(call, transfer.file, WRITABLE, transfer.flags),
             Err(Error::Code(_)) if progress > 0 => return Self::transferred(call, progress),
-            Err(error) => return self.fail_to_write(call, &transfer, error),
+            Err(error) => return self.fail_to_write(call, transfer, error),
             Ok(count) => count,
         };
         self.thread(call.thread).progress += count;
         if is_stream && progress + count < transfer.length() {
             return self.wait_for(call, transfer.file, WRITABLE, transfer.flags);
         }
-        self.end_write(call, &transfer, progress + count)
+        self.end_write(call, transfer, progress + count)
     }
 
     pub(super) fn fail_to_write(&mut self, call: &Call, transfer: &Transfer, error: Error) -> Answer {
@@ -331,11 +368,12 @@ impl Kernel {
                 }
                 Ok(count)
             }
-            &mut Object::Stream { to: Some(channel), .. } => {
+            &mut (Object::Stream { to: Some(channel), .. } | Object::NamedPipe { channel, .. }) => {
                 Ok(self.channel(channel).write(bytes, Attached { sender: None, files })?)
             }
             Object::Datagrams { .. } => self.send_datagram(call, (transfer.file, transfer.peer), bytes, files),
             &mut Object::Disk(inode) => {
+                self.make_room();
                 let at = if appends { self.disk.metadata(inode).length } else { transfer.position.unwrap_or(position) };
                 let count = match transfer.file_flags & libc::O_DIRECT {
                     0 => self.disk.write(inode, at, bytes),

@@ -1,13 +1,12 @@
 //! Unix sockets: streams, sequenced packets and datagrams. Their bytes go through [channels](super::channels).
 
-use std::io::ErrorKind;
-
 use nix::errno::Errno;
 
 use super::Kernel;
 use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::channels::Attached;
 use super::descriptors::{FileId, Object};
+use super::paths::Change;
 use super::scheduler::{NEVER, On};
 
 /// The beginning of a `sockaddr_un`, and all of it for a socket without a name.
@@ -105,9 +104,9 @@ impl Kernel {
             // Linux then chooses an abstract name of five hex digits: see "Autobind feature" in unix(7).
             new.name = format!("\0{:05x}", file.0 & 0xf_ffff).into_bytes();
         } else if new.is_path() {
-            new.inode = match self.disk.create_socket(&self.path_to_change(call, (libc::AT_FDCWD as u64, at + 2))?) {
-                Err(ErrorKind::AlreadyExists) => return Err(Errno::EADDRINUSE.into()),
-                created => Some(created?),
+            new.inode = match self.path_to_change(call, (libc::AT_FDCWD as u64, at + 2), Change::Makes) {
+                Err(Error::Code(Errno::EEXIST)) => return Err(Errno::EADDRINUSE.into()),
+                path => Some(self.disk.create_socket(&path?)?),
             };
         } else if self.bound_to(&new).is_some_and(|other| self.socket_type(other) == self.socket_type(file)) {
             return Err(Errno::EADDRINUSE.into());
@@ -131,7 +130,7 @@ impl Kernel {
         }
         if wanted.is_path() {
             wanted.inode =
-                Some(self.inode_to_change(call, (libc::AT_FDCWD as u64, at + 2)).map_err(|_| Errno::ENOENT)?);
+                Some(self.inode_to_change(call, (libc::AT_FDCWD as u64, at + 2), 0).map_err(|_| Errno::ENOENT)?);
         }
         match self.bound_to(&wanted) {
             Some(found) if self.socket_type(found) == self.socket_type(file) => Ok(found),

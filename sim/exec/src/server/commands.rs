@@ -7,7 +7,8 @@ use std::collections::VecDeque;
 use log::Level;
 
 use super::output::Output;
-use crate::cluster::{Machine, Role, Start, short_command};
+use super::tasks::{Tasks, describe_end};
+use crate::cluster::{Machine, Role, Start, Task};
 use crate::kernel::{Ending, Id, Kernel, Limit};
 
 /// The pause after a failure is a quarter of a timeout at first, and doubles. For a probe it does so at most this often.
@@ -26,7 +27,7 @@ enum Stage {
 #[derive(Default)]
 pub(super) struct Commands {
     /// Those that have not succeeded yet. The first is under way.
-    queue: VecDeque<(Stage, String, Option<Role>)>,
+    queue: VecDeque<(Stage, Task, Option<Role>)>,
     pub(super) job: Option<Id>,
     start_at_ns: u64,
     /// How often the first has failed, and the report of its last failure.
@@ -39,7 +40,7 @@ impl Commands {
     pub(super) fn of(machine: Machine<'_>, roles: &[Role]) -> Self {
         let (cluster, mut queue) = (machine.cluster, VecDeque::new());
         let mut add = |stage, commands: &[String], role: Option<&Role>| {
-            queue.extend(commands.iter().map(|command| (stage, command.clone(), role.cloned())));
+            queue.extend(commands.iter().map(|command| (stage, Task::Command(command.clone()), role.cloned())));
         };
         if matches!(cluster.start, Start::First | Start::SetUp) {
             add(Stage::Machine, &cluster.setup, None);
@@ -47,8 +48,8 @@ impl Commands {
             add(Stage::Cluster, if machine.node.0 == 0 { &cluster.cluster_setup } else { &[] }, None);
         }
         if matches!(cluster.start, Start::Saved | Start::SetUp) {
-            add(Stage::Probe, cluster.ready_command().cloned().as_slice(), None);
-            roles.iter().for_each(|role| add(Stage::Probe, role.ready.as_slice(), Some(role)));
+            queue.extend(cluster.ready_task().map(|task| (Stage::Probe, task.clone(), None)));
+            queue.extend(roles.iter().filter_map(|role| Some((Stage::Probe, role.ready.clone()?, Some(role.clone())))));
         }
         Self { queue, ..Self::default() }
     }
@@ -57,7 +58,7 @@ impl Commands {
     pub(super) fn checks(machine: Machine<'_>) -> Self {
         let own =
             machine.cluster.check.iter().filter(|check| machine.cluster.runs_on(check.nodes.as_ref(), machine.node));
-        Self { queue: own.map(|check| (Stage::Check, check.command.clone(), None)).collect(), ..Self::default() }
+        Self { queue: own.map(|check| (Stage::Check, check.task(), None)).collect(), ..Self::default() }
     }
 
     /// True until the servers may start.
@@ -78,22 +79,25 @@ impl Commands {
     }
 
     /// Starts the next command if that is due.
-    pub(super) fn advance(&mut self, machine: Machine<'_>, kernel: &mut Kernel) -> Result<(), Limit> {
+    pub(super) fn advance(
+        &mut self,
+        machine: Machine<'_>,
+        tasks: &mut Tasks,
+        kernel: &mut Kernel,
+    ) -> Result<(), Limit> {
         let is_due = self.deadline_ns().is_some_and(|at_ns| at_ns <= kernel.now_ns());
-        let Some((_, command, role)) = self.queue.front().filter(|_| is_due) else { return Ok(()) };
-        let (command, environment) = machine.with_role(role.as_ref()).command(command).map_err(Limit)?;
-        log::info!(target: "machine", "runs {}", command.join(" "));
-        let job = kernel.spawn(&command, &environment)?;
-        kernel.end_input(job);
+        let Some((_, task, role)) = self.queue.front().filter(|_| is_due) else { return Ok(()) };
+        let (job, words) = tasks.start((task, None), machine.with_role(role.as_ref()), kernel)?;
+        log::info!(target: "machine", "{words}");
         (self.job, self.output) = (Some(job), Output::default());
         Ok(())
     }
 
     pub(super) fn ended(&mut self, ending: Ending, timeout_ns: u64, kernel: &mut Kernel) -> Result<(), Limit> {
         self.job = None;
-        let Some(&(stage, ..)) = self.queue.front() else { return Ok(()) };
+        let Some(&(stage, ref task, _)) = self.queue.front() else { return Ok(()) };
         if ending != Ending::Code(0) {
-            let (text, is_check) = (format!("{} has ended {ending}", self.name()), stage == Stage::Check);
+            let (text, is_check) = (format!("{} {}", self.name(), describe_end(task, ending)), stage == Stage::Check);
             log::log!(target: "machine", if is_check && self.failures.0 == 0 { Level::Warn } else { Level::Info }, "{text}");
             let doublings = self.failures.0.min(if stage == Stage::Probe { DOUBLINGS_OF_PROBES } else { 20 });
             self.start_at_ns = kernel.now_ns() + ((timeout_ns / 4) << doublings);
@@ -114,14 +118,18 @@ impl Commands {
 
     /// The current command, for reports.
     fn name(&self) -> String {
-        let Some((stage, command, _)) = self.queue.front() else { return String::new() };
+        let Some((stage, task, _)) = self.queue.front() else { return String::new() };
         let key = match stage {
             Stage::Machine => "setup",
             Stage::Cluster => "cluster_setup",
             Stage::Probe => "ready",
             Stage::Check => "[[check]]",
         };
-        format!("the command {} of {key}", short_command(command))
+        format!(
+            "the {} {} of {key}",
+            if matches!(task, Task::Command(_)) { "command" } else { "request" },
+            task.title()
+        )
     }
 
     /// What keeps the machine from being ready, if a command does.

@@ -196,7 +196,7 @@ pub(super) fn export(drive: &Drive, folder: &Path) -> io::Result<()> {
                 file.set_len(disk.metadata(inode).length)?;
                 disk.parts(inode).iter().try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
             }
-            FileKind::Socket => {}
+            FileKind::Socket | FileKind::Pipe => {}
             // A real link could lead to the user's files.
             _ => fs::write(path, format!("a symbolic link to {}\n", disk.link_target(inode).unwrap_or_default()))?,
         }

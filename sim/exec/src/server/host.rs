@@ -23,6 +23,7 @@ use super::raft_lines::{LOGGED, RaftLines, log_file_of};
 use super::reports::Reports;
 use super::service::{Change, Service};
 use super::storms::{Storms, add_demand};
+use super::tasks::Tasks;
 use super::{BOOT_NS, Feature, Message, Server};
 use crate::cluster::{Cluster, Machine, Protocol, Role, Start};
 use crate::kernel::{Holds, Id, JobEnd, Kernel, Limit, Notice};
@@ -91,6 +92,7 @@ pub(super) struct Host {
     pub(super) commands: Commands,
     pub(super) operations: Operations,
     leader: LeaderProbe,
+    tasks: Tasks,
     raft_lines: RaftLines,
     /// Decides when the operations run.
     seed: u64,
@@ -124,6 +126,7 @@ impl Host {
             clients: Clients::new(Maelstrom::new(place.node, boots), choice),
             operations: Operations::of(machine),
             leader: LeaderProbe::default(),
+            tasks: Tasks::default(),
             raft_lines: RaftLines::default(),
             seed,
             announce_at_ns: place.cluster.0.moves.then_some(0),
@@ -202,7 +205,7 @@ impl Host {
                 if !self.aims_operations_at(calls) {
                     self.operations.hasten(self.kernel.now_ns(), self.place.cluster.0.timeout.0);
                 }
-                self.leader.await_call((calls, nth), self.place.machine(), &mut self.kernel)?;
+                self.leader.await_call((calls, nth), self.place.machine(), &mut self.tasks, &mut self.kernel)?;
             }
             MachineEvent::Begins(Fault::HoldThreads { one_in, longest_ns, .. }) => {
                 self.kernel.sites.holds = Some(Holds::new(one_in, longest_ns));
@@ -242,7 +245,7 @@ impl Host {
                 self.end_faults(&|_| true);
                 self.kernel.release_threads();
                 self.kernel.end_backlog(0);
-                self.leader.stop(&mut self.kernel)?;
+                self.leader.stop(&mut self.tasks, &mut self.kernel)?;
                 self.operations.end();
                 self.clients.is_healed = true;
                 if !matches!(event, MachineEvent::Quiet) {
@@ -290,10 +293,15 @@ impl Host {
         }
         self.take_input(input, out)?;
         self.do_what_is_due(out)?;
-        self.run_processes(now_ns)?;
+        let (limit, job) = (self.run_processes(now_ns).err(), self.kernel.current_job());
+        self.tasks.advance(&mut self.kernel);
         for notice in std::mem::take(&mut self.kernel.notices) {
             self.note_coverage(&notice);
             self.take_notice(notice, out)?;
+        }
+        if let Some(Limit(text)) = limit {
+            let lines = job.and_then(|job| self.output_of(job)).map(|output| output.for_limit());
+            return Err(Limit(text + &lines.unwrap_or_default()).into());
         }
         self.raft_lines.note_ends(&self.services);
         self.note_work_of_commands();
@@ -387,8 +395,9 @@ impl Host {
                 _ => {}
             }
         }
-        self.commands.advance(machine, &mut self.kernel)?;
-        self.operations.advance(machine, &mut self.kernel)?;
+        self.commands.advance(machine, &mut self.tasks, &mut self.kernel)?;
+        self.operations.advance(machine, &mut self.tasks, &mut self.kernel)?;
+        self.tasks.advance(&mut self.kernel);
         if self.announce_at_ns.take_if(|at_ns| *at_ns <= now_ns).is_some() {
             self.announce_at_ns = Some(now_ns + ANNOUNCE_NS);
             let others = (0..machine.addresses.len() as u8).map(NodeId).filter(|node| *node != machine.node);
@@ -420,6 +429,7 @@ impl Host {
             self.clients.deadline_ns(),
             self.commands.deadline_ns(),
             self.operations.deadline_ns(),
+            self.tasks.deadline_ns(),
             self.announce_at_ns,
             stop_ns,
             self.services.iter().filter_map(Service::report_due_ns).min(),
@@ -463,6 +473,7 @@ impl Host {
             Notice::Line { job, is_error, text, is_cut } => {
                 let prefix = role_of(job).filter(|_| self.services.len() > 1).map_or(String::new(), |name| name + ": ");
                 if is_error || !self.take_output(job, &text, out)? {
+                    let text = self.kernel.moved().shown(text);
                     let fact = if is_error { MachineFact::Stderr } else { MachineFact::Stdout };
                     fact.log(&(prefix + &text));
                     let now_ns = self.kernel.now_ns();
@@ -475,7 +486,7 @@ impl Host {
                 self.raft_lines.take(job, text, is_cut, &self.services);
             }
             Notice::Text { job, sink, text } => {
-                let now_ns = self.kernel.now_ns();
+                let (text, now_ns) = (self.kernel.moved().shown(text), self.kernel.now_ns());
                 if self.commands.job == Some(job) || self.operations.has(job) || self.leader.has(job) {
                     self.reports_of_commands.entry(job).or_default().add(sink, &text, now_ns);
                 } else if let Some(output) = self.output_of(job) {

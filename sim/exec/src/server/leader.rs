@@ -5,6 +5,7 @@ use sim::__private::stated_leader;
 use sim::faults::Calls;
 use sim::subject::sometimes_named;
 
+use super::tasks::Tasks;
 use crate::cluster::Machine;
 use crate::kernel::{Ending, Id, Kernel, Limit};
 
@@ -23,15 +24,14 @@ impl LeaderProbe {
         &mut self,
         (calls, nth): (Calls, u32),
         machine: Machine<'_>,
+        tasks: &mut Tasks,
         kernel: &mut Kernel,
     ) -> Result<(), Limit> {
-        self.stop(kernel)?;
+        self.stop(tasks, kernel)?;
         match &machine.cluster.leader {
             _ if machine.cluster.is_client(machine.node) => {}
-            Some(command) if calls == Calls::OfLeader => {
-                let (command, environment) = machine.command(command).map_err(Limit)?;
-                let job = kernel.spawn(&command, &environment)?;
-                kernel.end_input(job);
+            Some(task) if calls == Calls::OfLeader => {
+                let (job, _) = tasks.start((task, None), machine, kernel)?;
                 sometimes_named(false, SUCCESS);
                 self.running = Some((job, nth));
             }
@@ -44,9 +44,9 @@ impl LeaderProbe {
     }
 
     /// The machine counts no more calls.
-    pub(super) fn stop(&mut self, kernel: &mut Kernel) -> Result<(), Limit> {
+    pub(super) fn stop(&mut self, tasks: &mut Tasks, kernel: &mut Kernel) -> Result<(), Limit> {
         kernel.sites.awaited = None;
-        self.running.take().map_or(Ok(()), |(job, _)| kernel.signal_job(job, libc::SIGKILL))
+        self.running.take().map_or(Ok(()), |(job, _)| tasks.kill(job, kernel))
     }
 
     pub(super) fn has(&self, job: Id) -> bool {

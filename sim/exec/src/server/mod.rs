@@ -3,7 +3,7 @@
 //! | Concern | Files |
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
-//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs`, `raft_lines.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs`, `raft_lines.rs` |
 //! | Requests | `clients.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
@@ -28,6 +28,7 @@ mod reports;
 mod service;
 mod set_up;
 mod storms;
+mod tasks;
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -140,7 +141,10 @@ impl Server {
             cpus: cluster.cpus(),
             timer_slack_ns: cluster.timer_slack.map_or(0, |time| time.0),
             shared: cluster.shared_paths(),
-            moved: cluster.moved.clone(),
+            moved: cluster.view.clone(),
+            path: cluster.real_path(),
+            has_all_files: cluster.is_portable(),
+            busy_wait_step_ns: cluster.busy_wait_step_ns(),
             longest_computation_ns: cluster.longest_computation.map_or(LONGEST_COMPUTATION_NS, |time| time.0),
             has_write_back: cluster.file_system == FileSystemKind::Ext4,
         };

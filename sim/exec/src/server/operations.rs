@@ -5,7 +5,8 @@ use sim::Choice;
 use sim::choices::Choices;
 use sim::subject::sometimes_named;
 
-use crate::cluster::{Machine, OwnOperation};
+use super::tasks::{Tasks, describe_end};
+use crate::cluster::{Machine, OwnOperation, Task};
 use crate::kernel::{Ending, Id, Kernel, Limit};
 
 /// The defaults of `every` and `within`, in timeouts.
@@ -16,7 +17,7 @@ const HASTENED_IN_TIMEOUTS: u64 = 4;
 
 /// Times are on the machine's monotonic clock.
 struct Operation {
-    command: String,
+    task: Task,
     title: String,
     every_ns: u64,
     within_ns: u64,
@@ -37,7 +38,7 @@ impl Operations {
         let (cluster, timeout_ns) = (machine.cluster, machine.cluster.timeout.0);
         let own = cluster.operation.iter().filter(|own| cluster.runs_on(own.nodes.as_ref(), machine.node));
         let operation = |own: &OwnOperation| Operation {
-            command: own.command.clone(),
+            task: own.task(),
             title: own.title(),
             every_ns: own.every.map_or(EVERY_IN_TIMEOUTS * timeout_ns, |time| time.0),
             within_ns: own.within.map_or(WITHIN_IN_TIMEOUTS * timeout_ns, |time| time.0),
@@ -81,7 +82,12 @@ impl Operations {
     }
 
     /// Starts and kills those that are due.
-    pub(super) fn advance(&mut self, machine: Machine<'_>, kernel: &mut Kernel) -> Result<(), Limit> {
+    pub(super) fn advance(
+        &mut self,
+        machine: Machine<'_>,
+        tasks: &mut Tasks,
+        kernel: &mut Kernel,
+    ) -> Result<(), Limit> {
         let now_ns = kernel.now_ns();
         for place in 0..self.all.len() {
             let operation = &mut self.all[place];
@@ -89,14 +95,12 @@ impl Operations {
                 _ if operation.due_ns.is_none_or(|due_ns| due_ns > now_ns) => {}
                 Some(job) => {
                     log::info!(target: "machine", "the operation {} is killed", operation.title);
-                    kernel.signal_job(job, libc::SIGKILL)?;
+                    tasks.kill(job, kernel)?;
                     self.schedule(place, false, now_ns);
                 }
                 None => {
-                    let (command, environment) = machine.command(&operation.command).map_err(Limit)?;
-                    MachineFact::Operation.log(&format!("runs {}", command.join(" ")));
-                    let job = kernel.spawn(&command, &environment)?;
-                    kernel.end_input(job);
+                    let (job, words) = tasks.start((&operation.task, Some(operation.within_ns)), machine, kernel)?;
+                    MachineFact::Operation.log(&words);
                     (operation.job, operation.due_ns) = (Some(job), Some(now_ns + operation.within_ns));
                 }
             }
@@ -107,7 +111,8 @@ impl Operations {
     /// Called when any job has ended.
     pub(super) fn ended(&mut self, job: Id, ending: Ending, now_ns: u64) {
         if let Some(place) = self.all.iter().position(|operation| operation.job == Some(job)) {
-            log::info!(target: "machine", "the operation {} has ended {ending}", self.all[place].title);
+            let Operation { title, task, .. } = &self.all[place];
+            log::info!(target: "machine", "the operation {title} {}", describe_end(task, ending));
             self.schedule(place, ending == Ending::Code(0), now_ns);
         }
     }

@@ -162,6 +162,11 @@ impl Output {
         format!("{text}{head}{}", self.last_lines())
     }
 
+    /// Further lines for the report of a limit that the process has met.
+    pub(super) fn for_limit(&self) -> String {
+        if self.lines.is_empty() { String::new() } else { self.below("") }
+    }
+
     fn last_lines(&self) -> String {
         quoted(self.lines.range(self.lines.len().saturating_sub(SHOWN)..).map(|line| line.text.as_str()))
     }

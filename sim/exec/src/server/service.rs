@@ -130,7 +130,7 @@ impl Service {
         let command =
             further.into_iter().flatten().fold(command.clone(), |command, arguments| command + "\n" + arguments);
         let (command, environment) = machine.with_role(Some(role)).command(&command).map_err(Limit)?;
-        log::info!(target: "machine", "starts {}", command.join(" "));
+        log::info!(target: "machine", "starts {}", kernel.moved().shown(command.join(" ")));
         let job = kernel.spawn(&command, &environment)?;
         kernel.mark_as_server(job, &role.name);
         // The previous start may have been killed just after a report.

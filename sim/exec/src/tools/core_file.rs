@@ -15,6 +15,7 @@ const PAGE: u64 = 4_096;
 const HEADER_BYTES: u16 = 64;
 const SEGMENT_HEADER_BYTES: u16 = 56;
 const NT_FILE: i32 = 0x4649_4c45;
+const NT_SIGINFO: i32 = 0x5349_4749;
 
 /// gdb begins in `thread`. `signal` is 0 if the process has not crashed. Pages of zeros take no room on the disk.
 pub(super) fn write(path: &Path, kernel: &Kernel, process: &ServerProcess, thread: Id, signal: i32) -> io::Result<()> {
@@ -23,6 +24,12 @@ pub(super) fn write(path: &Path, kernel: &Kernel, process: &ServerProcess, threa
     let mut notes = note(libc::NT_PRPSINFO, &process_info(process, tracee));
     for id in [thread].into_iter().chain(kernel.live_threads(process.id).into_iter().filter(|id| *id != thread)) {
         notes.extend(thread_notes(kernel, id, signal).map_err(|Limit(problem)| io::Error::other(problem))?);
+        if id == thread && signal != 0 {
+            // A signal that was sent ends a process without a real one.
+            let mut details = tracee.signal_details().filter(|details| details[0] as i32 == signal).unwrap_or_default();
+            details[0] = signal as u64;
+            notes.extend(note(NT_SIGINFO, &bytes_of(&details)));
+        }
     }
     notes.extend(note(libc::NT_AUXV, &fs::read(tracee.proc_file("auxv"))?));
     notes.extend(note(NT_FILE, &mapped_files(&segments)));
@@ -34,11 +41,14 @@ pub(super) fn write(path: &Path, kernel: &Kernel, process: &ServerProcess, threa
     head.extend(bytes_of(&[libc::PT_NOTE.into(), notes_at, 0, 0, notes.len() as u64, 0, 4]));
     let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
     let mut at = (notes_at + notes.len() as u64).next_multiple_of(PAGE);
-    for (Region { addresses, access, .. }, stored) in &segments {
+    for (region @ Region { addresses, access, .. }, stored) in &segments {
         let flags = access.bytes().take(3).fold(0, |flags, letter| flags << 1 | u64::from(letter != b'-'));
         let (kind, length) = (u64::from(libc::PT_LOAD) | flags << 32, addresses.end - addresses.start);
         head.extend(bytes_of(&[kind, at, addresses.start, 0, *stored, length, PAGE]));
-        for offset in (0..*stored).step_by(PAGE as usize) {
+        // Only a shared mapping has the holes of its file.
+        let data = kernel.data_in(region).filter(|_| *stored > 0 && access.ends_with('s'));
+        let data = data.unwrap_or_else(|| std::iter::once(0..*stored).collect());
+        for offset in data.into_iter().flat_map(|part| part.step_by(PAGE as usize)) {
             if let Ok(page) = tracee.memory().array(addresses.start + offset)
                 && page != [0; PAGE as usize]
             {

@@ -9,7 +9,7 @@ use super::{Ended, Reply, Request, http, redis};
 use crate::cluster::{Machine, Protocol, Workload};
 
 /// A longer reply is given up.
-const LONGEST_REPLY: usize = 16 << 20;
+pub(super) const LONGEST_REPLY: usize = 16 << 20;
 /// A machine keeps at most so many unused connections to a server.
 const MOST_IDLE: usize = 12;
 /// A request follows at most so many redirects.
@@ -84,15 +84,7 @@ impl Connections {
             network.close(socket);
         }
         let idle = self.idle.iter().rposition(|(to, _)| *to == server).map(|place| self.idle.remove(place).1);
-        let socket = idle.unwrap_or_else(|| {
-            let socket = connect(network, server, now_ns);
-            // Only a server on the same machine can have refused yet.
-            if !network.readiness(socket).has_error {
-                return socket;
-            }
-            network.close(socket);
-            connect(network, SocketAddrV4::new(Ipv4Addr::LOCALHOST, server.port()), now_ns)
-        });
+        let socket = idle.unwrap_or_else(|| connect(network, server, now_ns));
         let (workload, redirect) = (&machine.cluster.workload, &redirects.0);
         let (question, body_at) = match workload.protocol {
             Protocol::Redis => (redis::request(request.command(), workload, redirect.is_asking), None),
@@ -155,11 +147,7 @@ impl Redirect {
     /// Where it leads, if it has come from `server`. `None` if no machine has the name.
     fn address(&self, machine: Machine<'_>, server: SocketAddrV4) -> Option<SocketAddrV4> {
         let (host, port) = self.server.as_ref()?;
-        let address = match host.as_str() {
-            "" => *server.ip(),
-            "localhost" => Ipv4Addr::LOCALHOST,
-            host => host.parse().ok().or_else(|| Some(machine.address_of(machine.node_named(host)?)))?,
-        };
+        let address = if host.is_empty() { *server.ip() } else { machine.address_named(host)? };
         Some(SocketAddrV4::new(address, *port))
     }
 
@@ -174,7 +162,18 @@ impl Redirect {
     }
 }
 
-fn connect(network: &mut Network, server: SocketAddrV4, now_ns: u64) -> SocketId {
+/// A server on the same machine may listen only on its loopback address.
+pub(super) fn connect(network: &mut Network, server: SocketAddrV4, now_ns: u64) -> SocketId {
+    let socket = connect_to(network, server, now_ns);
+    // Only a server on the same machine can have refused yet.
+    if !network.readiness(socket).has_error {
+        return socket;
+    }
+    network.close(socket);
+    connect_to(network, SocketAddrV4::new(Ipv4Addr::LOCALHOST, server.port()), now_ns)
+}
+
+fn connect_to(network: &mut Network, server: SocketAddrV4, now_ns: u64) -> SocketId {
     let socket = network.open_tcp();
     // The first write returns any error.
     let _ = network.connect(socket, server, now_ns);

@@ -14,10 +14,12 @@ use std::fmt;
 
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::subject::RequestId;
+use sim::subject::servers::note_foreign_value;
 use sim::workload::{self, Action, Call, Step};
 use sim::{Choice, NodeId};
 
 pub(crate) use self::connections::Connections;
+pub(crate) use self::http::Fetch;
 pub(crate) use self::maelstrom::{Maelstrom, Printed};
 pub(crate) use self::program::Programs;
 
@@ -25,6 +27,8 @@ use crate::cluster::{Operation, Workload};
 
 /// Values are numbers, padded with this.
 const PADDING: char = '_';
+/// Reports show so much of a value that no client wrote.
+const SHOWN_BYTES: usize = 48;
 /// A value of a register is the number of its client times this, plus the number of its request.
 const VALUES_OF_A_CLIENT: u64 = 10_000_000;
 /// The share of requests that read a key which is not hot.
@@ -175,7 +179,6 @@ fn padded(number: &str, workload: &Workload) -> String {
 
 /// Says how `value` differs from those that clients write. The checker knows only its hash.
 fn damage_in(value: &[u8], workload: &Workload) -> String {
-    const SHOWN_BYTES: usize = 12;
     let digits = value.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let whole = digits + value[digits..].iter().take_while(|byte| **byte == PADDING as u8).count();
     let mut text = format!("a read finds a value of {} bytes that no client wrote", value.len());
@@ -222,10 +225,14 @@ impl Answer {
         let text = String::from_utf8_lossy(value);
         let number = text.trim_end_matches(PADDING);
         let is_padded = padded(number, workload) == text;
+        let found = if is_padded { number.to_owned() } else { format!("{number} in {} bytes", value.len()) };
         if !is_padded || number.parse::<u64>().is_err() {
             log::warn!(target: "machine", "{}", damage_in(value, workload));
+            let shown = &value[..value.len().min(SHOWN_BYTES)];
+            let end = if shown.len() < value.len() { format!("... ({} bytes)", value.len()) } else { String::new() };
+            note_foreign_value(Value::of(found.as_bytes()), format!("\"{}\"{end}", shown.escape_ascii()));
         }
-        Self::Found(Some(if is_padded { number.to_owned() } else { format!("{number} in {} bytes", value.len()) }))
+        Self::Found(Some(found))
     }
 
     /// The same for a workload. No client writes 0, so that stands for a value that is no number.

@@ -18,6 +18,7 @@ int main(void) {
     REFUSED(capset, EPERM);
     REFUSED(settimeofday, EPERM);
     REFUSED(clock_settime, EPERM);
+    REFUSED(sethostname, EPERM);
 
     REFUSED(getxattr, EOPNOTSUPP);
     REFUSED(lgetxattr, EOPNOTSUPP);
@@ -28,6 +29,9 @@ int main(void) {
     REFUSED(listxattr, EOPNOTSUPP);
     REFUSED(llistxattr, EOPNOTSUPP);
     REFUSED(flistxattr, EOPNOTSUPP);
+    REFUSED(removexattr, EOPNOTSUPP);
+    REFUSED(lremovexattr, EOPNOTSUPP);
+    REFUSED(fremovexattr, EOPNOTSUPP);
 
     REFUSED(clone3, ENOSYS);
     REFUSED(rseq, ENOSYS);
@@ -47,4 +51,19 @@ int main(void) {
     REFUSED(mincore, ENOSYS);
     REFUSED(perf_event_open, ENOSYS);
     REFUSED(sched_getattr, ENOSYS);
+    REFUSED(migrate_pages, ENOSYS);
+    REFUSED(move_pages, ENOSYS);
+    REFUSED(semget, ENOSYS);
+    REFUSED(msgget, ENOSYS);
+    REFUSED(mq_open, ENOSYS);
+    REFUSED(mq_unlink, ENOSYS);
+    REFUSED(add_key, ENOSYS);
+    REFUSED(request_key, ENOSYS);
+    REFUSED(keyctl, ENOSYS);
+    REFUSED(quotactl, ENOSYS);
+    REFUSED(acct, ENOSYS);
+    REFUSED(syslog, ENOSYS);
+    REFUSED(get_robust_list, ENOSYS);
+    REFUSED(modify_ldt, ENOSYS);
+    CHECK(syscall(1000) == -1 && errno == ENOSYS);
 }

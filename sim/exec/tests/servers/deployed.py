@@ -26,6 +26,8 @@ def carry_out(method, key, body):
         return "500 Broken", ""
     if socket.gethostname() != "n1":
         return f"307 Elsewhere\r\nLocation: http://n1:80/{key}", ""
+    if key == "status":
+        return "200 OK", "n1 leads"
     if method == "GET":
         return ("200 OK", open(key).read()) if os.path.exists(key) else ("404 Absent", "")
     if method == "DELETE":
@@ -84,7 +86,9 @@ def serve(connection):
         length = int(head.lower().partition("content-length:")[2].split()[0]) if is_whole and "PUT" in head else 0
         if is_whole and (len(body) >= length or "one-read" in HABITS):
             method, path, _ = head.split(maxsplit=2)
-            if "caches" in HABITS and method == "GET":
+            if "wants-token" in HABITS and "X-Token: abc" not in head:
+                status, text = "403 Forbidden", ""
+            elif "caches" in HABITS and method == "GET":
                 status, text = read_through_cache(path[1:])
             else:
                 with LOCK:

@@ -91,11 +91,28 @@ static void timers(void) {
     }
 }
 
+// A bug of a server: it reuses its buffer before it has the event of the write.
+static void reuse_buffer(void) {
+    static char block[4096] __attribute__((aligned(4096))) = "first";
+    aio_context_t context = 0;
+    int file = QUIET(open, "log", O_RDWR | O_CREAT | O_DIRECT, 0644);
+    struct iocb one = {.aio_lio_opcode = IOCB_CMD_PWRITE, 0, file, (long)block, sizeof block}, *all = &one;
+    QUIET(write, file, block, sizeof block);
+    QUIET(io_setup, 1, &context);
+    QUIET(io_submit, context, 1, &all);
+    strcpy(block, "reused");
+    QUIET(close, file);
+    QUIET(io_getevents, context, 1, 1, buffer, NULL);
+    QUIET(read, QUIET(open, "log", O_RDONLY), EMPTY, 9);
+    say("%s", buffer);
+}
+
 int main(int count, char **arguments) {
     if (IS("socket")) sockets();
     else if (IS("broadcast")) broadcast();
     else if (IS("append")) append();
     else if (IS("nowait")) write_without_waiting();
+    else if (IS("in-flight")) reuse_buffer();
     else if (IS("timers")) timers();
     else store(arguments);
 }

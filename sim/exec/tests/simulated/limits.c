@@ -55,7 +55,7 @@ int main(int count, char **arguments) {
     if (IS("for-ever")) for (;;) {}
     if (IS("counter")) for (volatile long round = 0;; round++) {}
     if (IS("computation")) count_without_registers();
-    if (IS("unknown")) QUIET(msgget, -1, 0);
+    if (IS("unknown")) say("last words"), QUIET(msgsnd, -1, 0);
     if (IS("optional")) _exit(syscall(SYS_inotify_init) < 0);
     if (IS("recovers")) syscall(SYS_inotify_init), say("inotify is not supported"), fail_much_later();
     if (IS("falls-back")) syscall(SYS_inotify_init), nap(2000), _exit(1);

@@ -17,10 +17,9 @@ impl Network {
         let is_its_own = |connection: &Connection| {
             (connection.local, connection.remote) == (packet.to, packet.from) && connection.state != State::Closed
         };
-        let found = self
-            .sockets
-            .iter_mut()
-            .find_map(|(id, socket)| Some((*id, socket.connection().filter(|connection| is_its_own(connection))?)));
+        let found =
+            self.sockets.iter().find(|(_, socket)| matches!(&socket.role, Role::Stream(its) if is_its_own(its)));
+        let found = found.map(|(id, _)| *id).and_then(|id| Some((id, self.sockets.change(id).connection()?)));
         match found {
             Some((id, connection)) if connection.owns(header) => self.deliver_segment(id, header, packet.bytes, now_ns),
             // If the peer has forgotten the old connection, it answers this with a reset (RFC 5961).
@@ -58,7 +57,7 @@ impl Network {
 
     fn deliver_segment(&mut self, id: SocketId, header: Header, bytes: Vec<u8>, now_ns: u64) {
         let is_full = self.sockets[&id].listener.is_some_and(|listener| self.has_full_backlog(listener));
-        let Some(Socket { role: Role::Stream(connection), listener, .. }) = self.sockets.get_mut(&id) else { return };
+        let Socket { role: Role::Stream(connection), listener, .. } = self.sockets.change(id) else { return };
         let was_open = connection.state == State::Open;
         // Other handshakes have filled the backlog since the SYN. The peer replies to the next SYN-ACK again.
         if is_full && !was_open && !matches!(header.kind, Kind::Syn | Kind::Reset(_)) {
@@ -117,22 +116,27 @@ impl Network {
     }
 
     fn transmit(&mut self, is_local: bool, now_ns: u64) {
-        let mut unwanted = Vec::new();
-        for (id, socket) in &mut self.sockets {
-            let Role::Stream(connection) = &mut socket.role else { continue };
-            connection.resize_buffers(&socket.options);
-            if connection.is_local == is_local {
-                connection.transmit(&socket.options, now_ns, &mut self.choice, &mut self.unsent);
+        self.sockets.ring(now_ns);
+        let mut next = self.sockets.pending.first().copied();
+        while let Some(id) = next {
+            next = self.sockets.pending.range(SocketId(id.0 + 1)..).next().copied();
+            let Socket { role: Role::Stream(connection), options, listener, .. } = self.sockets.change(id) else {
+                self.sockets.settle(id);
+                continue;
+            };
+            connection.resize_buffers(options);
+            let is_its_turn = connection.is_local == is_local;
+            if is_its_turn {
+                connection.transmit(options, now_ns, &mut self.choice, &mut self.unsent);
             }
-            if connection.state == State::Closed && (connection.is_orphan || socket.listener.is_some()) {
-                unwanted.push((*id, socket.listener));
-            }
-        }
-        for (id, listener) in unwanted {
+            let listener = *listener;
+            let is_unwanted = connection.state == State::Closed && (connection.is_orphan || listener.is_some());
             let is_ready =
                 |listener| matches!(&self.sockets[&listener].role, Role::Listener { ready, .. } if ready.contains(&id));
-            if !listener.is_some_and(is_ready) {
-                self.sockets.remove(&id);
+            if is_unwanted && !listener.is_some_and(is_ready) {
+                self.sockets.remove(id);
+            } else if is_its_turn {
+                self.sockets.settle(id);
             }
         }
     }
@@ -140,10 +144,6 @@ impl Network {
     /// When [`take_packets`](Self::take_packets) must be called again, if nothing else happens.
     #[must_use]
     pub fn deadline_ns(&self) -> Option<u64> {
-        let deadline_ns = |socket: &Socket| match &socket.role {
-            Role::Stream(connection) => connection.deadline_ns(&socket.options),
-            _ => None,
-        };
-        self.sockets.values().filter_map(deadline_ns).min()
+        self.sockets.deadline_ns()
     }
 }

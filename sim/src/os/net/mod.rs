@@ -4,6 +4,7 @@ mod delivery;
 mod ipv6;
 mod packet;
 mod ports;
+mod table;
 mod tcp;
 mod udp;
 
@@ -15,6 +16,7 @@ pub use self::packet::Packet;
 
 use self::packet::ResetCause;
 use self::ports::Claim;
+use self::table::Table;
 use self::tcp::{Connection, State};
 use self::udp::Udp;
 use crate::base::Choice;
@@ -105,6 +107,8 @@ struct Socket {
     listener: Option<SocketId>,
     /// Without those of its connection.
     wakeups: u64,
+    /// The time under which the [`Table`] has it.
+    timer_ns: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -126,7 +130,7 @@ enum Role {
 #[derive(Clone, Debug)]
 pub struct Network {
     address: Ipv4Addr,
-    sockets: BTreeMap<SocketId, Socket>,
+    sockets: Table,
     created: u64,
     unsent: Vec<Packet>,
     choice: Choice,
@@ -148,7 +152,7 @@ impl Network {
     pub fn new(address: Ipv4Addr, choice: Choice) -> Self {
         Self {
             address,
-            sockets: BTreeMap::new(),
+            sockets: Table::default(),
             created: 0,
             unsent: Vec::new(),
             choice,
@@ -198,7 +202,7 @@ impl Network {
     }
 
     fn socket(&mut self, id: SocketId) -> &mut Socket {
-        self.sockets.get_mut(&id).expect("the socket is not closed")
+        self.sockets.change(id)
     }
 
     fn is_own(&self, address: Ipv4Addr) -> bool {
@@ -320,9 +324,10 @@ impl Network {
     fn stop_listening(&mut self, id: SocketId) {
         let socket = self.socket(id);
         (socket.role, socket.wakeups) = (Role::Unconnected, socket.wakeups + 1);
-        for (_, mut waiting) in self.sockets.extract_if(.., |_, socket| socket.listener == Some(id)) {
-            self.unsent
-                .extend(waiting.connection().and_then(|connection| connection.abort(ResetCause::ListenerClosed)));
+        for id in self.sockets.ids_of(|socket| socket.listener == Some(id)) {
+            let mut waiting = self.sockets.remove(id);
+            let connection = waiting.as_mut().and_then(Socket::connection);
+            self.unsent.extend(connection.and_then(|connection| connection.abort(ResetCause::ListenerClosed)));
         }
     }
 
@@ -330,7 +335,7 @@ impl Network {
     /// [`resets_at_close`](SocketOptions::resets_at_close), only those leave that the peer has room for, and a reset
     /// follows.
     pub fn close(&mut self, id: SocketId) {
-        let socket = self.sockets.get_mut(&id).expect("the socket is not closed");
+        let socket = self.sockets.change(id);
         let resets = socket.options.resets_at_close;
         match &mut socket.role {
             Role::Stream(connection) if connection.state == State::Open && connection.unread() == 0 && !resets => {
@@ -348,7 +353,7 @@ impl Network {
             Role::Listener { .. } => self.stop_listening(id),
             _ => {}
         }
-        self.sockets.remove(&id);
+        self.sockets.remove(id);
         self.memberships.retain(|(member, _)| *member != id);
     }
 
@@ -356,8 +361,7 @@ impl Network {
     #[cfg(feature = "io")]
     pub(crate) fn close_all(&mut self) {
         let is_open = |socket: &Socket| !matches!(&socket.role, Role::Stream(connection) if connection.is_orphan);
-        let open = self.sockets.iter().filter(|(_, socket)| socket.listener.is_none() && is_open(socket));
-        for id in open.map(|(id, _)| *id).collect::<Vec<_>>() {
+        for id in self.sockets.ids_of(|socket| socket.listener.is_none() && is_open(socket)) {
             self.close(id);
         }
     }
@@ -365,8 +369,11 @@ impl Network {
     /// Resets the established connections with the machines for which `is_hit` is true.
     #[cfg(feature = "io")]
     pub(crate) fn reset_connections(&mut self, is_hit: &dyn Fn(Ipv4Addr) -> bool) {
-        for connection in self.sockets.values_mut().filter_map(Socket::connection) {
-            if connection.state == State::Open && is_hit(*connection.remote.ip()) {
+        for id in self.sockets.ids_of(|_| true) {
+            if let Some(connection) = self.sockets.change(id).connection()
+                && connection.state == State::Open
+                && is_hit(*connection.remote.ip())
+            {
                 self.unsent.extend(connection.abort(ResetCause::Fault));
             }
         }
@@ -425,6 +432,22 @@ impl Network {
         }
     }
 
+    /// False if the [readiness](Self::readiness) of a socket is as at the last [`forget_changes`](Self::forget_changes).
+    #[must_use]
+    pub fn may_have_changed(&self, id: SocketId) -> bool {
+        self.sockets.changed.contains(&id)
+    }
+
+    /// Makes [`may_have_changed`](Self::may_have_changed) true, for someone who has not looked at the socket yet.
+    pub fn note_change(&mut self, id: SocketId) {
+        self.sockets.change(id);
+    }
+
+    /// See [`may_have_changed`](Self::may_have_changed).
+    pub fn forget_changes(&mut self) {
+        self.sockets.changed.clear();
+    }
+
     /// What a socket is ready for.
     #[must_use]
     pub fn readiness(&self, id: SocketId) -> Readiness {
@@ -441,7 +464,8 @@ impl Network {
 
 impl Socket {
     fn new(address: SocketAddrV4, options: SocketOptions, role: Role) -> Self {
-        Self { address, bound_to: address, is_ipv4_only: false, place: 0, options, role, listener: None, wakeups: 0 }
+        let (bound_to, listener, timer_ns) = (address, None, None);
+        Self { address, bound_to, is_ipv4_only: false, place: 0, options, role, listener, wakeups: 0, timer_ns }
     }
 
     fn connection(&mut self) -> Option<&mut Connection> {

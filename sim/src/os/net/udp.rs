@@ -133,8 +133,9 @@ impl Network {
         let hears_sender =
             |socket: &Socket| socket.is_udp() && socket.udp_peer().is_none_or(|peer| peer == packet.from);
         if is_shared(*packet.to.ip()) {
-            let all = self.sockets.values_mut().filter(|socket| socket.takes(packet.to) && hears_sender(socket));
-            all.for_each(|socket| socket.take_datagram(packet.clone()));
+            for id in self.sockets.ids_of(|socket| socket.takes(packet.to) && hears_sender(socket)) {
+                self.socket(id).take_datagram(packet.clone());
+            }
         } else if let Some(id) = self.receiver(&packet, hears_sender) {
             self.socket(id).take_datagram(packet);
         } else if packet.datagram == Datagram::ToPeer {

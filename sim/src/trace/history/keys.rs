@@ -241,6 +241,7 @@ impl History {
     /// Finds a name for each value: the request that wrote it.
     fn names(&self, stuck: &Stuck, places: &[usize]) -> Names {
         let mut names = Names::default();
+        names.0.extend(self.texts.iter().cloned());
         names.0.extend(self.ops().iter().filter_map(|op| Some((written_by(op)?, name_of_value(op)))));
         let mut state = KeyValue.initial();
         for place in &stuck.linearized {

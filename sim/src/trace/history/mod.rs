@@ -64,6 +64,8 @@ pub struct History {
     repeats: u64,
     at_answers: AtAnswers,
     ops: CachedOps,
+    /// What reports show for values that no client wrote.
+    pub(crate) texts: Vec<(crate::linearizability::Value, String)>,
     /// `None` unless the subject has a workload. Its clients draw their calls from what has happened to earlier ones.
     pub(crate) workload: Option<Box<Clients>>,
 }

@@ -19,6 +19,8 @@ use nix::sys::socket;
 use super::session::Session;
 use super::stub::stop_reason;
 use crate::host::debugging::ignore_terminal;
+use crate::kernel::Moved;
+use crate::kernel::inspection::ServerProcess;
 use crate::tools::tell;
 
 const CTRL_C: u8 = 3;
@@ -61,9 +63,24 @@ impl Folder {
         )
     }
 
-    fn prepare(&self) -> io::Result<UnixListener> {
+    /// Makes links by which gdb finds the libraries that processes see in a `moved` folder.
+    fn mirror(&self, moved: &Moved) -> io::Result<PathBuf> {
+        let root = self.0.join("libraries");
+        for (seen, real) in moved.pairs() {
+            let folder = root.join(seen.trim_start_matches('/'));
+            fs::create_dir_all(&folder)?;
+            for entry in fs::read_dir(format!("{real}/")).into_iter().flatten().flatten() {
+                // The name of the folder below is taken.
+                let _ = std::os::unix::fs::symlink(entry.path(), folder.join(entry.file_name()));
+            }
+        }
+        Ok(root)
+    }
+
+    fn prepare(&self, moved: &Moved) -> io::Result<UnixListener> {
+        let libraries = format!("set solib-search-path {}\n", self.mirror(moved)?.display());
         let hook = format!("define hookpost-monitor\nsource {}\nend\n", self.0.join("follow-up").display());
-        fs::write(self.0.join("settings"), [SETTINGS, &hook].concat())?;
+        fs::write(self.0.join("settings"), [SETTINGS, &libraries, &hook].concat())?;
         UnixListener::bind(self.socket())
     }
 }
@@ -77,7 +94,7 @@ impl Drop for Folder {
 /// Returns when gdb has ended.
 pub(super) fn run(
     gdb: &Path,
-    program: &str,
+    ServerProcess { program, moved, .. }: &ServerProcess,
     arguments: &[OsString],
     session: &mut Session,
 ) -> Result<ExitCode, String> {
@@ -85,7 +102,7 @@ pub(super) fn run(
     let in_folder = |error: io::Error| format!("cannot make a socket in {}: {error}; set TMPDIR", temporary.display());
     let folder = nix::unistd::mkdtemp(&temporary.join("raft-sim-XXXXXX"));
     let folder = Folder(folder.map_err(|code| in_folder(code.into()))?);
-    let listener = folder.prepare().map_err(in_folder)?;
+    let listener = folder.prepare(moved).map_err(in_folder)?;
     let mut command = Command::new(gdb);
     command.args(["-q", program, "-x"]).arg(folder.0.join("settings")).args(["-ex", &folder.connect()]).args(arguments);
     let mut child = command.spawn().map_err(|error| format!("cannot start {}: {error}", gdb.display()))?;

@@ -78,10 +78,10 @@ pub(super) fn run(args: &Args) -> Result<ExitCode, String> {
     let survey = Survey::of(&run);
     let choice = survey.choose(args)?;
     tell(&format!("{}\n{}", survey.result, choice.description));
-    let program = choice.processes[0].program.clone();
+    let process = choice.processes[0].clone();
     let travel = Travel::new(run, choice.processes, choice.start)?;
     hide_progress();
     let mut session = Session::new(travel, survey);
     tell(&format!("{} `monitor help` lists the commands for events.", session.when()));
-    gdb::run(&args.gdb, &program, &args.gdb_arguments, &mut session)
+    gdb::run(&args.gdb, &process, &args.gdb_arguments, &mut session)
 }

@@ -1,19 +1,22 @@
 //! Requests in HTTP/1.1, from templates such as `PUT /kv/{key} {value}`.
 
+mod messages;
+mod own_requests;
 mod redirects;
 
 use std::net::SocketAddrV4;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use httparse::Status;
 use serde_json::Value;
 
+use self::messages::{End, Response};
+pub(crate) use self::own_requests::Fetch;
 use self::redirects::Progress;
 pub(super) use self::redirects::Target;
 use super::connections::{Parsed, Redirect, Step};
 use super::{Answer, Command, Reply};
-use crate::cluster::{Operation, Workload, fill};
+use crate::cluster::{Meaning, Operation, Workload, fill, parts_of_request};
 
 /// The template of a command, filled in.
 struct Filled {
@@ -28,9 +31,8 @@ impl Filled {
         let text = fill(workload.template(command.operation).unwrap_or_default(), &mut |name| {
             command.text_of(name, workload).map(encoded)
         });
-        let (method, rest) = text.trim().split_once(char::is_whitespace).unwrap_or_default();
-        let (path, body) = rest.trim().split_once(char::is_whitespace).unwrap_or((rest.trim(), ""));
-        Self { method: method.to_uppercase(), path: path.to_owned(), body: body.trim().to_owned() }
+        let [method, path, body] = parts_of_request(&text);
+        Self { method: method.to_uppercase(), path: path.to_owned(), body: body.to_owned() }
     }
 }
 
@@ -44,15 +46,9 @@ pub(super) fn request(
     let Filled { method, path, body } = Filled::of(command, workload);
     let (host, path) = redirected.map_or((server.to_string(), path), |to| (to.authority().to_owned(), to.path()));
     if redirected.is_some_and(|to| to.progress == Progress::Processed) {
-        return (format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n").into_bytes(), None);
+        return (messages::head("GET", &path, &[("Host", &host)], &workload.headers).into_bytes(), None);
     }
-    let kind = match &body {
-        _ if body.starts_with(['{', '[']) => "application/json",
-        _ if body.contains('=') && !workload.base64 => "application/x-www-form-urlencoded",
-        _ => "text/plain",
-    };
-    let head = format!("{method} {path} HTTP/1.1\r\nHost: {host}\r\n");
-    let head = format!("{head}Content-Type: {kind}\r\nContent-Length: {}\r\n\r\n", body.len());
+    let head = messages::head_for([&method, &path, &body], &host, &workload.headers, !workload.base64);
     (format!("{head}{body}").into_bytes(), (!body.is_empty()).then_some(head.len()))
 }
 
@@ -84,41 +80,22 @@ pub(super) fn reply(
     command: Command,
     workload: &Workload,
 ) -> Parsed {
-    let not_understood = |why: String| {
-        Some((
-            Step::Ends(Reply::invalid(&format!("is not HTTP: {why}"), &String::from_utf8_lossy(bytes), workload)),
-            false,
-        ))
+    let Response { status, location, body, end, stays_open } = match Response::parse(bytes) {
+        Ok(response) => response?,
+        Err(why) => {
+            let reply = Reply::invalid(&format!("is not HTTP: {why}"), &String::from_utf8_lossy(bytes), workload);
+            return Some((Step::Ends(reply), false));
+        }
     };
-    let mut headers = [httparse::EMPTY_HEADER; 100];
-    let mut response = httparse::Response::new(&mut headers);
-    let rest = match response.parse(bytes) {
-        Ok(Status::Complete(length)) => &bytes[length..],
-        Ok(Status::Partial) => return None,
-        Err(error) => return not_understood(error.to_string()),
-    };
-    let exact_header = |name: &str| {
-        let found = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
-        found.map(|header| String::from_utf8_lossy(header.value).trim().to_owned())
-    };
-    let header = |name: &str| exact_header(name).map(|value| value.to_lowercase());
-    let status = response.code?;
-    let redirect = redirect((status, exact_header("location").as_deref()), sent_to, command, workload);
-    let body = match header("content-length").map(|length| length.parse()) {
-        // An interim reply comes before the real one.
-        _ if status < 200 => return reply(rest, has_ended, sent_to, command, workload),
-        _ if matches!(status, 204 | 304) => Vec::new(),
-        _ if header("transfer-encoding").is_some_and(|coding| coding.ends_with("chunked")) => match unchunked(rest) {
-            Ok(body) => body?,
-            Err(error) => return not_understood(error.to_string()),
-        },
-        Some(Ok(length)) => rest.get(..length)?.to_vec(),
-        _ if redirect.is_some() => return Some((Step::Redirect(redirect?), false)),
+    let redirect = redirect((status, location.as_deref()), sent_to, command, workload);
+    match end {
+        End::Reached => {}
+        End::Unmarked if redirect.is_some() => return Some((Step::Redirect(redirect?), false)),
         // The server may have been killed between the head and the value.
-        _ if rest.is_empty() && status == 200 && command.operation == Operation::Get => return None,
-        _ => has_ended.then(|| rest.to_vec())?,
-    };
-    let stays_open = response.version == Some(1) && header("connection").is_none_or(|value| value != "close");
+        End::Unmarked if body.is_empty() && status == 200 && command.operation == Operation::Get => return None,
+        End::Unmarked if has_ended => {}
+        _ => return None,
+    }
     let is_result =
         command.operation != Operation::Get && sent_to.1.is_some_and(|to| to.progress == Progress::Processed);
     let step = match redirect {
@@ -132,30 +109,23 @@ pub(super) fn reply(
     Some((step, stays_open && !has_ended))
 }
 
-/// `None` if the last chunk has not come yet.
-fn unchunked(mut bytes: &[u8]) -> Result<Option<Vec<u8>>, httparse::InvalidChunkSize> {
-    let mut body = Vec::new();
-    while let Status::Complete((start, length)) = httparse::parse_chunk_size(bytes)? {
-        let Some((chunk, rest)) = bytes[start..].split_at_checked(length as usize).filter(|(_, rest)| rest.len() >= 2)
-        else {
-            break;
-        };
-        if length == 0 {
-            // Trailers may follow.
-            return Ok(bytes.ends_with(b"\r\n\r\n").then_some(body));
-        }
-        body.extend(chunk);
-        bytes = &rest[2..];
-    }
-    Ok(None)
-}
-
 fn text_of(status: u16, body: &[u8]) -> String {
     format!("{status} {}", String::from_utf8_lossy(body).trim())
 }
 
 fn interpret(status: u16, body: &[u8], operation: Operation, workload: &Workload) -> Reply {
     let text = text_of(status, body);
+    match (workload.meaning_of(&String::from_utf8_lossy(body)), operation) {
+        // The empty body of an error says nothing, and that of a successful write is usual.
+        _ if body.trim_ascii().is_empty() && (operation != Operation::Get || status >= 300) => {}
+        (Some(Meaning::Missing), Operation::Get) => return Reply::Done(Answer::Found(None)),
+        (Some(Meaning::Missing), Operation::Delete) => return Reply::Done(Answer::Written),
+        (Some(Meaning::Missing | Meaning::Mismatch), Operation::Cas) => return Reply::Done(Answer::Mismatch),
+        (Some(meaning @ (Meaning::Refused | Meaning::Error)), _) => {
+            return Reply::Error { text, is_definite: meaning == Meaning::Refused };
+        }
+        _ => {}
+    }
     match (operation, status) {
         (Operation::Get, 204) => Reply::Done(Answer::Found(None)),
         (Operation::Get, 202) => Reply::error(text, workload),

@@ -145,3 +145,22 @@ fn a_post_is_repeated_after_302_and_becomes_a_get_if_that_is_not_allowed() {
     assert_eq!(after("POST", &[(302, "//n2/c"), (405, "")]), "n2:80 GET /c Host: n2");
     assert_eq!([after("POST", &[(307, "/c"), (405, "")]), after("PUT", &[(302, "/c"), (405, "")])], ["unknown"; 2]);
 }
+
+#[test]
+fn the_longest_text_in_a_body_gives_its_meaning() {
+    let keys = "bodies = { missing = ['Error: no key', ''], mismatch = ['false'], refused = ['not leader'], error = ['Error'] }";
+    for (operation, status, body, meaning) in [
+        (Operation::Get, 200, "Error: no key k1", "no value"),
+        (Operation::Get, 500, "Error: no key k1", "no value"),
+        (Operation::Get, 200, "", "no value"),
+        (Operation::Get, 503, "", "unknown"),
+        (Operation::Get, 404, "Error: no route", "unknown"),
+        (Operation::Put, 200, "Error: not leader", "refused"),
+        (Operation::Put, 200, "Error: timeout", "unknown"),
+        (Operation::Put, 200, "", "ok"),
+        (Operation::Cas, 200, "", "ok"),
+        (Operation::Cas, 200, "false", "mismatch"),
+    ] {
+        assert_eq!(outcome_of(keys, operation, status, body), meaning, "{operation:?} {status} {body}");
+    }
+}

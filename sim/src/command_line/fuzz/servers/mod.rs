@@ -2,7 +2,7 @@
 
 mod running;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -32,6 +32,8 @@ pub(super) struct Costs {
     choices: BTreeMap<String, u64>,
     /// The same for the runs whose history, or a key of it, has no verdict.
     undecided: BTreeMap<String, u64>,
+    /// The system calls that have failed with `ENOSYS`.
+    missing_calls: BTreeSet<String>,
 }
 
 impl Costs {
@@ -39,6 +41,7 @@ impl Costs {
         other.spent_us.into_iter().for_each(|(part, us)| *self.spent_us.entry(part).or_default() += us);
         other.choices.into_iter().for_each(|(name, runs)| *self.choices.entry(name).or_default() += runs);
         other.undecided.into_iter().for_each(|(name, runs)| *self.undecided.entry(name).or_default() += runs);
+        self.missing_calls.extend(other.missing_calls);
         self.repeated_runs += other.repeated_runs;
     }
 
@@ -71,6 +74,9 @@ pub(super) fn rows(text: &mut String, tally: &Tally, is_verbose: bool) {
         let runs = if *runs == 0 { "NOT TESTED".to_owned() } else { counted(*runs, "run") };
         let open = tally.costs.undecided.get(name).map(|runs| format!(" ({} without a verdict)", grouped(*runs)));
         row(text, if place == 0 { "choices" } else { "" }, &format!("{runs}: {name}{}", open.unwrap_or_default()));
+    }
+    for (place, call) in tally.costs.missing_calls.iter().enumerate() {
+        row(text, if place == 0 { "lacking" } else { "" }, &format!("{call}, which has failed with ENOSYS"));
     }
     let (costs, total_us) = (&tally.costs, tally.costs.total_us());
     if total_us == 0 || !is_verbose {
@@ -105,6 +111,7 @@ pub(super) fn keys(tally: &Tally) -> Map<String, Value> {
         keys.insert("cpu_ms".to_owned(), times.collect());
         keys.insert("choices".to_owned(), costs.choices.iter().map(|(name, runs)| (name.as_str(), *runs)).collect());
         keys.insert("goals".to_owned(), goals(tally).collect());
+        keys.insert("missing_calls".to_owned(), costs.missing_calls.iter().map(String::as_str).collect());
         keys.insert("repeated_runs".to_owned(), costs.repeated_runs.into());
         keys.insert("unfinished".to_owned(), tally.unfinished.clone().into());
     }

@@ -13,7 +13,7 @@ use crate::coverage::states::{self, State};
 use crate::findings::Code;
 use crate::run::Judged;
 use crate::schedule::PlanError;
-use crate::subject::servers::SPENT;
+use crate::subject::servers::{MISSING_CALLS, SPENT};
 use crate::trace::history::reports::RequestCounts;
 
 /// How long the runs that have begun may go on after `time`.
@@ -80,6 +80,7 @@ impl Runner<'_> {
         let mut world = self.reporter.scenario.world(seed)?;
         let (mut report, visits) = world.with_nodes(|world, adapter| states::finish(world, adapter, seed));
         costs.spent_us.extend(SPENT.take().0);
+        costs.missing_calls.extend(MISSING_CALLS.take().0.into_iter().map(|(call, _)| call));
         let first_us = began.elapsed().as_micros() as u64;
         costs.spent_us.insert(OTHER.to_owned(), first_us.saturating_sub(costs.total_us()));
         if let Some(deployment) = &world.schedule().settings.deployment {

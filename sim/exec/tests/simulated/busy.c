@@ -1,0 +1,25 @@
+// Threads that wait without blocking. The argument says how.
+#include "../calls/calls.h"
+
+static volatile int flag;
+static int ends[2];
+
+static void *act_later(void *unused) {
+    nap(3000);
+    flag = 1;
+    write(ends[1], "", 1);
+    return NULL;
+}
+
+// Prints by how many milliseconds it has missed the end of three seconds.
+int main(int count, char **arguments) {
+    pthread_t thread;
+    pipe2(ends, O_NONBLOCK);
+    long due_us = clock_us(CLOCK_MONOTONIC) + 3000000;
+    if (!IS("clock")) pthread_create(&thread, NULL, act_later, NULL);
+    if (IS("clock")) while (clock_us(CLOCK_MONOTONIC) < due_us) {}
+    if (IS("yield")) while (!flag) QUIET(sched_yield);
+    if (IS("read")) while (read(ends[0], buffer, 1) < 1) {}
+    if (IS("poll")) while (poll(NULL, 0, 0) + poll(&(struct pollfd){ends[0], POLLIN}, 1, 0) == 0) {}
+    say("%ld", (clock_us(CLOCK_MONOTONIC) - due_us) / 1000);
+}
