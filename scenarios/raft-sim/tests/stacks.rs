@@ -30,6 +30,15 @@ fn a_stack_leads_through_a_handler_and_the_signature_names_the_fault() {
 }
 
 #[test]
+fn a_stall_quotes_an_earlier_panic_and_folds_the_frames_of_the_runtime() {
+    let Some(project) = Project::in_c() else { return };
+    project.describe(1, "panic", "");
+    let text = project.replay("--json", 3);
+    assert_has(&text, "is stalled…printed this earlier:…| panic: no room…frames of the runtime, from sleep…compact (");
+    assert!(!text.contains("_start"), "{text}");
+}
+
+#[test]
 fn a_refusal_to_stop_shows_all_threads_and_groups_equal_ones() {
     let Some(project) = Project::in_c() else { return };
     project.describe(1, "deaf", "faults.planned = [{ class = 'rolling_upgrade', at = '50ms', for = '10ms' }]");

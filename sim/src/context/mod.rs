@@ -51,6 +51,8 @@ pub(crate) struct RunContext {
     pub(crate) milestone: Option<(usize, Milestone)>,
     /// True once a power failure of a machine has lost a write whose sync had failed.
     pub(crate) has_lost_failed_sync: bool,
+    /// The number of system calls that real processes have made.
+    pub(crate) system_calls: u64,
     /// The server that leads, by the facts in its log lines.
     pub(crate) stated_leader: Option<NodeId>,
     /// True if blocking work was aborted after it had begun.

@@ -65,6 +65,11 @@ pub fn in_crash_site(site: &str) -> String {
     words
 }
 
+/// Counts system calls. Budgets of work include them.
+pub fn note_system_calls(count: u64) {
+    RunContext::with(|context| context.system_calls += count);
+}
+
 /// Tells shrinking that a power failure has lost a write whose sync had failed.
 pub fn note_lost_failed_sync() {
     RunContext::with(|context| context.has_lost_failed_sync = true);

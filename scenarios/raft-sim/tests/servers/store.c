@@ -25,6 +25,8 @@ static void give_up(int number) { abort(); /* give_up */ }
 static void compact(void) {
     if (is("segfault") || is("handled")) *(volatile int *)8 = 1; /* segfault */
     if (is("deadlock")) pthread_mutex_lock(&lock), pthread_mutex_lock(&lock); /* deadlock */
+    if (is("panic")) dprintf(2, "panic: no room\n\ngoroutine 1 [running]:\nmain.f()\n\t/f.go:1 +0x1\n");
+    for (int i = 0; is("panic"); i++, sleep(1)) dprintf(2, "waiting\n");
     if (is("endless-loop")) for (volatile int i = 0;; i = !i); /* endless-loop */
     if (is("computation"))
         for (volatile long i = 0;; i++)

@@ -17,6 +17,8 @@ pub(crate) enum Sight {
     Returns(i64),
     /// It is about to run the handler of this signal.
     Signal(i32),
+    /// Follows [`Signal`](Self::Signal) for a fault or an abort, with the stack pointer.
+    Fault(i32, u64),
     /// This signal is about to end its process, and is the sign of a bug.
     Crash(i32),
     /// It has met a limit of the simulator while it ran. The run is about to end.

@@ -1,7 +1,7 @@
 //! Which thread runs next. Threads change only at system calls, and the seed decides.
 
 use nix::errno::Errno;
-use sim::subject::servers::note_missing_call;
+use sim::subject::servers::{note_missing_call, note_system_calls};
 use syscalls::Sysno;
 
 use super::alarms::Alarm;
@@ -268,6 +268,7 @@ impl Kernel {
                     }
                     let since_ns = self.now_ns;
                     self.job_of(process).into_iter().for_each(|job| job.calls += 1);
+                    note_system_calls(1);
                     let thread = self.thread(id);
                     (thread.since_ns, thread.progress, thread.messages, thread.spins) = (since_ns, 0, 0, 0);
                     self.show(id, Sight::Call);

@@ -227,14 +227,16 @@ impl Kernel {
         } else if !is_fault || !tracee.has_faulted()? {
             return Ok(0);
         }
-        if is_fault || number == libc::SIGABRT {
-            thread.signals.stacks_at_faults.insert(0, tracee.registers()?.rsp);
+        let pointer = if is_fault || number == libc::SIGABRT { Some(tracee.registers()?.rsp) } else { None };
+        if let Some(pointer) = pointer {
+            thread.signals.stacks_at_faults.insert(0, pointer);
             thread.signals.stacks_at_faults.truncate(KEPT_FAULTS);
         }
         self.fold(number as u64);
         match self.effect(process, number) {
             Effect::Handler(action) => {
                 self.show(id, Sight::Signal(number));
+                pointer.inspect(|pointer| self.show(id, Sight::Fault(number, *pointer)));
                 if action.flags & libc::SA_RESETHAND != 0 {
                     self.process(process).actions.remove(&number);
                 }

@@ -38,7 +38,7 @@ impl Crash {
             // A shell reports the signal of its child in this way.
             (Ending::Signal(signal), Ending::Code(code)) => i32::from(code) == 128 + signal,
             (Ending::Signal(_), _) => self.ending == ending,
-            (Ending::Code(_), _) => self.ending == ending && origin.is_handled,
+            (Ending::Code(_), _) => self.ending == ending && origin.handled_at.is_some(),
         };
         explains.then_some(origin)
     }
@@ -132,6 +132,13 @@ impl Kernel {
             let job = self.processes[&thread.process].job;
             self.crashes.entry(job).or_insert(Crash { thread: snapshot, ending: Ending::Code(code) });
         }
+    }
+
+    /// The stack pointer at the fault or the abort in whose handler a thread is.
+    #[cfg(feature = "tools")]
+    pub(crate) fn handled_fault(&self, id: Id) -> Option<u64> {
+        let thread = self.threads.get(&id).filter(|thread| !thread.signals.stacks_at_faults.is_empty())?;
+        stacks::origin(&self.snapshot(id, String::new(), thread.tracee.regions().into())?).handled_at
     }
 
     /// Further lines for a report, with a thread that does `activity`.

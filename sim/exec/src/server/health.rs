@@ -90,10 +90,10 @@ impl Host {
         lines.collect()
     }
 
-    /// Further lines with the threads of all servers. A server that is down may have crashed.
+    /// Further lines with the panics and the threads of all servers. A server that is down may have crashed.
     pub(super) fn stacks(&self) -> String {
         let of_services = self.services.iter().map(|service| match service.job {
-            Some(job) => self.kernel.stacks_of(job),
+            Some(job) => service.output.earlier_panic(&service.role.name) + &self.kernel.stacks_of(job),
             None => stacks::describe(service.crash.as_ref().and_then(Crash::shown).as_slice()),
         });
         of_services.collect()

@@ -72,7 +72,7 @@ impl Output {
     pub(super) fn note_end(&mut self, ending: Ending) {
         self.reports.end();
         let last_ns = self.lines.back().map_or(0, |line| line.at_ns);
-        let found = [false, true].map(|is_error| self.find_cause(is_error, ending));
+        let found = [false, true].map(|is_error| self.find_cause(is_error, &|lines| causes::last_trace(lines, ending)));
         let recent =
             found.into_iter().flatten().filter(|cause| cause.is_fatal || last_ns <= cause.at_ns + TIME_TO_GIVE_UP_NS);
         self.cause = recent.max_by_key(|cause| (cause.is_fatal, cause.at_ns));
@@ -96,11 +96,18 @@ impl Output {
     }
 
     /// Searches the standard error, or the standard output.
-    fn find_cause(&self, is_error: bool, ending: Ending) -> Option<Cause> {
+    fn find_cause(&self, is_error: bool, find: &dyn Fn(&[&str]) -> Option<Trace>) -> Option<Cause> {
         let lines: Vec<&Line> = self.lines.iter().filter(|line| line.is_error == is_error).collect();
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
-        let trace = causes::last_trace(&texts, ending)?;
+        let trace = find(&texts)?;
         Some(Cause::of(&trace, &texts, lines[trace.lines.clone()].last()?.at_ns))
+    }
+
+    /// Further lines with the last panic of a process that has not ended of it. `name` stands for the process.
+    pub(super) fn earlier_panic(&self, name: &str) -> String {
+        let found = [false, true].map(|is_error| self.find_cause(is_error, &causes::last_panic));
+        let last = found.into_iter().flatten().max_by_key(|cause| cause.at_ns).filter(|_| self.cause().is_none());
+        last.map_or(String::new(), |Cause { quoted, .. }| format!("\n{name} has printed this earlier:{quoted}"))
     }
 
     /// The last line, or the one before a dump of the stack, without its varying parts.

@@ -28,8 +28,8 @@ pub(crate) struct Origin {
     pub(crate) function: Option<String>,
     /// The same as an address in its file, for a stripped program. Another build may have another one.
     pub(crate) address: Option<String>,
-    /// True if the thread was in the handler of a fault or an abort.
-    pub(crate) is_handled: bool,
+    /// The stack pointer at a fault or an abort, if the thread was in the handler of that.
+    pub(crate) handled_at: Option<u64>,
     /// True if the program has ended itself on purpose, so that its last line probably says why.
     pub(crate) is_deliberate: bool,
 }
@@ -63,7 +63,8 @@ pub(crate) fn origin(thread: &Snapshot) -> Origin {
     let nameless = frames.iter().filter(is_nameless).filter(|frame| is_own(frame.module));
     let addresses: Vec<String> = nameless.map(ToString::to_string).collect();
     let address = recursive(&addresses).filter(|_| overflows).or(addresses.first()).cloned();
-    Origin { function, address, is_handled: start > 0, is_deliberate }
+    let handled_at = frames.first().and_then(|frame| frame.stack_at_fault).filter(|_| start > 0);
+    Origin { function, address, handled_at, is_deliberate }
 }
 
 /// The least of the `frames` that occur more than once.
@@ -81,12 +82,12 @@ fn without_clone(name: &str) -> &str {
     &name[..CLONES.iter().filter_map(|suffix| name.find(suffix)).min().unwrap_or(name.len())]
 }
 
-fn is_runtime_file(module: &str) -> bool {
+pub(super) fn is_runtime_file(module: &str) -> bool {
     let file = file_name(module).split(['.', '-']).next().unwrap_or_default().trim_end_matches(char::is_numeric);
     RUNTIME_FILES.split(' ').any(|runtime| runtime == file)
 }
 
-fn is_runtime(module: &str, Function { name, is_of_libc, .. }: &Function) -> bool {
+pub(super) fn is_runtime(module: &str, Function { name, is_of_libc, .. }: &Function) -> bool {
     let function = without_clone(name);
     // Many a user's server is called `node` too.
     module.ends_with(NODE) && ["node::", "v8::", "Builtins_", "uv_"].iter().any(|own| function.starts_with(own))

@@ -82,7 +82,7 @@ impl CallLog {
             }
             Sight::Signal(signal) | Sight::Crash(signal) => format!("--- {} ---", signal_name(signal)),
             Sight::End => "+++ the process ends +++".to_owned(),
-            Sight::Limit => return,
+            Sight::Fault(..) | Sight::Limit => return,
         };
         self.end_without_result();
         self.write(&format!("{head} {news}"));

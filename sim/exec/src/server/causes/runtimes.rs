@@ -31,6 +31,18 @@ pub(in crate::server) fn last_trace(lines: &[&str], ending: Ending) -> Option<Tr
     traces.filter(|trace| trace.is_fatal || later_messages(trace) <= LAST_MESSAGES).max_by_key(|trace| trace.lines.end)
 }
 
+/// The last panic or uncaught exception of a thread, among the `lines` of a process that may have survived it.
+pub(in crate::server) fn last_panic(lines: &[&str]) -> Option<Trace> {
+    let heads = ["Exception in thread ", "Task exception was never retrieved"];
+    // Python and Java also log the exceptions that they have caught. So only the first trace after such a line counts.
+    let uncaught = lines.iter().rposition(|line| heads.iter().any(|head| line.starts_with(head))).and_then(|head| {
+        let frames = (head..lines.len()).take(MESSAGE_LINES).find(|at| is_indented(lines[*at]))?;
+        let own = &lines[..lines.len().min(end_of_indented(lines, frames) + 1)];
+        [python, java_or_node].into_iter().find_map(|runtime| runtime(own, ABORTED).filter(|it| it.lines.start >= head))
+    });
+    [go(lines, ABORTED), rust(lines, ABORTED), uncaught].into_iter().flatten().max_by_key(|trace| trace.lines.end)
+}
+
 /// The index of the first line from `start` on that is not indented, or the number of lines.
 fn end_of_indented(lines: &[&str], start: usize) -> usize {
     start + lines[start..].iter().take_while(|line| is_indented(line)).count()

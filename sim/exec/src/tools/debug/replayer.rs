@@ -26,6 +26,8 @@ use crate::tools::{kernels, observed};
 pub(super) enum Kind {
     Turn,
     BeforeEvent,
+    /// A handler is about to get this fault, which has happened at this stack pointer.
+    Fault(i32, u64),
     Crash(i32),
     Limit,
     ProcessEnds,
@@ -51,6 +53,8 @@ pub(super) enum Until {
     Time(u64),
     /// The crash or the end of the process in this event.
     EndIn(u64),
+    /// The fault in this event at this stack pointer.
+    Fault(u64, u64),
     Crash,
 }
 
@@ -62,6 +66,9 @@ impl Until {
             Self::Event(event) => scene.event >= event,
             Self::Time(at_ns) => scene.at_ns >= at_ns,
             Self::EndIn(event) => scene.event >= event && (is_crash || scene.kind == Kind::ProcessEnds),
+            Self::Fault(event, pointer) => {
+                scene.event >= event && matches!(scene.kind, Kind::Fault(_, at) if at == pointer)
+            }
             Self::Crash => is_crash,
         }
     }
@@ -280,6 +287,7 @@ impl Observer for Follower {
 
     fn see(&mut self, kernel: &Kernel, thread: Id, sight: Sight) {
         let kind = match sight {
+            Sight::Fault(signal, pointer) => Kind::Fault(signal, pointer),
             Sight::Crash(signal) => Kind::Crash(signal),
             Sight::Limit => Kind::Limit,
             Sight::End => Kind::ProcessEnds,

@@ -186,7 +186,9 @@ impl Session {
         let moment = match kind {
             Kind::Turn => format!("in event {event}"),
             Kind::BeforeEvent => format!("before event {event}"),
-            Kind::Crash(signal) => format!("in event {event}: thread {thread} gets {}", signal_name(signal)),
+            Kind::Fault(signal, _) | Kind::Crash(signal) => {
+                format!("in event {event}: thread {thread} gets {}", signal_name(signal))
+            }
             Kind::Limit => format!("in event {event}: thread {thread} has computed for too long"),
             Kind::ProcessEnds => format!("in event {event}: the process ends"),
             Kind::RunEnds => format!("after event {event}: the run ends"),

@@ -1,7 +1,7 @@
 //! A plain run, which shows where the failure is and which processes there are.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use sim::NodeId;
@@ -43,6 +43,10 @@ struct Life {
     has_crashed: bool,
     /// True if it has called `exit`.
     has_exited: bool,
+    /// By stack pointer, the event of its last fault that a handler has got.
+    faults: BTreeMap<u64, u64>,
+    /// The fault in whose handler it has ended.
+    last_fault: Option<Until>,
 }
 
 pub(super) struct Choice {
@@ -129,7 +133,7 @@ impl Survey {
         };
         let chosen = lives.into_iter().min_by_key(rank).ok_or("no server starts in this run")?;
         let start = match failure {
-            Some(_) if chosen.last <= event => Until::EndIn(chosen.last),
+            Some(_) if chosen.last <= event => chosen.last_fault.unwrap_or(Until::EndIn(chosen.last)),
             Some(_) if event + 1 < self.records.len() as u64 => Until::Event(event + 1),
             Some(_) => Until::Scene(u64::MAX),
             None => Until::Event(event),
@@ -169,7 +173,7 @@ impl Survey {
         for other in others.map(|life| &life.process).filter(|other| other.host == *host && other.id != *id) {
             text += &format!("\n--pid {} is {}, of {}.", other.id, file_name(&other.program), other.role);
         }
-        if chosen.has_exited && chosen.last == event {
+        if chosen.has_exited && chosen.last == event && chosen.last_fault.is_none() {
             text += "\nIt has exited. To get to a panic: `break runtime.gopanic` or `break rust_panic`, then \
                      `reverse-continue`.";
         }
@@ -231,19 +235,37 @@ impl Observer for Census {
             } else {
                 self.end(&process);
                 let (first, last, successor) = (current_event().0, u64::MAX, usize::MAX);
-                self.0.push(Life { process, first, last, successor, turns: 1, has_crashed: false, has_exited: false });
+                let (has_crashed, has_exited, faults, last_fault) = (false, false, BTreeMap::new(), None);
+                self.0.push(Life {
+                    process,
+                    first,
+                    last,
+                    successor,
+                    turns: 1,
+                    has_crashed,
+                    has_exited,
+                    faults,
+                    last_fault,
+                });
             }
         }
         kernel.run_thread(thread, signal)
     }
 
     fn see(&mut self, kernel: &Kernel, thread: Id, sight: Sight) {
+        if let Sight::Fault(_, pointer) = sight
+            && let Some(life) = kernel.server_of(thread).and_then(|process| self.find(&process))
+        {
+            life.faults.insert(pointer, current_event().0);
+        }
         let is_end = matches!(sight, Sight::Crash(_) | Sight::Limit | Sight::End);
         let Some(process) = is_end.then(|| kernel.server_of(thread)).flatten() else { return };
         self.end(&process);
         if let Some(life) = self.find(&process) {
             life.has_crashed |= !matches!(sight, Sight::End);
             life.has_exited = kernel.registers_of(thread).is_ok_and(|at| at.orig_rax == libc::SYS_exit_group as u64);
+            let pointer = (life.has_crashed || life.has_exited).then(|| kernel.handled_fault(thread)).flatten();
+            life.last_fault = life.last_fault.or(pointer.and_then(|at| Some(Until::Fault(*life.faults.get(&at)?, at))));
         }
     }
 }
