@@ -5,5 +5,6 @@ mod campaigns;
 mod debugger;
 mod doctor;
 mod project;
+mod regression;
 mod replay_files;
 mod stacks;

@@ -1,9 +1,7 @@
 //! What a test does with a failing seed: it saves the run, shrinks it, and describes it.
 
-use std::cell::Cell;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use crate::base::{Environment, FailureKind, wrapped};
 use crate::cargo_test;
@@ -17,50 +15,31 @@ use crate::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,
     write_tape,
 };
-use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
+use crate::shrink::{Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
 use crate::tape::AnyTape;
 use crate::trace::lines_only_in;
 
-/// The longest time that a failing test spends on making its run short, and then on its variations.
-const SHRINK_TIME: Duration = Duration::from_secs(20);
-
 /// Makes the run of a failing seed short. That takes a while, so it first prints the failure and the `next` steps.
-/// Also returns whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
+/// `None` if the run cannot be shrunk, because two runs of its seed differ.
 fn shrunk(
     scenario: &AnyScenario,
     seed: u64,
     failure: &Failed,
     next: &str,
     is_gravest: &dyn Fn() -> bool,
-) -> Option<(AnyShrunk, bool)> {
+) -> Option<AnyShrunk> {
     if failure.kind == FailureKind::Divergence {
         return None;
     }
     // Unlike `eprintln`, this is shown while the test still runs.
     let _ = writeln!(
         io::stderr(),
-        "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way, for up to {} s.\n\
-         {next}",
+        "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way.\n{next}",
         scenario.subject().name,
         failure.checker_in_words(),
-        SHRINK_TIME.as_secs()
     );
-    let may_go_on = has_time(is_gravest);
-    let shrunk = shrink_any_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
-    let is_out_of_time = !shrunk.is_done && !may_go_on();
-    Some((shrunk, is_out_of_time))
-}
-
-/// Returns a function that is true for [`SHRINK_TIME`], while `holds` is. The time in `holds` does not count.
-#[allow(clippy::disallowed_methods, reason = "wall time decides how many runs are made, and changes none")]
-fn has_time(holds: &dyn Fn() -> bool) -> impl Fn() -> bool {
-    let end = Cell::new(Instant::now() + SHRINK_TIME);
-    move || {
-        let now = Instant::now();
-        let goes_on = now < end.get() && holds();
-        end.set(end.get() + now.elapsed());
-        goes_on
-    }
+    let how = Effort { may_go_on: is_gravest, ..Effort::of(small_budget(scenario.subject())) };
+    shrink_any_seed(scenario, seed, &how).ok()?
 }
 
 pub(crate) fn replay_command(seed: u64) -> String {
@@ -115,13 +94,13 @@ pub(super) fn failure_text(
     if !is_gravest() {
         return None;
     }
-    if let Some((mut shrunk, is_out_of_time)) = shrunk {
-        // A test that has had enough time prints the same text, whatever earlier runs have left.
-        if is_out_of_time {
+    if let Some(mut shrunk) = shrunk {
+        // A test whose budget was enough prints the same text, whatever earlier runs have left.
+        if shrunk.is_cut {
             warning += &cargo_test::warning_line(keep_shorter(&folder, &mut shrunk));
         }
         let whole = (scenario.record(seed).ok(), scenario.label(), seed);
-        let (run, files) = shrunk_text(&shrunk, is_out_of_time, whole, &folder);
+        let (run, files) = shrunk_text(&shrunk, whole, &folder);
         (text, more) = (text + &run, files);
     } else if let Ok((world, _)) = scenario.record(seed) {
         text += &timeline_of(&world, failure);
@@ -131,22 +110,20 @@ pub(super) fn failure_text(
 
 /// The same for the `whole` run of a seed that only `tape` repeats. `None` if the tape does not fail as it expects.
 pub(crate) fn tape_text(tape: AnyTape, whole: (AnyWorld, Judged), environment: &Environment) -> Option<String> {
-    let (seed, label, may_go_on) = (whole.1.seed, tape.scenario.clone(), has_time(&|| true));
+    let (seed, label) = (whole.1.seed, tape.scenario.clone());
     tape.run_once().ok()?.failure.filter(|failure| failure.signature == tape.expects)?;
     let place = Claim::of_tape(&tape).folder(&cargo_test::run_folder(environment, tape.subject().name, &label, seed));
     let saved = write_tape(&place.path, ORIGINAL_TAPE, tape.to_json());
     let warnings = cargo_test::warning_line(place.warning) + &cargo_test::warning_line(saved.err());
-    let how = Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() };
+    let how = Effort::of(small_budget(tape.subject()));
     let shrunk = shrink_tape_to(tape, Sizes::default(), &how).ok()??;
-    let is_out_of_time = !shrunk.is_done && !may_go_on();
-    let (run, files) = shrunk_text(&shrunk, is_out_of_time, (Some(whole), label, seed), &place.path);
+    let (run, files) = shrunk_text(&shrunk, (Some(whole), label, seed), &place.path);
     Some(format!("{run}\n{warnings}replay: {}{files}", replay_command(seed)))
 }
 
 /// Writes the files of a run that was shrunk. Returns its description, and the lines that name the files.
 fn shrunk_text(
     shrunk: &AnyShrunk,
-    is_out_of_time: bool,
     (whole, label, seed): (Option<(AnyWorld, Judged)>, String, u64),
     folder: &Path,
 ) -> (String, String) {
@@ -154,11 +131,8 @@ fn shrunk_text(
     if let Ok((world, _)) = shrunk.tape.record() {
         let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
         let mut summary = wrapped(&summary_of(shrunk), 2);
-        if is_out_of_time {
-            summary += "\n  Shrinking stopped at its time limit.";
-            if cargo_test::own_profile().is_empty() {
-                summary += " It gets further with `cargo test --release`.";
-            }
+        if shrunk.is_cut {
+            summary += "\n  Shrinking has used up its budget.";
         }
         text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
         text += &warnings_of(&shrunk.tape, &shrunk.failure);
@@ -169,15 +143,13 @@ fn shrunk_text(
     }
     let page = whole.and_then(|run| original_page(run, &label, &replay));
     let written = write_run(folder, shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
-    let count =
-        |()| record_variations(folder, &shrunk.tape, Search { may_go_on: &has_time(&|| true), ..Search::USUAL });
-    let files = match written.and_then(count) {
-        Ok(counts) => format!(
+    let files = match written.and_then(|()| record_variations(folder, shrunk, Search::USUAL)) {
+        Ok(evidence) => format!(
             "\nlook:   open {} in a browser\nfiles:  {}\n        \
                  with a report, every event, and a test to paste\n        {}",
             cargo_test::shown(&folder.join(PAGE)),
             cargo_test::shown(folder),
-            counts_in_words(counts)
+            wrapped(&counts_in_words(&evidence), 8)
         ),
         Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
     };

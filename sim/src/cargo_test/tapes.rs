@@ -9,7 +9,7 @@ use crate::report::conclusion::Cause;
 use crate::report::nearby::{Doubts, Search};
 use crate::shrink::folder::{timeline_of, warnings_of};
 use crate::subject::{Subject, SubjectInfo};
-use crate::tape::{self, AnyTape, Variations};
+use crate::tape::{self, AnyTape, Evidence};
 
 /// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
 ///
@@ -18,7 +18,7 @@ use crate::tape::{self, AnyTape, Variations};
 /// A small change of the protocol can make a tape miss its bug. So if the run is clean and the tape
 /// [expects](crate::tape::Tape::expects) a failure, variations of it are tried: with other times, more messages, writes
 /// and deadlines, other held tasks, another order, and other random numbers. They are the same each time. Only the
-/// failure that the tape expects counts in them. The tape [records](Variations) how many failed with the bug, and that
+/// failure that the tape expects counts in them. The tape [records](tape::Variations) how many failed with the bug, and that
 /// sets how many are tried. If they are too few to show a fix, the test passes with a warning.
 ///
 /// If the run does not come to all decisions of the tape, the test prints a warning, even if it passes.
@@ -42,8 +42,8 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     let tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
     tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
     let head = format!("\nthe tape of {} in the scenario {} fails\n\n", subject.name, tape.scenario);
-    let recorded = Variations::read(json).map_err(|problem| problem.to_string())?;
-    let doubts = Doubts::of(&tape, recorded, Search::USUAL).map_err(|problem| problem.to_string())?;
+    let recorded = Evidence::read(json).map_err(|problem| problem.to_string())?;
+    let doubts = Doubts::of(&tape, recorded.as_ref(), Search::USUAL).map_err(|problem| problem.to_string())?;
     let conclusion = doubts.conclusion(&tape);
     conclusion.warnings.iter().for_each(|warning| warn(warning));
     if let Some(failure) = &doubts.own_failure {

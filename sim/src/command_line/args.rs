@@ -172,6 +172,12 @@ pub(super) struct ExplainArgs {
     pub(super) target: Target,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
+    /// Number of threads. It does not change the results [default: one per processor]
+    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    pub(super) jobs: Option<u16>,
+    /// Stop after this time (90s, 5m, 1h), with the answers so far
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(super) time: Option<Duration>,
     /// Print one JSON document instead of text
     #[arg(long)]
     pub(super) json: bool,
@@ -194,7 +200,7 @@ pub(super) struct ShrinkArgs {
     #[arg(long, value_name = "DIR")]
     pub(super) out: Option<PathBuf>,
     /// Stop after this time (90s, 5m, 1h), and keep the shortest run found so far. Counting its failing variations may
-    /// take as long again [default: 30s, and no time limit for counting]
+    /// take as long again [default: a counted budget of work, which gives the same result on a busy machine]
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) shrink_time: Option<Duration>,
     /// Print one JSON document instead of text

@@ -1,4 +1,4 @@
-//! `explain`: says on a page why a seed or tape fails.
+//! `explain`: says on a page why a seed or tape fails. It prints each answer as soon as it has it.
 
 use std::fmt::Write;
 use std::process::ExitCode;
@@ -8,21 +8,28 @@ use serde::Serialize;
 use super::args::ExplainArgs;
 use super::exit;
 use super::numbers::counted;
-use super::output::{print, print_json, width};
-use super::progress::Progress;
+use super::output::{print, print_json, warn, width};
 use super::protocol::{Found, Outcome};
-use super::session::Session;
+use super::session::{Session, processors};
 use super::tape_file::TapeFile;
+use super::watch::Watch;
 use crate::base::{Failure, FailureKind, wrapped};
 use crate::checkers;
 use crate::findings::Failed;
+use crate::plan::Plan;
+use crate::plan::parts::Part;
+use crate::report::story::Story;
 use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
-use crate::shrink::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_watched};
-use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
+use crate::shrink::explain::{Explanation, Inquiry, Necessity, Stop, TurningPoint, Turns};
+use crate::shrink::folder::summary_of;
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Record, Slice, with_legend};
+
+/// If fewer of the runs with other seeds fail, the same number of runs cannot show that a fault matters.
+const TELLING: u64 = 4;
 
 pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
@@ -35,14 +42,15 @@ pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed:
         decisions: Decisions::default(),
     };
     let replay = session.replay(seed, &session.options(&args.target, &args.engine));
-    let run = Run { tape: tape.without(&args.target.off(scenario.subject())?), replay };
+    let run = Run { tape: tape.without(&args.target.off(scenario.subject())?), replay, is_shrunk: false };
     show(session, args, &run, &report, || scenario.record(seed))
 }
 
 pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ExplainArgs, file: &TapeFile<'_>) -> Outcome {
     let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
     let report = tape.run().map_err(|problem| problem.to_string())?;
-    let run = Run { tape, replay: session.replay_tape(&args.seed_or_tape) + &session.option_of(subject) };
+    let is_shrunk = tape.decisions.otherwise == Otherwise::Nothing || file.evidence().is_some();
+    let run = Run { tape, replay: session.replay_tape(&args.seed_or_tape) + &session.option_of(subject), is_shrunk };
     show(session, args, &run, &report, || run.tape.record())
 }
 
@@ -52,6 +60,7 @@ struct Run {
     tape: AnyTape,
     /// The command that shows the run.
     replay: String,
+    is_shrunk: bool,
 }
 
 /// Explains the failure in `report`, and prints the explanation. `record` makes the run once more, with a record of
@@ -72,19 +81,17 @@ fn show(
             args.seed_or_tape, run.replay
         ));
     }
-    let mut progress = Progress::new();
-    let mut watch = |run| progress.show(|| format!("finding what the failure needs: run {run} of a few hundred"));
-    let explained = explain_watched(&run.tape, failure, &mut watch);
-    progress.clear();
-    let explanation = explained.map_err(|problem| problem.to_string())?;
+    let (watch, jobs) = (Watch::new(args.time)?, args.jobs.map_or_else(processors, usize::from));
     let (world, _) = record().map_err(|problem| problem.to_string())?;
-    let slice = Slice::of(world.records(), failure);
-    let printed = if args.json {
-        print_json(&Document::new(session, run.tape.seed, failure, &explanation, &slice, world.records()))
-    } else {
-        print(&page(session, run, failure, &explanation, world.records(), &slice))
-    };
-    exit::conclude(exit::of_failure(failure), printed.err().as_slice())
+    let mut page = Page { run, failure, world: &world, watch: &watch, jobs, problems: Vec::new() };
+    let written = if args.json { page.write_json(session) } else { page.write(session) };
+    watch.clear();
+    match written {
+        Ok(()) => {}
+        Err(Stop::Ended) => warn(&format!("the search {}, so further answers are missing", watch.cause())),
+        Err(Stop::Invalid(problem)) => return Err(problem.to_string()),
+    }
+    exit::conclude(exit::of_failure(failure), &page.problems)
 }
 
 /// Says that there is nothing to explain.
@@ -97,37 +104,144 @@ fn show_clean(session: &Session, args: &ExplainArgs) -> Outcome {
     Ok(ExitCode::from(exit::CLEAN))
 }
 
-/// The whole explanation as text.
-fn page(
-    session: &Session,
-    run: &Run,
-    failure: &Failed,
-    explanation: &Explanation,
-    records: &[Record],
-    slice: &Slice,
-) -> String {
-    let Tape { scenario, seed, plan, decisions, .. } = &run.tape;
-    let mut text = format!("{}: {}, seed {seed:#x}\n\n", session.title, plan.settings.title(scenario));
-    text += &violation(run.tape.subject(), failure);
-    text.push('\n');
-    // A tape may name everything that happens. Then there is nothing to randomise, and the run is short already.
-    let is_scripted = decisions.otherwise == Otherwise::Nothing;
-    text += &match is_scripted {
-        true => needed_decisions(&explanation.decisions, run.tape.subject().message_kinds),
-        false => {
-            let reruns = counted(explanation.reruns, "run");
-            let turning_points = turning_points(&explanation.turns, failure, records);
-            needed_parts(explanation) + &turning_points + &format!("\n({reruns} were made to find this out.)\n")
-        }
-    };
-    let events = counted(slice.len() as u64, "event");
-    if !is_scripted && let Some(story) = shortest_run(run) {
-        text += &format!("\n{story}\nIn the run of this seed, {events} led to the failure:\n  {} --slice", run.replay);
-    } else {
-        let lines = with_legend(plan.nodes, records, slice, Length::Slice, width());
-        text += &format!("\nThe {events} that led to the failure\n{lines}\nThe whole run: {}", run.replay);
+/// An explanation that is being written.
+struct Page<'a> {
+    run: &'a Run,
+    failure: &'a Failed,
+    /// The run, with a record of every event.
+    world: &'a AnyWorld,
+    watch: &'a Watch,
+    jobs: usize,
+    /// Why output was lost.
+    problems: Vec<String>,
+}
+
+impl Page<'_> {
+    fn print(&mut self, text: &str) {
+        self.watch.clear();
+        self.problems.extend(print(text).err().filter(|_| self.problems.is_empty()));
     }
-    text
+
+    fn goes_on(watch: &Watch) -> bool {
+        watch.note_run(&|runs| format!("finding what the failure needs: run {runs}"));
+        watch.may_go_on()
+    }
+
+    fn write_json(&mut self, session: &Session) -> Result<(), Stop> {
+        let (run, failure, watch, records) = (self.run, self.failure, self.watch, self.world.records());
+        let explanation = Inquiry::new(&run.tape, failure, self.jobs, &|| Self::goes_on(watch))?.whole();
+        watch.clear();
+        let printed = match &explanation {
+            Ok(it) => {
+                print_json(&Document::new(session, run.tape.seed, failure, it, &Slice::of(records, failure), records))
+            }
+            Err(Stop::Ended) => print_json(
+                &serde_json::json!({ "seed": run.tape.seed, "failure": failure, "version": session.version }),
+            ),
+            Err(Stop::Invalid(_)) => Ok(()),
+        };
+        self.problems.extend(printed.err());
+        explanation.map(drop)
+    }
+
+    fn write(&mut self, session: &Session) -> Result<(), Stop> {
+        let (run, failure, watch, records) = (self.run, self.failure, self.watch, self.world.records());
+        let (Tape { scenario, seed, plan, .. }, subject) = (&run.tape, run.tape.subject());
+        let title = format!("{}: {}, seed {seed:#x}", session.title, plan.settings.title(scenario));
+        self.print(&format!("{title}\n\n{}", violation(subject, failure)));
+        let shrunk = self.write_run()?;
+        // A shrunk run that leaves nothing to its seed has nothing to randomise.
+        let shrunk = shrunk.as_ref().filter(|shrunk| shrunk.tape.decisions.otherwise != Otherwise::Nothing);
+        let (tape, asked) = shrunk.map_or((&run.tape, failure), |shrunk| (&shrunk.tape, &shrunk.failure));
+        let goes_on = || Self::goes_on(watch);
+        let mut inquiry = Inquiry::new(tape, asked, self.jobs, &goes_on)?;
+        if !watch.may_go_on() {
+            return Err(Stop::Ended);
+        } else if tape.decisions.otherwise == Otherwise::Nothing {
+            let decisions = inquiry.needed_decisions()?;
+            self.print(needed_decisions(&decisions, subject.message_kinds).trim_end());
+            return Ok(());
+        }
+        self.write_needed_parts(&mut inquiry, tape, if shrunk.is_some() { "the shrunk run" } else { "this seed" })?;
+        let mut runs = inquiry.runs;
+        // That takes hundreds of runs, and names an event. Those of real servers are mostly packets, which say nothing.
+        if !subject.platform.is_slow {
+            let mut inquiry = Inquiry::new(&run.tape, failure, self.jobs, &goes_on)?;
+            let turns = inquiry.turns()?;
+            self.print(turning_points(&turns, failure, records).trim_end());
+            runs += inquiry.runs;
+        }
+        self.print(&format!("\n({} were made to find this out.)", counted(runs, "run")));
+        Ok(())
+    }
+
+    /// Shows the shortest run that fails in the same way. Returns it, unless that is the run itself.
+    fn write_run(&mut self) -> Result<Option<AnyShrunk>, PlanError> {
+        let (Run { tape, replay, is_shrunk }, records) = (self.run, self.world.records());
+        let lines = |world: &AnyWorld, failure: &Failed, length| match Story::of(world, failure) {
+            Some(story) => story.text(),
+            None => with_legend(
+                world.schedule().nodes,
+                world.records(),
+                &Slice::of(world.records(), failure),
+                length,
+                width(),
+            ),
+        };
+        let events = counted(Slice::of(records, self.failure).len() as u64, "event");
+        let shrink = |effort: &Effort<'_>| shrink_tape_to(tape.clone(), Sizes::default(), effort);
+        let shrunk =
+            if *is_shrunk { None } else { self.watch.shrink((self.jobs, small_budget(tape.subject())), shrink)? };
+        self.print(&match &shrunk {
+            Some(shrunk) => format!(
+                "{}\n{}\nIn the run of this seed, {events} led to the failure:\n  {replay} --slice\n",
+                wrapped(&format!("The shortest failing run found: {}", summary_of(shrunk)), 0),
+                lines(&shrunk.tape.record()?.0, &shrunk.failure, Length::Page)
+            ),
+            None => format!(
+                "What led to the failure\n{}\nThe whole run: {replay}\n",
+                lines(self.world, self.failure, Length::Slice)
+            ),
+        });
+        Ok(shrunk)
+    }
+
+    /// Says which planned faults, operations and network properties matter. `whose` names the run of `tape`.
+    fn write_needed_parts(&mut self, inquiry: &mut Inquiry<'_>, tape: &AnyTape, whose: &str) -> Result<(), Stop> {
+        let (minimal, mut parts) = inquiry.minimal_plan()?;
+        // Load and waits are no causes.
+        let is_cause = |part: &Part| match part {
+            Part::Fault(timed) => {
+                let alone = Plan { faults: vec![timed.clone()], ..minimal.with_settings(()) };
+                alone.lower(0).fault_count() > 0
+            }
+            _ => true,
+        };
+        let planned = Part::all_of(&tape.plan).iter().filter(|part| is_cause(part)).count();
+        parts.retain(is_cause);
+        let (with_all, needed) = (inquiry.share_of(&minimal)?, parts.len());
+        let sentence = format!(
+            "Of the {planned} that are planned, {whose} needs {needed}. If only those are kept, and delays, timeouts and \
+             requests are drawn anew, {with_all} runs fail like this."
+        );
+        self.print(&format!("Faults and operations that the failure needs\n  {}", wrapped(&sentence, 2)));
+        let words = |part: &Part| format!("  {}", wrapped(&part.in_words(&minimal, minimal.settings.wording()), 2));
+        if with_all.failing < TELLING {
+            parts.iter().for_each(|part| self.print(&words(part)));
+            return Ok(());
+        }
+        let mut others = 0;
+        for part in &parts {
+            match inquiry.share_of(&part.removed_from(&minimal))? {
+                without if 4 * without.failing > with_all.failing => others += 1,
+                without => self.print(&format!("{}\n      without it, {without} runs fail", words(part))),
+            }
+        }
+        if others > 0 {
+            self.print(&format!("  Runs with other seeds fail without {others} of them too."));
+        }
+        Ok(())
+    }
 }
 
 /// What went wrong, and which rule that breaks.
@@ -153,50 +267,6 @@ fn needed_decisions(decisions: &[(Decision, bool)], kinds: &[&str]) -> String {
         let _ = writeln!(text, "    {}", decision.in_words(kinds));
     }
     text
-}
-
-/// Which planned faults, operations and network properties the failure needs.
-fn needed_parts(explanation: &Explanation) -> String {
-    let Explanation { necessary, needless, with_all, .. } = explanation;
-    let mut text = "Faults and operations that the failure needs\n".to_owned();
-    if necessary.is_empty() {
-        let _ = writeln!(
-            text,
-            "  None, not even a bad network: the run fails without the {needless} that were planned.\n  If none is \
-             kept, and delays, timeouts and requests are drawn anew, {with_all} runs fail like this."
-        );
-        return text;
-    }
-    for necessity in necessary {
-        let _ = writeln!(text, "  {}", wrapped(&necessity.words, 2));
-        let _ = writeln!(text, "      {}", wrapped(&without(necessity.without, *with_all), 6));
-    }
-    let _ = match needless {
-        0 => writeln!(text, "  Nothing else was planned."),
-        1 => writeln!(text, "  1 other was planned, and is not needed."),
-        count => writeln!(text, "  {count} others were planned, and are not needed."),
-    };
-    let with_all = format!(
-        "If only these are kept, and delays, timeouts and requests are drawn anew, {with_all} runs fail like this."
-    );
-    let _ = writeln!(text, "  {}", wrapped(&with_all, 2));
-    text
-}
-
-/// How much one needed part matters. `without` is the share of re-randomised runs that fail without the part, and
-/// `with` the share that fails with it.
-fn without(without: Share, with: Share) -> String {
-    match without.failing {
-        0 if with.failing == 0 => {
-            "without it, this seed does not fail. Re-randomised runs say nothing: none fails, with or without it"
-                .to_owned()
-        }
-        0 => format!("without it, none of {} re-randomised runs fails", without.of),
-        _ if without.failing >= with.failing => {
-            format!("without it this seed does not fail, but {without} re-randomised runs do: only this seed needs it")
-        }
-        _ => format!("without it, {without} re-randomised runs fail"),
-    }
 }
 
 /// After which event the failure became likely, and after which it was certain.
@@ -226,25 +296,6 @@ fn turning_points(turns: &Turns, failure: &Failed, records: &[Record]) -> String
         format!("  Certain: {}\n", place(certain))
     };
     text
-}
-
-/// The timeline of the shortest run that fails in the same way. `None` if shrinking finds none that can be shown by
-/// itself.
-fn shortest_run(run: &Run) -> Option<String> {
-    let mut progress = Progress::new();
-    progress.show(|| "looking for the shortest run that fails in the same way".to_owned());
-    let shrunk = shrink_tape_to(run.tape.clone(), Sizes::default(), &Shrinking::usual());
-    progress.clear();
-    let shrunk = shrunk.ok()??;
-    if shrunk.tape.decisions.otherwise != Otherwise::Nothing {
-        return None;
-    }
-    let (world, _) = shrunk.tape.record().ok()?;
-    let slice = Slice::of(world.records(), &shrunk.failure);
-    let lines = with_legend(shrunk.tape.plan.nodes, world.records(), &slice, Length::Page, width());
-    let end = if shrunk.is_done { ", and fails only if all of them happen" } else { "" };
-    let (before, steps) = shrunk.steps;
-    Some(format!("The shortest failing run found: it has {steps} of {before} steps{end}\n{lines}"))
 }
 
 /// What `explain --json` prints.

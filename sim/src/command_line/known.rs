@@ -1,10 +1,10 @@
-//! Known failures: those that `fuzz --known` counts separately, so that a campaign continues past them.
+//! Known failures: those that `--known` counts separately, so that they hide no other result.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args as ClapArgs;
 
-use super::triage;
+use super::fuzz;
 use crate::base::outputs::is_same_file;
 use crate::base::{Failure, text_file};
 use crate::command_line::again::option;
@@ -50,13 +50,13 @@ impl KnownArgs {
 
 fn read(path: &Path) -> Result<Vec<String>, String> {
     if path.is_dir() {
-        return triage::signatures(path);
+        return fuzz::signatures(path);
     }
     let at = |problem: String| format!("{}: {problem}", path.display());
     let text = text_file::read(path).map_err(|error| at(error.to_string()))?;
     if text.trim_start().starts_with('{') {
         let no_campaign = |problem| at(format!("this is no campaign.json that `fuzz --out` has written: {problem}"));
-        return triage::signatures_in(&text).map_err(no_campaign);
+        return fuzz::signatures_in(&text).map_err(no_campaign);
     }
     let lines = (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
     lines

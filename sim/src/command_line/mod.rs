@@ -33,6 +33,7 @@ mod explore;
 mod files;
 mod fuzz;
 mod interrupts;
+mod known;
 mod list;
 mod narrowing;
 pub mod numbers;
@@ -49,6 +50,7 @@ mod shrink;
 #[doc(hidden)]
 pub mod stepping;
 mod tape_file;
+mod watch;
 
 use std::process::ExitCode;
 

@@ -322,7 +322,7 @@ impl Program {
                         path,
                         warnings: file.warnings(tape.subject()),
                         tape,
-                        recorded: file.variations(),
+                        recorded: file.evidence(),
                     });
                 }
                 regress::run(&session(&self.protocols[0]), args, &cases)

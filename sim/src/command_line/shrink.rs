@@ -1,18 +1,17 @@
 //! `shrink`: makes a failing run as short as possible, and writes its folder.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde::Serialize;
 
 use super::args::ShrinkArgs;
 use super::exit;
-use super::interrupts::count_ctrl_c;
 use super::output::{print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
+use super::watch::Watch;
 use crate::base::outputs::{check_folder, is_same_file};
 use crate::base::{Failure, run_name, wrapped_within};
 use crate::report::nearby::{Search, counts_in_words, is_enough};
@@ -20,12 +19,10 @@ use crate::report::story::Story;
 use crate::run::AnyScenario;
 use crate::shrink::claim::{Claim, keep_shorter};
 use crate::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
-use crate::shrink::{AnyShrunk, Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::subject::SubjectInfo;
 use crate::tape::Variations;
 use crate::trace::{Length, Slice, with_legend};
-
-const DEFAULT_TIME: Duration = Duration::from_secs(30);
 
 /// What `shrink --json` prints.
 #[derive(Serialize)]
@@ -52,6 +49,7 @@ pub(super) fn of_seed(session: &Session, args: &ShrinkArgs, found: Found, seed: 
     let page = || page_of_seed(&scenario, seed, &replay);
     shrink_and_show(
         session,
+        scenario.subject(),
         args,
         &replay,
         &Start::Seed { seed, scenario: scenario.folder_label(), page: &page },
@@ -79,7 +77,7 @@ pub(super) fn of_tape(
     let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());
     let sizes = scenario.map_or(Sizes::default(), Sizes::of);
     let replay = session.replay_tape(&args.seed_or_tape) + &session.option_of(subject);
-    shrink_and_show(session, args, &replay, &Start::Tape { seed: tape.seed, file: file.path }, |how| {
+    shrink_and_show(session, subject, args, &replay, &Start::Tape { seed: tape.seed, file: file.path }, |how| {
         shrink_tape_to(tape, sizes, how).map_err(|error| error.to_string())
     })
 }
@@ -136,23 +134,22 @@ fn folder_for(
 /// Calls `shrink`, writes the folder, and prints the shrunk run. `replay` is the command that shows the original run.
 fn shrink_and_show(
     session: &Session,
+    subject: &SubjectInfo,
     args: &ShrinkArgs,
     replay: &str,
     start: &Start<'_>,
-    shrink: impl FnOnce(&Shrinking<'_>) -> Result<Option<AnyShrunk>, String>,
+    shrink: impl FnOnce(&Effort<'_>) -> Result<Option<AnyShrunk>, String>,
 ) -> Outcome {
-    let (started, time) = (Instant::now(), args.shrink_time.unwrap_or(DEFAULT_TIME));
-    let interrupts = count_ctrl_c()?;
-    let may_go_on = || started.elapsed() < time && interrupts.load(Ordering::Relaxed) == 0;
+    let (started, watch) = (Instant::now(), Watch::new(args.shrink_time)?);
     let jobs = args.jobs.map_or_else(processors, usize::from);
-    let shrunk = shrink(&Shrinking { jobs, most_events: u64::MAX, may_go_on: &may_go_on })?;
+    let budget = if args.shrink_time.is_some() { u64::MAX } else { subject.platform.shrink_work };
+    let shrunk = watch.shrink((jobs, budget), shrink)?;
     let Some(mut shrunk) = shrunk else {
         return Err(format!("{}: this run does not fail, so there is nothing to shrink", args.seed_or_tape));
     };
     let seconds = started.elapsed().as_secs();
-    // The summary mentions the time limit only for a run that is not minimal.
-    if shrunk.is_done && started.elapsed() >= time {
-        warn("the time ran out during further attempts: a longer --shrink-time may find a shorter run");
+    if shrunk.is_cut || !watch.may_go_on() {
+        warn(&format!("shrinking {}: a longer --shrink-time may find a shorter run", watch.cause()));
     }
     let (seed, page) = match start {
         Start::Seed { seed, page, .. } => (*seed, page()),
@@ -169,10 +166,14 @@ fn shrink_and_show(
         if tape.subject().platform.is_slow {
             tell(&format!("wrote {file}; counting how often its variations fail (Ctrl-C ends that)"));
         }
-        let begun = Instant::now();
-        let has_time = || args.shrink_time.is_none_or(|time| begun.elapsed() < time);
-        let may_go_on = &|| has_time() && interrupts.load(Ordering::Relaxed) == 0;
-        record_variations(&folder, tape, Search { jobs, budget: None, may_go_on })
+        let watch = Watch::new(args.shrink_time)?;
+        let (may_go_on, note) = (&|| watch.may_go_on(), &|stage, _| watch.note_variation(stage));
+        let evidence = record_variations(&folder, &shrunk, Search { jobs, may_go_on, watch: note, ..Search::USUAL });
+        watch.clear();
+        if evidence.as_ref().is_ok_and(|evidence| !is_enough(evidence.counts)) {
+            warn(&format!("counting {}", watch.cause()));
+        }
+        evidence
     });
     if let Err(problem) = &written {
         warn(&format!("this run was not saved: {problem}"));
@@ -189,7 +190,7 @@ fn shrink_and_show(
             is_minimal: shrunk.is_done,
             seconds,
             failure: &shrunk.failure,
-            variations: written.ok(),
+            variations: written.ok().map(|evidence| evidence.counts),
             folder: folder.display().to_string(),
             version: session.version,
         })
@@ -201,15 +202,18 @@ fn shrink_and_show(
             .map_or_else(|| with_legend(tape.plan.nodes, records, &slice, Length::Page, width()), |story| story.text());
         let saved = match written {
             Err(_) => "This run was not saved.".to_owned(),
-            Ok(counts) => format!(
+            Ok(evidence) => format!(
                 "Wrote {}/, with a report and a test that replays this run.\n{}.\n\
                  Next: see it again  {replay_tape}\n      {}",
                 folder.display(),
-                counts_in_words(counts),
-                match is_enough(counts) {
+                wrapped_within(&counts_in_words(&evidence), 0, width()),
+                match is_enough(evidence.counts) {
                     true => format!("check a fix   {}", session.regress(&file)),
-                    false =>
-                        format!("count more    {} --record --budget {}", session.regress(&file), 100 + 5 * counts.tried),
+                    false => format!(
+                        "count more    {} --record --budget {}",
+                        session.regress(&file),
+                        100 + 5 * evidence.counts.tried
+                    ),
                 }
             ),
         };

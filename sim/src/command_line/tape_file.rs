@@ -7,7 +7,7 @@ use super::output::warn;
 use super::protocol::Files;
 use crate::base::{parse_seed, text_file};
 use crate::subject::{SubjectInfo, TapePaths};
-use crate::tape::{AnyTape, MOST_BYTES, Variations, label, warnings};
+use crate::tape::{AnyTape, Evidence, MOST_BYTES, label, warnings};
 
 /// What the argument `SEED|TAPE` names.
 pub(super) enum SeedOrTape<'a> {
@@ -84,7 +84,7 @@ impl<'a> TapeFile<'a> {
     }
 
     /// The counts that the tape records. [`tape`](Self::tape) reports wrong ones.
-    pub(super) fn variations(&self) -> Option<Variations> {
-        Variations::read(&self.text).ok()?
+    pub(super) fn evidence(&self) -> Option<Evidence> {
+        Evidence::read(&self.text).ok()?
     }
 }

@@ -118,7 +118,7 @@ impl Story {
             let words = wrapped(&one_line(words), INDENT + bar.len());
             let _ = writeln!(text, "{mark}{:>7}.{:03}  {bar}{words}", at_ns / 1_000_000, at_ns / 1_000 % 1_000);
         }
-        text + "(timeline.txt and `replay --trace full` have all events; [5, 9] means from event 5 to event 9)\n"
+        text + "(`replay --trace full` has all events; [5, 9] means from event 5 to event 9)\n"
     }
 }
 

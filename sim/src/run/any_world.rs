@@ -115,6 +115,11 @@ impl AnyWorld {
         WORK.set(WORK.get() + EVENTS_FOR_A_START + self.events());
     }
 
+    /// What the run has cost so far: its start, its events, and the system calls of real processes.
+    pub(crate) fn work(&self) -> u64 {
+        EVENTS_FOR_A_START + self.events() + self.system_calls()
+    }
+
     /// Says that this thread makes this run, until the result is dropped.
     pub(crate) fn enter(&mut self) -> Scope {
         self.0.enter()

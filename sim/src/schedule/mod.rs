@@ -203,6 +203,24 @@ impl<Settings> Schedule<Settings> {
         background.remove_from(&mut self.network, &mut self.disk, &mut self.links, &mut self.clock_drift_ppm);
     }
 
+    /// Lets the steps and bursts come `times` in all, each time `period_ns` later. No fault outlasts its period.
+    pub(crate) fn repeat(&mut self, times: u32, period_ns: u64) {
+        self.retain_times(&|at_ns| at_ns < period_ns);
+        let (mut steps, bursts) = (std::mem::take(&mut self.steps), std::mem::take(&mut self.bursts));
+        for step in steps.iter_mut().filter(|_| times > 1) {
+            let left_ns = period_ns - step.at_ns;
+            let outlasting = step.faults_mut().iter_mut().filter(|fault| fault.lasts_ns() > left_ns);
+            outlasting.for_each(|fault| fault.set_lasts_ns(left_ns));
+        }
+        for from_ns in (0..u64::from(times)).map(|number| number.saturating_mul(period_ns)) {
+            let later = |at_ns: u64| at_ns.saturating_add(from_ns);
+            self.steps.extend(steps.iter().map(|step| Step { at_ns: later(step.at_ns), ..step.clone() }));
+            self.bursts.extend(bursts.iter().map(|burst| Burst { at_ns: later(burst.at_ns), ..*burst }));
+        }
+        self.duration_ns = self.duration_ns.saturating_add(u64::from(times - 1).saturating_mul(period_ns));
+        self.order_bursts();
+    }
+
     /// Makes a long run [`PROLONGED`] times as long, by repeating the steps of its second half.
     pub(crate) fn prolong(&mut self) {
         let half_ns = self.duration_ns / 2;

@@ -130,7 +130,11 @@ impl<'a> Claim<'a> {
 pub(crate) fn checksum(name: &str, text: &str) -> u64 {
     let counts = ["\"version\":", "\"variations\":", "\"tried\":", "\"failed\":", "},"];
     let is_tape = [TAPE, ORIGINAL_TAPE].contains(&name);
-    let is_count = |line: &&str| is_tape && counts.iter().any(|start| line.trim_start().starts_with(start));
+    let mut is_in_test = false;
+    let mut is_count = |line: &&str| {
+        is_in_test = *line == "  \"test\": {" || is_in_test && *line != "  },";
+        is_tape && (is_in_test || counts.iter().any(|start| line.trim_start().starts_with(start)))
+    };
     let head = &text[..text.floor_char_boundary(HEAD_BYTES / 2)];
     Fingerprint::of(head.lines().filter(|line| !is_count(line)).collect::<Vec<_>>())
 }
@@ -172,7 +176,8 @@ pub(crate) fn keep_shorter(folder: &Path, shrunk: &mut AnyShrunk) -> Option<Stri
     }
     let failure = tape.run_once().ok()?.failure.filter(|failure| failure.signature == shrunk.failure.signature)?;
     let (tape, is_done) = (AnyTape { expects: failure.signature.clone(), ..tape }, report["is_minimal"] == true);
-    *shrunk = AnyShrunk { tape, failure, steps: (shrunk.steps.0, steps), tries, is_done };
+    let (is_cut, original) = (shrunk.is_cut && !is_done, shrunk.original.take());
+    *shrunk = AnyShrunk { tape, failure, steps: (shrunk.steps.0, steps), tries, is_done, is_cut, original };
     Some(format!("keeping {}, which is shorter than the new result and still fails", folder.join(TAPE).display()))
 }
 

@@ -23,7 +23,7 @@ use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Otherwise, PlanError};
 use crate::shrink::AnyShrunk;
 use crate::subject::{AnyAdapter, Subject};
-use crate::tape::{AnyTape, Tape, Variations};
+use crate::tape::{AnyTape, Evidence, Tape, Variations};
 use crate::trace::{Length, Named, Slice, with_all_ticks, with_legend};
 
 /// The files in the folder of a failing run, each with a description.
@@ -94,23 +94,23 @@ struct Report<'a> {
 pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
     let Shrunk { ref tape, ref failure, steps, tries, is_done } = *shrunk;
     let (tape, failure) = (AnyTape::of::<S>(tape), failure.clone().into());
-    write_any_folder(folder, &AnyShrunk { tape, failure, steps, tries, is_done }, replay)
+    write_any_folder(folder, &AnyShrunk { tape, failure, steps, tries, is_done, is_cut: false, original: None }, replay)
 }
 
 pub(crate) fn write_any_folder(folder: &Path, shrunk: &AnyShrunk, replay: &str) -> Result<(), String> {
     write_run(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)?;
     let may_go_on = &|| !shrunk.tape.subject().platform.is_slow;
-    record_variations(folder, &shrunk.tape, Search { may_go_on, ..Search::USUAL }).map(drop)
+    record_variations(folder, shrunk, Search { may_go_on, ..Search::USUAL }).map(drop)
 }
 
-/// Counts the failing variations of `tape`, and adds the counts to its file in `folder`. This comes after all other
-/// files, since it may take long.
-pub(crate) fn record_variations(folder: &Path, tape: &AnyTape, search: Search<'_>) -> Result<Variations, String> {
-    let (counts, file) = (search.count(tape), folder.join(TAPE));
-    let stored = head_of(&file).and_then(|json| Variations::read(&json).ok()?);
-    let counts = stored.filter(|stored| is_weaker(counts, *stored)).unwrap_or(counts);
-    let json = tape.to_json_with((counts.tried > 0).then_some(counts));
-    write(&file, &json).map(|()| counts).map_err(|error| format!("{}: {error}", file.display()))
+/// Counts the failing variations of a shrunk run, and adds the counts to its tape in `folder`. This comes after all
+/// other files, since it may take long.
+pub(crate) fn record_variations(folder: &Path, shrunk: &AnyShrunk, search: Search<'_>) -> Result<Evidence, String> {
+    let (evidence, file) = (search.count(&shrunk.tape, shrunk.original.as_ref()), folder.join(TAPE));
+    let stored = head_of(&file).and_then(|json| Evidence::read(&json).ok()?);
+    let evidence = stored.filter(|stored| is_weaker(evidence.counts, stored.counts)).unwrap_or(evidence);
+    let json = shrunk.tape.to_json_with((evidence.counts.tried > 0).then_some(&evidence));
+    write(&file, &json).map(|()| evidence).map_err(|error| format!("{}: {error}", file.display()))
 }
 
 /// Of a run with more events, only the last ones are written as a trace, and only the turning points as a timeline.
@@ -258,7 +258,7 @@ fn steps_summary((before, after): (usize, usize), tries: u64, otherwise: Otherwi
         }
         (Otherwise::Nothing, _) if after == 0 => "the run fails without any",
         (Otherwise::Nothing, true) => "no step of them can be left out",
-        (Otherwise::Nothing, false) => "there was no time for more",
+        (Otherwise::Nothing, false) => "more of them may be needless",
     };
     if after >= before {
         return format!("no shorter run of its {before} steps found in {tries} tries");
@@ -267,7 +267,7 @@ fn steps_summary((before, after): (usize, usize), tries: u64, otherwise: Otherwi
 }
 
 /// Like [`shrink_summary`], for a run whose subject is known.
-pub(crate) fn summary_of(&AnyShrunk { ref tape, ref failure, steps, tries, is_done }: &AnyShrunk) -> String {
+pub(crate) fn summary_of(&AnyShrunk { ref tape, ref failure, steps, tries, is_done, .. }: &AnyShrunk) -> String {
     match tape.subject().platform.shrinks_steps && !failure.code.is_failure_to_recover() {
         true => steps_summary(steps, tries, tape.decisions.otherwise, is_done),
         // The plan of machines may begin when they are ready, so its times are not those of the report.
@@ -283,7 +283,7 @@ fn recovery_summary(plan: Plan<()>, tries: u64, shows_time: bool) -> String {
     let time = if shows_time { format!(" within {} ms", plan.duration_ns / 1_000_000) } else { String::new() };
     let faults = plan.lower(0).fault_count();
     let start = match tries {
-        0 => "no time to shrink it:".to_owned(),
+        0 => "not shrunk:".to_owned(),
         1 => "shrunk in 1 try to".to_owned(),
         _ => format!("shrunk in {tries} tries to"),
     };

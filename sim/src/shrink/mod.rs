@@ -1,15 +1,16 @@
 //! Shrinking: from a failing run, makes a run that fails in the same way and is short enough to read.
 //!
-//! The failing run is recorded: every delivery, deadline, fault and request, each with its cause. From this recording
-//! comes a tape in which nothing else happens, so that steps can be left out one by one. Whole nodes and clients are
-//! tried first, then smaller and smaller parts, until every remaining step is needed. At last the plan is simplified,
-//! and the times are made shorter and rounder. Other seeds that fail in the same way are shrunk too, if the failure is
-//! late or the result is long.
+//! The failing run is cut at its violation, and recorded: every delivery, deadline, fault and request, each with its
+//! cause. From this recording comes a tape in which nothing else happens, so that steps can be left out one by one.
+//! Whole nodes, clients and classes of faults are tried first, then smaller and smaller parts, until every remaining
+//! step is needed. At last the plan is simplified, and the times are made shorter and rounder. Other seeds that fail in
+//! the same way are shrunk too, if the failure is late or the result is long.
 //!
 //! If a cluster fails to [recover](crate::Scenario::with_liveness), only the plan is shrunk, and no single message is left out.
 //! So the shrunk run passes once the bug is fixed.
 
 pub(crate) mod claim;
+mod coarse;
 #[doc(hidden)]
 pub mod explain;
 pub(crate) mod folder;
@@ -31,10 +32,11 @@ pub(crate) use self::tries::Sizes;
 use self::tries::{FailingRun, Tries};
 use crate::base::{Choices, Failure, FailureKind};
 use crate::findings::{Code, Failed};
+use crate::plan::Plan;
 use crate::run;
-use crate::run::{AnyScenario, Scenario};
+use crate::run::{AnyScenario, AnyWorld, Scenario};
 use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
-use crate::subject::{AnySchedule, Subject};
+use crate::subject::{AnySchedule, Subject, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 use crate::world::Recording;
 
@@ -69,6 +71,40 @@ impl std::fmt::Debug for Shrinking<'_> {
     }
 }
 
+/// A [`Shrinking`] with what only our own commands and tests need.
+#[derive(Clone, Copy)]
+pub(crate) struct Effort<'a> {
+    pub(crate) jobs: usize,
+    /// The [work](AnyWorld::work) of all runs.
+    pub(crate) budget: u64,
+    /// False if the budget counts only events.
+    pub(crate) counts_calls: bool,
+    pub(crate) may_go_on: &'a dyn Fn() -> bool,
+    /// Called after each run, with its work. If it has failed in the same way, also with its steps.
+    pub(crate) watch: &'a dyn Fn(u64, Option<usize>),
+}
+
+impl Effort<'_> {
+    pub(crate) fn of(budget: u64) -> Self {
+        Self { jobs: 1, budget, counts_calls: true, may_go_on: &|| true, watch: &|_, _| {} }
+    }
+
+    fn work_of(counts_calls: bool, world: &AnyWorld) -> u64 {
+        world.work() - if counts_calls { 0 } else { world.system_calls() }
+    }
+}
+
+impl<'a> From<&Shrinking<'a>> for Effort<'a> {
+    fn from(&Shrinking { jobs, most_events, may_go_on }: &Shrinking<'a>) -> Self {
+        Self { jobs, counts_calls: false, may_go_on, ..Self::of(most_events) }
+    }
+}
+
+/// The budget of a command or a test that shrinks beside its own job.
+pub(crate) fn small_budget(subject: &SubjectInfo) -> u64 {
+    subject.platform.shrink_work / 3
+}
+
 /// A failing run, as short as it became.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Shrunk<Settings> {
@@ -93,11 +129,15 @@ pub(crate) struct AnyShrunk {
     pub(crate) steps: (usize, usize),
     pub(crate) tries: u64,
     pub(crate) is_done: bool,
+    /// True if shrinking would have gone on with more work or time.
+    pub(crate) is_cut: bool,
+    /// The plan before shrinking, up to its violation.
+    pub(crate) original: Option<Plan<()>>,
 }
 
 impl AnyShrunk {
     fn typed<S: Subject>(self) -> Shrunk<S::Settings> {
-        let Self { tape, failure, steps, tries, is_done } = self;
+        let Self { tape, failure, steps, tries, is_done, .. } = self;
         Shrunk { tape: tape.typed::<S>(), failure: failure.public, steps, tries, is_done }
     }
 }
@@ -112,13 +152,13 @@ pub fn shrink_seed<S: Subject>(
     seed: u64,
     how: &Shrinking<'_>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    Ok(shrink_any_seed(&scenario.erased(), seed, how)?.map(AnyShrunk::typed::<S>))
+    Ok(shrink_any_seed(&scenario.erased(), seed, &how.into())?.map(AnyShrunk::typed::<S>))
 }
 
 pub(crate) fn shrink_any_seed(
     scenario: &AnyScenario,
     seed: u64,
-    how: &Shrinking<'_>,
+    how: &Effort<'_>,
 ) -> Result<Option<AnyShrunk>, PlanError> {
     let off = scenario.off()?;
     let tape_of = |seed: u64| {
@@ -147,12 +187,12 @@ pub fn shrink_tape<S: Subject>(
     tape: Tape<S::Settings>,
     how: &Shrinking<'_>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    let shrunk = shrink_tape_to(AnyTape::of::<S>(&tape), Sizes::default(), how)?;
+    let shrunk = shrink_tape_to(AnyTape::of::<S>(&tape), Sizes::default(), &how.into())?;
     Ok(shrunk.map(AnyShrunk::typed::<S>))
 }
 
 /// Like [`shrink_tape`], but the cluster may get any of these `sizes`.
-pub(crate) fn shrink_tape_to(tape: AnyTape, sizes: Sizes, how: &Shrinking<'_>) -> Result<Option<AnyShrunk>, PlanError> {
+pub(crate) fn shrink_tape_to(tape: AnyTape, sizes: Sizes, how: &Effort<'_>) -> Result<Option<AnyShrunk>, PlanError> {
     shrink_any(&tape.clone(), sizes, how, move |number| {
         let seed = Choices::new(tape.seed).rerolled(number).seed();
         Tape { seed, ..tape.clone() }
@@ -164,7 +204,7 @@ pub(crate) fn shrink_tape_to(tape: AnyTape, sizes: Sizes, how: &Shrinking<'_>) -
 fn shrink_any(
     tape: &AnyTape,
     sizes: Sizes,
-    how: &Shrinking<'_>,
+    how: &Effort<'_>,
     others: impl Fn(u64) -> AnyTape,
 ) -> Result<Option<AnyShrunk>, PlanError> {
     let Some(original) = record(tape)? else { return Ok(None) };
@@ -173,7 +213,8 @@ fn shrink_any(
         && failure.kind != FailureKind::Divergence
         && failure.code != Code::Grows
         && tape.subject().platform.has_further_runs;
-    let mut work = Work { events_left: how.most_events, runs: 0 };
+    let plan = coarse::until_violation(&original).unwrap_or_else(|| original.schedule.clone()).into_plan();
+    let mut work = Work { events_left: how.budget, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
     let is_over_tcp = original.is_unsafe_over_tcp();
     let sooner =
@@ -200,7 +241,8 @@ fn shrink_any(
             }
         }
     }
-    Ok(Some(AnyShrunk { steps: (steps_before, best.steps.1), tries: work.runs, ..best }))
+    let (steps, original) = ((steps_before, best.steps.1), Some(plan.with_settings(())));
+    Ok(Some(AnyShrunk { steps, tries: work.runs, original, ..best }))
 }
 
 /// The one with fewer steps, or `first` if they have as many.
@@ -228,7 +270,7 @@ fn shrink_other(
     tape: &AnyTape,
     failure: &Failed,
     sizes: Sizes,
-    how: &Shrinking<'_>,
+    how: &Effort<'_>,
     work: &mut Work,
 ) -> Result<Option<AnyShrunk>, PlanError> {
     let failing = record(tape)?.filter(|failing| failing.failure.signature == failure.signature);
@@ -236,10 +278,10 @@ fn shrink_other(
 }
 
 /// Shrinks `failing`, which is the run of `tape`.
-fn shrink_one(tape: &AnyTape, failing: FailingRun, sizes: Sizes, how: &Shrinking<'_>, work: &mut Work) -> AnyShrunk {
+fn shrink_one(tape: &AnyTape, failing: FailingRun, sizes: Sizes, how: &Effort<'_>, work: &mut Work) -> AnyShrunk {
     // A run that is not the same each time cannot be shrunk.
     let can_shrink = failing.failure.kind != FailureKind::Divergence;
-    let how = Shrinking { most_events: work.events_left, ..*how };
+    let how = Effort { budget: work.events_left, ..*how };
     let mut tries = Tries::new(tape.seed, &failing, sizes, how);
     let before = failing.before_heal();
     let failing = if can_shrink { passes::shrink(&mut tries, failing) } else { failing };
@@ -248,6 +290,8 @@ fn shrink_one(tape: &AnyTape, failing: FailingRun, sizes: Sizes, how: &Shrinking
         steps: (before, failing.before_heal()),
         tries: tries.made(),
         is_done: !tries.are_over() && failing.decisions.otherwise == Otherwise::Nothing,
+        is_cut: tries.are_over(),
+        original: None,
         tape: Tape {
             scenario: tape.scenario.clone(),
             seed: tries.seed(),

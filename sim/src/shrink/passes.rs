@@ -3,7 +3,7 @@
 use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
-use super::{plans, rounds, streams, times};
+use super::{coarse, plans, rounds, streams, times};
 use crate::base::FailureKind;
 use crate::findings::Code;
 use crate::schedule::{Background, Decision, Effect, Jitter, Schedule};
@@ -30,6 +30,10 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     // A storm of dials needs all of its steps.
     let failing = match failing.failure.code.is_failure_to_recover() || failing.failure.code == Code::NoBackoff {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
+            let failing = coarse::end_at_violation(tries, failing);
+            // A few rounds alone cost less than the whole run without one class.
+            let has_rounds = failing.schedule.has(Effect::is_fast_forward);
+            let failing = if has_rounds { failing } else { coarse::remove_classes(tries, failing) };
             let failing = rounds::shrink(tries, failing);
             // Such a plan fits itself to other timing, as a regression test needs. So it keeps its load and its waits.
             match failing.schedule.has(Effect::is_fast_forward) {
@@ -45,6 +49,8 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
 }
 
 fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
+    let is_checked_later = coarse::until_violation(&failing).is_some_and(|cut| cut.duration_ns < failing.ends_ns());
+    let failing = if is_checked_later { coarse::end_at_violation(tries, failing) } else { failing };
     let failing = end_at_failure(tries, failing);
     // Other knobs give other steps. So they can go most easily while the seed still fills in what is missing.
     let failing = plans::remove_small_knobs(tries, failing);

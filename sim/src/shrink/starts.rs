@@ -1,10 +1,9 @@
 //! Finds a better run to start shrinking from: one that fails in the same way, but sooner.
 
 use super::tries::{Candidate, FailingRun, Tries};
-use super::{Shrinking, Work};
+use super::{Effort, Work};
 use crate::base::{FailureKind, sort_by_key};
 use crate::findings::Failed;
-use crate::run::any_world::EVENTS_FOR_A_START;
 use crate::schedule::{PlanError, Schedule};
 use crate::tape::AnyTape;
 
@@ -28,7 +27,7 @@ const RUNS_FOR_SOONER: u64 = 50;
 pub(super) fn find(
     failure: &Failed,
     work: &mut Work,
-    how: &Shrinking<'_>,
+    how: &Effort<'_>,
     others: impl Fn(u64) -> AnyTape,
 ) -> Result<Vec<AnyTape>, PlanError> {
     let mut found = Vec::new();
@@ -38,7 +37,7 @@ pub(super) fn find(
             break;
         }
         let tape = others(number);
-        if let Some(event) = fails_like(failure, &tape, u64::MAX, work)? {
+        if let Some(event) = fails_like(failure, &tape, u64::MAX, how, work)? {
             found.push((event, number, tape));
         }
     }
@@ -50,21 +49,21 @@ pub(super) fn find(
 pub(super) fn find_sooner(
     failure: &Failed,
     work: &mut Work,
-    how: &Shrinking<'_>,
+    how: &Effort<'_>,
     others: impl Fn(u64) -> AnyTape,
 ) -> Result<Option<AnyTape>, PlanError> {
     // A failure of liveness comes at the end of its run. `end_faults_earlier` makes that run shorter.
     if failure.event <= LATE || failure.kind == FailureKind::Liveness {
         return Ok(None);
     }
-    let reserve = work.events_left.saturating_sub(failure.event.saturating_mul(RUNS_FOR_SOONER));
+    let reserve = work.events_left - failure.event.saturating_mul(RUNS_FOR_SOONER).min(work.events_left / 2);
     let (mut sooner, mut most_events) = (None, failure.event / 2);
     for number in 1..=MOST_RUNS {
         if work.events_left <= reserve || !(how.may_go_on)() {
             break;
         }
         let tape = others(number);
-        if let Some(event) = fails_like(failure, &tape, most_events, work)? {
+        if let Some(event) = fails_like(failure, &tape, most_events, how, work)? {
             (sooner, most_events) = (Some(tape), event / 2);
         }
     }
@@ -72,11 +71,18 @@ pub(super) fn find_sooner(
 }
 
 /// Runs `tape` for at most `most_events`. If it fails like `failure`, returns the number of the event.
-fn fails_like(failure: &Failed, tape: &AnyTape, most_events: u64, work: &mut Work) -> Result<Option<u64>, PlanError> {
+fn fails_like(
+    failure: &Failed,
+    tape: &AnyTape,
+    most_events: u64,
+    how: &Effort<'_>,
+    work: &mut Work,
+) -> Result<Option<u64>, PlanError> {
     let mut world = tape.world()?;
     world.with_nodes(|world, adapter| world.advance(adapter, most_events));
     work.runs += 1;
-    work.events_left = work.events_left.saturating_sub(world.events() + EVENTS_FOR_A_START);
+    work.events_left = work.events_left.saturating_sub(world.work());
+    (how.watch)(world.work(), None);
     let is_same = |other: &&Failed| other.kind == failure.kind && other.signature == failure.signature;
     Ok(world.failure().filter(is_same).map(|other| other.event))
 }

@@ -1,8 +1,12 @@
 //! Removes steps from a recording, from the largest parts to the smallest.
 
+use std::mem::discriminant;
+
+use super::coarse::classes;
 use super::starts::SHORT;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::NodeId;
+use crate::schedule::Injection;
 use crate::subject::AnySchedule;
 use crate::world::tape::recording::Step;
 use crate::world::{Cause, Recording, Undelivered};
@@ -146,9 +150,13 @@ fn is_shorter(new: &FailingRun, old: &FailingRun) -> bool {
     (new.before_heal(), written(new)) < (old.before_heal(), written(old))
 }
 
+pub(super) fn faults_of(recording: &Recording) -> impl Iterator<Item = &Injection> {
+    recording.steps.iter().filter_map(|step| if let Cause::Fault(fault) = &step.cause { Some(&**fault) } else { None })
+}
+
 type Group = Box<dyn Fn(&Step) -> bool>;
 
-/// Steps that may all be useless together: everything on one node; all faults, operations or requests; everything of
+/// Steps that may all be useless together: everything on one node; all faults, or those of one class; all operations or requests; everything of
 /// one client; the messages or the deadlines of one node.
 fn groups(recording: &Recording, nodes: u8) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
@@ -157,6 +165,9 @@ fn groups(recording: &Recording, nodes: u8) -> Vec<Group> {
         groups.push(Box::new(move |step| step.node == node && !matches!(step.cause, Cause::Fault(_))));
     }
     groups.push(Box::new(|step| matches!(step.cause, Cause::Fault(_))));
+    for class in classes(&mut faults_of(recording)) {
+        groups.push(Box::new(move |step| matches!(&step.cause, Cause::Fault(it) if discriminant(&it.effect) == class)));
+    }
     groups.push(Box::new(|step| matches!(step.cause, Cause::Operation(_))));
     groups.push(Box::new(|step| matches!(step.cause, Cause::Request { .. })));
     let clients = recording.steps.iter().filter_map(|step| match step.cause {

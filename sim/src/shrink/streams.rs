@@ -4,6 +4,10 @@
 //! next one needs a handshake that the recording does not have. So this pass removes only requests and faults, and lets all else
 //! happen: see [`Timetable::lenient`](crate::world::Timetable::lenient).
 
+use std::mem::discriminant;
+
+use super::coarse::classes;
+use super::steps::faults_of;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::schedule::{Clients, Schedule};
 use crate::subject::AnySchedule;
@@ -11,33 +15,57 @@ use crate::world::{Cause, Recording};
 
 /// Returns a run with as few requests and faults as possible. It has no healed phase, unless it is `failing`.
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let mut size = inputs(&failing.recording).len().div_ceil(2).max(1);
+    let classes = classes(&mut faults_of(&failing.recording));
+    for class in classes {
+        let is_of_class = |cause: &Cause| matches!(cause, Cause::Fault(fault) if discriminant(&fault.effect) == class);
+        remove_parts(tries, &mut failing, &is_of_class, 1);
+    }
+    // Faults are fewer than requests, so that parts of both together would mostly be requests.
+    let is_fault = |cause: &Cause| matches!(cause, Cause::Fault(_) | Cause::Operation(_));
+    let is_request = |cause: &Cause| matches!(cause, Cause::Request { .. });
+    let mut parts = 2;
     loop {
-        // The end goes first: each later try is then shorter.
-        let (mut end, mut has_less) = (inputs(&failing.recording).len(), false);
-        while end > 0 && !tries.are_over() {
-            let (schedule, recording) = without_healed_phase(&failing);
-            let inputs = inputs(&recording);
-            let start = end.min(inputs.len()).saturating_sub(size);
-            let gone = &inputs[start..end.min(inputs.len())];
-            let is_kept = |number| inputs.binary_search(&number).is_ok() && gone.binary_search(&number).is_err();
-            let shorter = tries.first(vec![Candidate::lenient(&schedule, &recording, is_kept)]);
-            if let Some(shorter) = shorter.filter(|shorter| self::inputs(&shorter.recording).len() < inputs.len()) {
-                (failing, has_less) = (shorter, true);
-            }
-            end = start;
+        let before = steps_of(&failing.recording, &is_input).len();
+        let mut most = 0;
+        for is_meant in [&is_fault as &dyn Fn(&Cause) -> bool, &is_request] {
+            let count = steps_of(&failing.recording, is_meant).len();
+            remove_parts(tries, &mut failing, is_meant, parts);
+            most = most.max(count);
         }
-        if tries.are_over() || size == 1 && !has_less {
+        if tries.are_over() || parts >= most && steps_of(&failing.recording, &is_input).len() == before {
             return failing;
         }
-        size = (size.min(inputs(&failing.recording).len()) / 2).max(1);
+        parts = (2 * parts).min(most.max(2));
     }
 }
 
-/// The numbers of the steps that come from outside the nodes.
-fn inputs(recording: &Recording) -> Vec<usize> {
-    let is_input = |cause: &Cause| matches!(cause, Cause::Request { .. } | Cause::Fault(_) | Cause::Operation(_));
-    (0..recording.steps.len()).filter(|number| is_input(&recording.steps[*number].cause)).collect()
+/// Splits the steps for which `is_meant` is true into so many `parts`, and tries the run without each.
+fn remove_parts(tries: &mut Tries<'_>, failing: &mut FailingRun, is_meant: &dyn Fn(&Cause) -> bool, parts: usize) {
+    // The end goes first: each later try is then shorter.
+    let mut end = steps_of(&failing.recording, is_meant).len();
+    let size = end.div_ceil(parts);
+    while end > 0 && !tries.are_over() {
+        let (schedule, recording) = without_healed_phase(failing);
+        let (inputs, meant) = (steps_of(&recording, &is_input), steps_of(&recording, is_meant));
+        let start = end.min(meant.len()).saturating_sub(size);
+        let gone = &meant[start..end.min(meant.len())];
+        let is_kept = |number| inputs.binary_search(&number).is_ok() && gone.binary_search(&number).is_err();
+        let shorter = tries.first(vec![Candidate::lenient(&schedule, &recording, is_kept)]);
+        if let Some(shorter) = shorter.filter(|shorter| steps_of(&shorter.recording, &is_input).len() < inputs.len()) {
+            *failing = shorter;
+        }
+        end = start;
+    }
+}
+
+/// True for what comes from outside the nodes.
+fn is_input(cause: &Cause) -> bool {
+    matches!(cause, Cause::Request { .. } | Cause::Fault(_) | Cause::Operation(_))
+}
+
+/// The numbers of the steps for whose cause `is_meant` is true.
+fn steps_of(recording: &Recording, is_meant: &dyn Fn(&Cause) -> bool) -> Vec<usize> {
+    (0..recording.steps.len()).filter(|number| is_meant(&recording.steps[*number].cause)).collect()
 }
 
 /// The same run in a plan that ends with its last step. Faults end when the healed phase began, and probes are ordinary requests.

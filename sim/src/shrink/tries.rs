@@ -4,10 +4,9 @@
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use super::Shrinking;
+use super::Effort;
 use crate::base::{Caller, Failure, FailureKind, Interest};
 use crate::findings::Failed;
-use crate::run::any_world::EVENTS_FOR_A_START;
 use crate::run::{AnyScenario, run_by_timetable};
 use crate::schedule::{Decisions, RecoveryPhase};
 use crate::subject::AnySchedule;
@@ -130,16 +129,16 @@ pub(super) struct Tries<'a> {
     /// The healed phase of the run that is to be shrunk.
     heal: Option<RecoveryPhase>,
     sizes: Sizes,
-    how: Shrinking<'a>,
+    how: Effort<'a>,
     made: u64,
     events_left: u64,
     is_over: bool,
 }
 
 impl<'a> Tries<'a> {
-    pub(super) fn new(seed: u64, failing: &FailingRun, sizes: Sizes, how: Shrinking<'a>) -> Self {
+    pub(super) fn new(seed: u64, failing: &FailingRun, sizes: Sizes, how: Effort<'a>) -> Self {
         let Failure { kind, signature, .. } = failing.failure.public.clone();
-        let (made, events_left) = (0, how.most_events);
+        let (made, events_left) = (0, how.budget);
         let heal = failing.schedule.recovery.clone();
         Self { seed, kind, signature, heal, sizes, how, made, events_left, is_over: false }
     }
@@ -196,19 +195,22 @@ impl<'a> Tries<'a> {
                 // Later candidates of the batch do not count, since a single thread would not have run them.
                 self.made += 1;
                 self.events_left = self.events_left.saturating_sub(events);
+                (self.how.watch)(events, failing.as_ref().map(FailingRun::before_heal));
+                self.is_over = self.events_left == 0;
                 if failing.is_some() {
                     self.seed = seed;
                     return failing.map(|failing| (number, failing));
+                } else if self.is_over {
+                    return None;
                 }
-                self.is_over = self.events_left == 0;
             }
         }
     }
 
     /// Returns nothing if the time runs out while real servers run.
     fn run(&mut self, batch: Vec<(usize, Candidate)>) -> Vec<Attempt> {
-        let (seed, kind, signature) = (self.seed, self.kind, self.signature.as_str());
-        let run = |(number, candidate)| attempt(number, candidate, seed, kind, signature);
+        let (seed, wanted, counts_calls) = (self.seed, (self.kind, self.signature.as_str()), self.how.counts_calls);
+        let run = |(number, candidate)| attempt(number, candidate, seed, wanted, counts_calls);
         let is_slow = batch.iter().any(|(_, candidate)| candidate.schedule.subject().platform.is_slow);
         if batch.len() == 1 && !is_slow {
             return batch.into_iter().map(run).collect();
@@ -249,7 +251,13 @@ struct Attempt {
     failing: Option<FailingRun>,
 }
 
-fn attempt(number: usize, candidate: Candidate, seed: u64, kind: FailureKind, signature: &str) -> Attempt {
+fn attempt(
+    number: usize,
+    candidate: Candidate,
+    seed: u64,
+    (kind, signature): (FailureKind, &str),
+    counts_calls: bool,
+) -> Attempt {
     let (seed, Candidate { schedule, decisions, timetable, .. }) = (candidate.seed.unwrap_or(seed), candidate);
     let has_timetable = timetable.is_some();
     let decisions = Arc::new(decisions);
@@ -257,7 +265,7 @@ fn attempt(number: usize, candidate: Candidate, seed: u64, kind: FailureKind, si
     let Ok((mut world, report)) = run_by_timetable(&schedule, seed, &decisions, timetable) else {
         return Attempt { number, seed, events: 0, failing: None };
     };
-    let events = report.totals.events + EVENTS_FOR_A_START;
+    let events = Effort::work_of(counts_calls, &world);
     let is_same = |failure: &Failed| failure.kind == kind && failure.signature == signature;
     let failing = report.failure.filter(is_same).map(|failure| {
         let recording = world.take_recording();
@@ -268,7 +276,7 @@ fn attempt(number: usize, candidate: Candidate, seed: u64, kind: FailureKind, si
         // A tape has no timetable. The run counts only if the tape of its recording fails too.
         Some(failing) if has_timetable => {
             let taped = Candidate::of(&failing.schedule, &failing.recording_before_heal());
-            let second = attempt(number, taped, seed, kind, signature);
+            let second = attempt(number, taped, seed, (kind, signature), counts_calls);
             Attempt { events: events + second.events, ..second }
         }
         failing => Attempt { number, seed, events, failing },

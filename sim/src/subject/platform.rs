@@ -65,6 +65,8 @@ pub(crate) struct Platform {
     pub(crate) has_further_runs: bool,
     /// So many [variations](crate::report::nearby) of a tape are cheap enough to be tried in any case.
     pub(crate) nearby_runs: u64,
+    /// The default budget of `shrink`, in the [work](crate::run::AnyWorld::work) of its runs.
+    pub(crate) shrink_work: u64,
     /// True if runs may be made in other orders than that of time.
     pub(crate) has_other_orders: bool,
     /// False if only the plan of a failing run is shrunk.
@@ -99,13 +101,14 @@ impl Platform {
         distrusts_log_lines: true,
         has_further_runs: true,
         nearby_runs: 1_000,
+        shrink_work: 30_000_000,
         has_other_orders: true,
         shrinks_steps: true,
         keeps_start: false,
     };
 
     /// Programs that use tokio, sockets or files.
-    pub(crate) const SERVICES: Self = Self { is_service: true, ..Self::STATE_MACHINES };
+    pub(crate) const SERVICES: Self = Self { is_service: true, shrink_work: 3_000_000, ..Self::STATE_MACHINES };
 
     /// A `sim::Test` with clients, or with checks after the run. Those rely on time, and on messages that only the
     /// faults of the test lose.
@@ -139,6 +142,7 @@ impl Platform {
         distrusts_log_lines: false,
         has_further_runs: false,
         nearby_runs: 10,
+        shrink_work: 2_400_000,
         has_other_orders: false,
         shrinks_steps: false,
         keeps_start: true,

@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 pub(crate) use self::unknown_keys::{distance, nearest};
-pub(crate) use self::variations::MOST_VARIATIONS;
 pub use self::variations::Variations;
+pub(crate) use self::variations::{Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
 use crate::base::{Choices, MAX_HOSTS, NodeId, WITHOUT, node_names, one_line, parse_seed, path_of, without_mark};
 use crate::checkers::to_switch_off;
 pub(crate) use crate::compat::split_label;
@@ -32,7 +32,10 @@ use crate::subject::{AnyPlan, AnySchedule, AnySettings, Setup, Subject, SubjectI
 pub const VERSION: u32 = 1;
 
 /// The version of a tape with a [`Fault::Step`](crate::faults::Fault::Step), small knobs or [`Variations`].
-const NEWEST_VERSION: u32 = 2;
+const WITH_STEPS: u32 = 2;
+
+/// The version of a tape with a [`TestPlan`].
+const NEWEST_VERSION: u32 = 3;
 
 /// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
 const OS_MODEL: u32 = 2;
@@ -80,6 +83,8 @@ struct Written<Settings> {
     expects: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     variations: Option<Variations>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    test: Option<TestPlan>,
     otherwise: Otherwise,
     #[serde(default)]
     jitter: Option<Jitter>,
@@ -177,7 +182,7 @@ pub fn label(json: &str) -> Result<Label, TapeError> {
     }
     let Head { version, subject } = parse(json)?;
     if !(VERSION..=NEWEST_VERSION).contains(&version) {
-        return Err(TapeError(format!("version: it is {version}, and this is for {VERSION} and {NEWEST_VERSION}")));
+        return Err(TapeError(format!("version: it is {version}, and this is for {VERSION} to {NEWEST_VERSION}")));
     }
     Ok(Label { subject })
 }
@@ -275,7 +280,7 @@ impl AnyTape {
             return wrong(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name));
         }
         let written: Written<RawSettings<'_>> = parse(json)?;
-        written.variations.map(Variations::validated).transpose()?;
+        written.evidence()?;
         let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
         let seed = parse_seed(&written.seed).map_err(|problem| TapeError(format!("seed: {problem}")))?;
@@ -336,19 +341,21 @@ impl AnyTape {
     }
 
     /// The same with the counts of its variations.
-    pub(crate) fn to_json_with(&self, variations: Option<Variations>) -> String {
+    pub(crate) fn to_json_with(&self, evidence: Option<&Evidence>) -> String {
         // This cannot fail: a plan is plain data, and its maps have text as keys.
-        self.written(variations).and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
+        self.written(evidence).and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
     }
 
-    fn written(&self, variations: Option<Variations>) -> serde_json::Result<Written<Box<RawValue>>> {
+    fn written(&self, evidence: Option<&Evidence>) -> serde_json::Result<Written<Box<RawValue>>> {
         let (subject, decisions) = (self.subject(), self.decisions.values.iter());
         let (scenario, off) = split_label(&self.scenario);
+        let (variations, test) = (evidence.map(|it| it.counts), evidence.and_then(|it| it.test.clone()));
+        let has_steps = variations.is_some() || self.plan.faults.iter().any(|timed| timed.fault.needs_format_2());
         Ok(Written {
-            version: if variations.is_some() || self.plan.faults.iter().any(|timed| timed.fault.needs_format_2()) {
-                NEWEST_VERSION
-            } else {
-                VERSION
+            version: match (&test, has_steps) {
+                (Some(_), _) => NEWEST_VERSION,
+                (None, true) => WITH_STEPS,
+                (None, false) => VERSION,
             },
             os_model: os_model_of(subject),
             subject: subject.name.to_owned(),
@@ -357,6 +364,7 @@ impl AnyTape {
             seed: format!("{:#x}", self.seed),
             expects: self.expects.clone(),
             variations,
+            test,
             otherwise: self.decisions.otherwise,
             jitter: Some(self.decisions.jitter),
             decisions: InOrder(

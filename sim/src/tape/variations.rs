@@ -3,9 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{RawSettings, TapeError, Written, label, parse};
+use crate::plan::Plan;
 
 /// The most variations that a tape may record, and that one search tries.
 pub(crate) const MOST_VARIATIONS: u64 = 1_000_000;
+/// The limit of [`TestPlan::repeats`].
+pub(crate) const MOST_REPEATS: u32 = 64;
 /// The level of the test. Its result is doubled, since a change may have made the bug rarer.
 const FALSE_PASS_ONE_IN: u128 = 100;
 
@@ -24,17 +27,55 @@ pub struct Variations {
     pub failed: u64,
 }
 
+/// What variations are drawn from, in place of the plan and the decisions of their tape.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TestPlan {
+    /// How often the faults and the load of the plan come in a row.
+    pub(crate) repeats: u32,
+    /// `None` for the plan of the tape. The settings are always those of the tape.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) plan: Option<Plan<Option<()>>>,
+}
+
+/// What a tape records of its variations.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct Evidence {
+    pub(crate) counts: Variations,
+    pub(crate) test: Option<TestPlan>,
+}
+
+impl Evidence {
+    /// Like [`Variations::read`].
+    pub(crate) fn read(json: &str) -> Result<Option<Self>, TapeError> {
+        label(json)?;
+        parse::<Written<RawSettings<'_>>>(json)?.evidence()
+    }
+}
+
+impl<Settings> Written<Settings> {
+    pub(super) fn evidence(&self) -> Result<Option<Evidence>, TapeError> {
+        if let Some(TestPlan { repeats, plan }) = &self.test {
+            if !(1..=MOST_REPEATS).contains(repeats) {
+                return Err(TapeError(format!("test.repeats: {repeats} is not between 1 and {MOST_REPEATS}")));
+            }
+            plan.iter().try_for_each(Plan::validate).map_err(|problem| TapeError(format!("test: {problem}")))?;
+        }
+        let counts = self.variations.map(Variations::validated).transpose()?;
+        Ok(counts.map(|counts| Evidence { counts, test: self.test.clone() }))
+    }
+}
+
 impl Variations {
     /// Reads the counts in the text of a tape. `None` if it has none.
     ///
     /// # Errors
     /// If `json` is no tape, or the counts make no sense.
     pub fn read(json: &str) -> Result<Option<Self>, TapeError> {
-        label(json)?;
-        parse::<Written<RawSettings<'_>>>(json)?.variations.map(Self::validated).transpose()
+        Ok(Evidence::read(json)?.map(|evidence| evidence.counts))
     }
 
-    pub(super) fn validated(self) -> Result<Self, TapeError> {
+    fn validated(self) -> Result<Self, TapeError> {
         let Self { tried, failed } = self;
         if failed > tried {
             return Err(TapeError(format!("variations: {failed} have failed, but only {tried} were tried")));

@@ -24,6 +24,21 @@ fn is_silent_tick(Record { what, changes, sent, details, .. }: &Record) -> bool 
         && details.lines.dropped == 0
 }
 
+/// True if a timeline that is not asked for all events leaves this one out, since it shows nothing but TCP. In a run
+/// that `is_short`, bytes and resets stay.
+pub(super) fn is_bare_tcp(Record { what, changes, details, .. }: &Record, is_short: bool) -> bool {
+    let is_bare = match what {
+        What::Delivery(message) | What::Drop { message, .. } | What::Held(message) => match message.message {
+            "Syn" | "Ack" | "Fin" => true,
+            name => !is_short && ["Data", "Reset"].contains(&name),
+        },
+        // It has at most sent segments.
+        What::Timer => !is_short,
+        _ => false,
+    };
+    is_bare && changes.is_empty() && details.writes.is_empty() && !details.is_turning_point
+}
+
 /// The events since the last line of a timeline.
 #[derive(Default)]
 pub(super) struct Gap {

@@ -66,6 +66,18 @@ pub(crate) fn lines_only_in(seed: &[Record], shrunk: &[Record]) -> String {
     text
 }
 
+/// The lines of `record`, each with the number of times that it comes in a row. That is 1 unless it `folds`.
+pub(super) fn counted(record: &Record, folds: bool) -> Vec<(&Line, usize)> {
+    let mut lines: Vec<(&Line, usize)> = Vec::new();
+    for line in &record.details.lines.kept {
+        match lines.last_mut() {
+            Some((last, count)) if folds && (last.node, &last.text) == (line.node, &line.text) => *count += 1,
+            _ => lines.push((line, 1)),
+        }
+    }
+    lines
+}
+
 /// The lines that a timeline shows: the most severe ones, and of one level the latest.
 pub(super) struct Selection {
     /// For each level, the number of lines that are still to be skipped.
@@ -86,13 +98,20 @@ impl Selection {
         Self { to_skip, hidden: to_skip.iter().sum() }
     }
 
-    /// The rows for the selected lines of `record`, with their text at the column `indent`. Call it for each record in order.
-    pub(super) fn rows(&mut self, record: &Record, indent: usize) -> String {
-        let (mut rows, Lines { kept, dropped, .. }) = (String::new(), &record.details.lines);
+    /// The rows for the selected lines of `record`, with their text at the column `indent`. Call it for each record in
+    /// order. If it `folds`, equal lines in a row are one.
+    pub(super) fn rows(&mut self, record: &Record, indent: usize, folds: bool) -> String {
+        let (mut rows, Lines { dropped, .. }) = (String::new(), &record.details.lines);
         if *dropped > 0 && self.hidden == 0 {
             let _ = writeln!(rows, "{:indent$}| ({dropped} log lines were not kept)", "");
         }
-        kept.iter().for_each(|line| self.write_row(&mut rows, record.at_ns, line, indent));
+        for (line, count) in counted(record, folds) {
+            let before = rows.len();
+            self.write_row(&mut rows, record.at_ns, line, indent);
+            if count > 1 && rows.len() > before {
+                rows.insert_str(rows.len() - 1, &format!(" (× {count})"));
+            }
+        }
         rows
     }
 
@@ -112,7 +131,7 @@ impl Selection {
     pub(super) fn note(&self) -> String {
         match self.hidden {
             0 => String::new(),
-            count => format!("(log lines left out: {count}; timeline.txt and `replay --trace full` have all)\n"),
+            count => format!("(log lines left out: {count}; `replay --trace full` has all)\n"),
         }
     }
 }

@@ -86,6 +86,8 @@ pub(crate) struct Details {
     pub(crate) has_inner_fault: bool,
     /// The node and its system call, if faults have waited for that call.
     pub(crate) awaited_call: Option<String>,
+    /// True if the messages of the run are packets. Only the record of the start says so.
+    pub(crate) has_packets: bool,
     /// True if the roles and logs of the run come from facts in log lines. Only the record of the start says so.
     pub(crate) has_raft_facts: bool,
     /// The nodes whose process has ended, so that the role that it has stated is gone. This precedes the changes.

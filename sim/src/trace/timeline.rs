@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use super::gaps::{Gap, idle_ticks};
-use super::log_lines::{MOST_SHOWN, Selection};
+use super::gaps::{Gap, idle_ticks, is_bare_tcp};
+use super::log_lines::{MOST_SHOWN, Selection, counted};
 use super::{Change, Record, Slice, What, has_raft_facts, names_in};
 use crate::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped_within};
 use crate::subject::Role;
@@ -135,15 +135,19 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     let mut lanes = vec![Lane::default(); usize::from(nodes)];
     let (mut gap, idle) = (Gap::default(), folds.then(|| idle_ticks(records)));
     let has_lines = |record: &&Record| length != Length::Slice || slice.contains(record.event);
-    let room = if matches!(length, Length::Short | Length::Page) { MOST_SHOWN } else { usize::MAX };
-    let mut selection =
-        Selection::of(&mut records.iter().filter(has_lines).flat_map(|record| &record.details.lines.kept), room);
+    let is_summary = matches!(length, Length::Short | Length::Page);
+    let hides_tcp = is_summary && folds && records.first().is_some_and(|start| start.details.has_packets);
+    let room = if is_summary { MOST_SHOWN } else { usize::MAX };
+    let folds_lines = is_summary && folds;
+    let lines = records.iter().filter(has_lines).flat_map(|record| counted(record, folds_lines));
+    let mut selection = Selection::of(&mut lines.map(|(line, _)| line), room);
     for (place, record) in records.iter().enumerate() {
         for (node, lane) in (0..).map(NodeId).zip(&mut lanes) {
             lane.role.take_if(|_| record.details.ended_roles.contains(node));
         }
         record.changes.iter().for_each(|change| update_lane(&mut lanes, change));
-        let lines = if has_lines(&record) { selection.rows(record, indent(&lanes)) } else { String::new() };
+        let lines =
+            if has_lines(&record) { selection.rows(record, indent(&lanes), folds_lines) } else { String::new() };
         if record.what == What::Lapses && record.changes.is_empty() && lines.is_empty() {
             continue;
         }
@@ -156,7 +160,8 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
             Length::Page => records.len() <= MOST_ON_A_PAGE || is_cause,
             Length::Short => is_cause || place >= tail || is_turning_point(record),
         };
-        if !is_shown && lines.is_empty() {
+        let is_bare = hides_tcp && place + 1 < records.len() && is_bare_tcp(record, records.len() <= MOST_ON_A_PAGE);
+        if (!is_shown || is_bare) && lines.is_empty() {
             gap.skipped += usize::from(length != Length::Slice);
             continue;
         }

@@ -64,6 +64,11 @@ impl<O: Observer> Simulator<O> {
         self.trace.events
     }
 
+    /// Those of real processes.
+    pub(crate) fn system_calls(&self) -> u64 {
+        self.context.system_calls
+    }
+
     /// What has happened, in numbers. The caller adds what only the observer counts.
     pub(crate) fn totals(&self) -> Totals {
         let mut marks = MarkCounts::default();

@@ -157,6 +157,19 @@ fn verdict(tape: &Tape<()>, change: Change, is_fixed: bool) -> Option<String> {
 }
 
 #[test]
+fn the_first_try_cuts_a_run_at_the_violation_of_its_history() {
+    let scenario = Scenario::<Subject>::from_nemesis("register", Nemesis::crashes(), (), (100_000_000, 200_000_000));
+    let failing = (0..).filter_map(|seed| Some((seed, sim::run_seed(&scenario, seed).ok()?.failure?)));
+    for (seed, failure) in failing.take(3) {
+        let (plan, decisions) = (scenario.plan(seed), sim::tape::Decisions::default());
+        let tape = Tape { scenario: "register".to_owned(), seed, expects: String::new(), plan, decisions };
+        let shrunk = sim::shrink_tape::<Subject>(tape, &Shrinking { most_events: 1, ..Shrinking::usual() });
+        let duration_ns = shrunk.expect("a plan").expect("it fails").tape.plan.duration_ns;
+        assert!(duration_ns <= (failure.virtual_ms + 1) * 1_000_000, "seed {seed}: {duration_ns} ns, {failure:?}");
+    }
+}
+
+#[test]
 fn a_bug_that_has_moved_still_fails_its_tape() {
     for tape in tapes(3) {
         let missed: Vec<_> = CHANGES.into_iter().filter(|change| verdict(&tape, *change, false).is_none()).collect();

@@ -178,3 +178,30 @@ mod with_threads {
         crate::store::failure_of(&test, 1, &["it has aborted a `spawn_blocking`"]);
     }
 }
+
+/// Its host looks up a name in its first step, and its client fails once the host has closed a connection.
+fn hanging_up() -> Test {
+    let serve = async || -> io::Result<()> {
+        sim::net::lookup_host("db:80").await.map(drop)?;
+        let listener = TcpListener::bind("0.0.0.0:80").await?;
+        loop {
+            listener.accept().await?.0.write_all(b"bye").await?;
+        }
+    };
+    Test::new().host("db", serve).client("app", async |_| {
+        tokio::io::copy(&mut TcpStream::connect("db:80").await?, &mut tokio::io::sink()).await?;
+        panic!("the host has hung up")
+    })
+}
+
+#[test]
+fn the_tape_of_a_host_that_begins_with_a_lookup_plays_without_bare_segments() {
+    fn play<S: sim::Subject<Settings: Clone + serde::Serialize>>(scenario: &sim::Scenario<S>) -> String {
+        let shrunk = sim::shrink_seed(scenario, 0, &sim::Shrinking::usual()).unwrap().unwrap();
+        let json = shrunk.tape.write::<S>();
+        *std::panic::catch_unwind(|| sim::check_tape::<S>(&json)).unwrap_err().downcast().unwrap()
+    }
+    let text = play(&hanging_up().scenario("hosts"));
+    assert!(text.contains("the host has hung up") && text.contains("3 bytes bye"), "{text}");
+    assert!(!text.contains("Syn"), "{text}");
+}

@@ -226,7 +226,8 @@ fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), St
     let tape = AnyTape::from_json(subject, &json).map_err(|error| error.to_string())?;
     warnings(subject, &json).iter().for_each(|warning| cargo_test::tapes::warn(warning));
     let seed = tape.seed;
-    let shrunk = shrink_tape_to(tape, Sizes::default(), &Shrinking::usual()).map_err(|error| error.to_string())?;
+    let shrunk =
+        shrink_tape_to(tape, Sizes::default(), &(&Shrinking::usual()).into()).map_err(|error| error.to_string())?;
     let Some(shrunk) = shrunk else { return Ok(()) };
     let (replay, beside) = (test.replay_line(file), file.parent().filter(|folder| folder.is_dir()));
     let seeds = [seed, shrunk.tape.seed];

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use clap::Args as ClapArgs;
 
-use super::known::KnownArgs;
 use super::shard_number::Shard;
 use crate::base::environment::parse_seeds;
 use crate::command_line::args::{Target, parse_time};
 use crate::command_line::engine::EngineArgs;
+use crate::command_line::known::KnownArgs;
 use crate::command_line::session::processors;
 
 #[derive(ClapArgs, Debug, Default)]
@@ -75,7 +75,7 @@ pub(super) struct ReportArgs {
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub(super) jobs: Option<u16>,
     /// Total time for shrinking the shortest run of each distinct failure. Counting their failing variations may take
-    /// as long again [default: 10s]
+    /// as long again [default: a third of the counted budget of `shrink`]
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "no_shrink")]
     pub(super) shrink_time: Option<Duration>,
     /// Do not shrink failing runs

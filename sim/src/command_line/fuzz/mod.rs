@@ -2,7 +2,7 @@
 //!
 //! | What | Files |
 //! |---|---|
-//! | Arguments | `args.rs`, `known.rs`, `shard_number.rs` |
+//! | Arguments | `args.rs`, `shard_number.rs` |
 //! | Running | `running.rs` runs seeds, `tally.rs` has their results. `servers/` adds to both for real servers |
 //! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs`, `corpus_folder.rs` |
 //! | Failures | `triage.rs` lists the distinct ones, `shrinking.rs` writes their folders |
@@ -16,7 +16,6 @@ mod corpus_folder;
 mod counters;
 mod document;
 mod forever;
-mod known;
 mod merge;
 mod page;
 mod properties;
@@ -42,6 +41,7 @@ use self::report::{Reporter, Sample};
 use self::running::Fuzzer;
 use self::tally::Tally;
 use self::triage::Triage;
+pub(super) use self::triage::{signatures, signatures_in};
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use crate::base::map_of;

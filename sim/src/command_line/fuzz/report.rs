@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use super::args::ReportArgs;
 use super::document::Document;
-use super::known::Known;
 use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
@@ -18,6 +17,7 @@ use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
 use crate::command_line::interrupts::count_ctrl_c;
+use crate::command_line::known::Known;
 use crate::command_line::output::{print, print_json, tell, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};

@@ -1,5 +1,6 @@
 //! Shrinks the distinct failures of a campaign, and writes a folder for each.
 
+use std::cell::{Cell, RefCell};
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -10,16 +11,15 @@ use super::triage::DistinctFailure;
 use crate::base::FailureKind;
 use crate::base::outputs::Checksums;
 use crate::command_line::output::warn;
+use crate::command_line::progress::Progress;
 use crate::report::nearby::{Search, counts_in_words, is_enough};
 use crate::shrink::claim::keep_shorter;
 use crate::shrink::folder::{
     DISKS, Original, TAPE, file_names, original_page, record_variations, summary_of, write_run,
 };
-use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
 use crate::tape::AnyTape;
 
-/// The total time for shrinking, unless `--shrink-time` says otherwise.
-const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(10);
 /// After the last try has begun, so many runs may follow: that try, and those for the files of the folder.
 const LAST_RUNS: u32 = 4;
 const NO_TIME: &str = "the time for all failures was over (--shrink-time)";
@@ -43,17 +43,31 @@ pub(super) fn write_folders(
     if !reporter.shrinks {
         return problems;
     }
-    let (started, total) = (Instant::now(), reporter.args.shrink_time.unwrap_or(DEFAULT_SHRINK_TIME));
+    let (started, total) = (Instant::now(), reporter.args.shrink_time.unwrap_or(Duration::MAX));
+    // Only one of the two limits applies.
+    let budget = if total == Duration::MAX { small_budget(reporter.scenario.subject()) } else { u64::MAX };
+    let (spent, watch) = (Cell::new(0), RefCell::new(Progress::new()));
+    let spend = |what: &str, work: u64| {
+        spent.set(spent.get() + work);
+        watch.borrow_mut().show(|| format!("{what}, for {} s so far (Ctrl-C ends that)", started.elapsed().as_secs()));
+    };
     let (count, mut saved) = (failures.len() as u32, Vec::new());
     for ((group, way), remaining) in failures.into_iter().zip((1..=count).rev()) {
         let reason = match total.checked_sub(started.elapsed()) {
             _ if !may_shrink() => "interrupted",
             _ if group.failure.kind == FailureKind::Divergence => "two runs of this seed differ",
             None => NO_TIME,
+            _ if spent.get() >= budget => "the budget for all failures was used up (--shrink-time)",
             Some(time_left) => {
-                // Each gets an equal share of the time that is left. What one does not use, the others may.
-                match shrink(reporter, group, way, (time_left / remaining, time_left), may_shrink) {
-                    Ok(tape) => saved.extend(tape.map(|tape| (way, tape))),
+                // Each gets an equal share of what is left. What one does not use, the others may.
+                let effort = Effort {
+                    jobs: reporter.args.jobs(),
+                    may_go_on: may_shrink,
+                    watch: &|work, _| spend("shrinking", work),
+                    ..Effort::of(budget.saturating_sub(spent.get()) / u64::from(remaining))
+                };
+                match shrink(reporter, group, way, (time_left / remaining, time_left), effort) {
+                    Ok(shrunk) => saved.extend(shrunk.map(|shrunk| (way, shrunk))),
                     Err(problem) => problems.push(format!("a run was not saved: {problem}")),
                 }
                 continue;
@@ -61,30 +75,38 @@ pub(super) fn write_folders(
         };
         way.shrunk = Some(format!("not shrunk: {reason}"));
     }
-    let share = total / saved.len().max(1) as u32;
-    for (way, tape) in saved {
-        let (Some(folder), begun) = (&way.folder, Instant::now()) else { continue };
-        let may_go_on = &|| begun.elapsed() < share && may_shrink();
-        match record_variations(folder, &tape, Search { jobs: reporter.args.jobs(), budget: None, may_go_on }) {
-            Ok(counts) if is_enough(counts) => {}
-            Ok(counts) => {
-                way.doubt = Some(counts_in_words(counts) + ". Before you fix it, run `regress --record` on its tape");
+    let count = saved.len().max(1) as u32;
+    for (way, shrunk) in saved {
+        let (Some(folder), begun, before) = (&way.folder, Instant::now(), spent.get()) else { continue };
+        let has_work = || spent.get() - before < budget / u64::from(count);
+        let search = Search {
+            jobs: reporter.args.jobs(),
+            may_go_on: &|| begun.elapsed() < total / count && has_work() && may_shrink(),
+            watch: &|_, work| spend("counting failing variations", work),
+            ..Search::USUAL
+        };
+        match record_variations(folder, &shrunk, search) {
+            Ok(evidence) if is_enough(evidence.counts) => {}
+            Ok(evidence) => {
+                way.doubt =
+                    Some(counts_in_words(&evidence) + ". Before you fix it, run `regress --record` on its tape");
             }
             Err(problem) => problems.push(problem),
         }
     }
+    watch.borrow().clear();
     problems
 }
 
 /// Shrinks the example of `group` within its `share` of the time that is `left`, and writes its folder. Returns the
-/// shrunk tape, if there is one.
+/// shrunk run, if there is one.
 fn shrink(
     reporter: &Reporter<'_>,
     group: &Group,
     way: &mut DistinctFailure,
     (share, left): (Duration, Duration),
-    may_shrink: &dyn Fn() -> bool,
-) -> Result<Option<AnyTape>, String> {
+    effort: Effort<'_>,
+) -> Result<Option<AnyShrunk>, String> {
     let (Reporter { session, args, scenario, .. }, begun) = (reporter, Instant::now());
     let tape = group.tape.as_ref().map(|text| AnyTape::from_json(scenario.subject(), text));
     let tape = tape.transpose().map_err(|problem| problem.to_string())?;
@@ -100,8 +122,8 @@ fn shrink(
         way.shrunk = Some(format!("not shrunk: {NO_TIME}"));
         return Ok(None);
     }
-    let may_go_on = &|| begun.elapsed() + one_run * LAST_RUNS < share && may_shrink();
-    let how = Shrinking { jobs: args.jobs(), most_events: u64::MAX, may_go_on };
+    let may_go_on = &|| begun.elapsed() + one_run * LAST_RUNS < share && (effort.may_go_on)();
+    let how = Effort { may_go_on, ..effort };
     let shrunk = match tape {
         None => shrink_any_seed(scenario, group.seed, &how),
         Some(tape) => shrink_tape_to(tape, Sizes::of(scenario), &how),
@@ -118,7 +140,7 @@ fn shrink(
     let original = Original { seed: group.seed, is_changed: group.tape.is_some(), replay: &way.replay, page };
     write_run(&folder, &shrunk, &original, Some(&replay_tape))?;
     way.folder = Some(folder);
-    Ok(Some(shrunk.tape))
+    Ok(Some(shrunk))
 }
 
 /// Removes an example that a newer one has replaced. The folder must have no obstacle for its failure. Files that the

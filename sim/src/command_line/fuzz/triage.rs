@@ -24,7 +24,7 @@ use crate::run::AnyScenario;
 use crate::shrink::claim::{Claim, cluster_of, is_same_input};
 use crate::shrink::folder::{ORIGINAL_TAPE, TAPE};
 use crate::subject::TapePaths;
-use crate::tape::{AnyTape, Variations};
+use crate::tape::{AnyTape, Evidence};
 
 /// The distinct failures of a subject in a scenario: the content of [`FILE`].
 #[derive(Serialize, Deserialize)]
@@ -386,7 +386,7 @@ fn files_of(Reporter { session, scenario, .. }: &Reporter<'_>) -> Vec<String> {
 }
 
 /// The signatures of the distinct failures in the text of a campaign's file, without those that are fixed.
-pub(super) fn signatures_in(text: &str) -> Result<Vec<String>, String> {
+pub(in crate::command_line) fn signatures_in(text: &str) -> Result<Vec<String>, String> {
     let campaign: Triage = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let open = campaign.ways.into_iter().filter(|way| !way.is_fixed());
     Ok(open.map(|way| way.signature).collect())
@@ -396,7 +396,7 @@ pub(super) fn signatures_in(text: &str) -> Result<Vec<String>, String> {
 ///
 /// # Errors
 /// If the folder has no campaign, or a file is damaged. The message is one line and names the file.
-pub(super) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
+pub(in crate::command_line) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
     let at = |path: &Path, problem: String| format!("{}: {problem}", path.display());
     let entries = fs::read_dir(folder).map_err(|error| at(folder, error.to_string()))?;
     let is_campaign = |path: &PathBuf| {
@@ -457,12 +457,12 @@ fn check_again(
         let paths = TapePaths { tape: None, cluster: session.files.get(scenario.subject().name) };
         let json = text_file::read(&file).map_err(at(&file))?;
         let tape = AnyTape::from_json_at(scenario.subject(), &json, paths).map_err(at(&file))?;
-        (AnyTape { expects: way.signature.clone(), ..tape }, Variations::read(&json).map_err(at(&file))?)
+        (AnyTape { expects: way.signature.clone(), ..tape }, Evidence::read(&json).map_err(at(&file))?)
     } else {
         (scenario.failing_tape(way.seed, &way.signature), None)
     };
-    let doubts =
-        Doubts::of(&tape, recorded, Search { jobs: args.jobs(), budget: None, may_go_on }).map_err(at(&file))?;
+    let doubts = Doubts::of(&tape, recorded.as_ref(), Search { jobs: args.jobs(), may_go_on, ..Search::USUAL })
+        .map_err(at(&file))?;
     match doubts.failure() {
         Some(failure) if failure.has_signature(&way.signature) => {
             failure.renamed_from(&way.signature).inspect(|warning| warn(warning));

@@ -5,19 +5,22 @@ mod paths;
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use clap::{Args, value_parser};
 use serde::Serialize;
 
 pub(super) use self::junit::note_problem;
 pub(super) use self::paths::tapes_in;
+use super::args::parse_time;
 use super::exit;
 use super::files::replace;
+use super::known::KnownArgs;
 use super::numbers::counted;
 use super::output::{muted, print, print_json, warn};
 use super::protocol::Outcome;
 use super::session::{Session, processors};
+use super::watch::Watch;
 use crate::base::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
 use crate::base::{one_line, wrapped};
 use crate::findings::Failed;
@@ -26,7 +29,7 @@ use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::schedule::PlanError;
 use crate::shrink::claim::{Claim, checksum};
 use crate::shrink::folder::{TAPE, timeline_of, write_tape};
-use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
+use crate::tape::{AnyTape, Evidence, MOST_VARIATIONS, Variations};
 
 /// So many other failures of variations are named.
 const MOST_OTHERS: usize = 4;
@@ -39,6 +42,11 @@ pub(super) struct RegressArgs {
     /// Try this many variations of each tape, unless one fails [default: as many as its counts call for]
     #[arg(long, value_name = "RUNS", value_parser = value_parser!(u64).range(1..=MOST_VARIATIONS))]
     budget: Option<u64>,
+    /// Try no further variation after this time (90s, 5m, 1h). Tapes that have had too few are inconclusive
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    time: Option<Duration>,
+    #[command(flatten)]
+    known: KnownArgs,
     /// Number of threads. It does not change the results [default: one per processor]
     #[arg(long, value_name = "J", value_parser = value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
@@ -59,7 +67,7 @@ pub(super) struct Case<'a> {
     pub(super) tape: AnyTape,
     /// About its file. They were printed when it was read.
     pub(super) warnings: Vec<String>,
-    pub(super) recorded: Option<Variations>,
+    pub(super) recorded: Option<Evidence>,
 }
 
 /// The result for one tape.
@@ -93,18 +101,30 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
     let junit = args.junit.as_deref().map(junit::choose_file).transpose()?;
     // The tapes, and the variations that were saved.
     let mut in_use: Vec<PathBuf> = cases.iter().map(|case| case.path.to_owned()).collect();
-    let search = Search { jobs: args.jobs.map_or_else(processors, usize::from), budget: args.budget, ..Search::USUAL };
+    let (watch, known) = (Watch::new(args.time)?, args.known.read(Vec::new())?);
+    let search = Search {
+        jobs: args.jobs.map_or_else(processors, usize::from),
+        budget: args.budget,
+        may_go_on: &|| watch.may_go_on(),
+        watch: &|stage, _| watch.note_variation(stage),
+        is_known: &|failure| known.has(failure),
+    };
     let (mut all, mut problems) = (Vec::new(), Vec::new());
-    for case in cases {
+    for case in cases.iter().take_while(|_| !watch.is_interrupted()) {
         let mut one = check(session, case, search, &mut in_use)
             .map_err(|problem| format!("{}: {problem}", case.path.display()))?;
         if args.record {
             problems.extend(record(case, search, &mut one).err());
         }
+        watch.clear();
         if !args.json {
             problems.extend(print(&one.text()).err());
         }
         all.push(one);
+    }
+    if !watch.may_go_on() {
+        let left = counted((cases.len() - all.len()) as u64, "tape");
+        warn(&format!("the search {}, with {left} not begun", watch.cause()));
     }
     let [passed, failed, open] = [Verdict::Passed, Verdict::Failed, Verdict::Inconclusive].map(|it| count(&all, it));
     let tapes = counted(all.len() as u64, "tape");
@@ -117,7 +137,7 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
         problems
             .extend(junit::write(file, &all).map_err(|error| format!("--junit: {}: {error}", file.display())).err());
     }
-    let codes = all.iter().map(|one| exit::of(&one.conclusion));
+    let codes = all.iter().map(|one| exit::of(&one.conclusion)).chain((all.len() < cases.len()).then_some(exit::UNMET));
     exit::conclude(codes.filter(|code| *code != exit::CLEAN).min().unwrap_or(exit::CLEAN), &problems)
 }
 
@@ -133,7 +153,8 @@ fn check(
 ) -> Result<Checked, PlanError> {
     let (Case { tape, recorded, .. }, started) = (case, Instant::now());
     let path = case.path.to_string_lossy().into_owned();
-    let doubts = muted(tape.subject(), || Doubts::of(tape, *recorded, search))?;
+    let doubts = muted(tape.subject(), || Doubts::of(tape, recorded.as_ref(), search))?;
+    let recorded = recorded.as_ref().map(|recorded| recorded.counts);
     let mut conclusion = doubts.conclusion(tape);
     let verdict = conclusion.verdict();
     conclusion.warnings.iter().for_each(|warning| warn(&format!("{path}: {warning}")));
@@ -154,7 +175,8 @@ fn check(
             let _ = write!(advice, " --budget {}", MOST_VARIATIONS.min(100 + 5 * then.tried));
         }
         if doubts.has_similar_failure(tape) {
-            "To see such a run, put its signature into `expects` of the tape.".clone_into(&mut advice);
+            "If those are other bugs, write their signatures into a file, and name it with --known."
+                .clone_into(&mut advice);
         } else if let Some(needed) = recorded.and_then(Variations::needed) {
             let _ =
                 write!(advice, "\nOr try more of them now:\n  {command} --budget {}", MOST_VARIATIONS.min(2 * needed));
@@ -167,7 +189,11 @@ fn check(
     };
     if doubts.failure().is_none() {
         for other in doubts.results.others.iter().take(MOST_OTHERS) {
-            let _ = write!(details, "\nVariations with another failure were not counted, such as: {}", one_line(other));
+            let signature = one_line(&other.failure.signature);
+            let _ = write!(details, "\nVariations with another failure were not counted, such as: {signature}");
+            let moved = muted(tape.subject(), || other.tape(tape));
+            details
+                .extend(moved.and_then(|it| save_for_replay(session, &it, in_use)).map(|line| format!("\n  {line}")));
         }
     }
     let (failure, wall_ms) = (doubts.failure().cloned(), started.elapsed().as_millis() as u64);
@@ -177,7 +203,7 @@ fn check(
         conclusion,
         summary,
         failure,
-        then: *recorded,
+        then: recorded,
         now: doubts.results.counts,
         wall_ms,
         details,
@@ -192,13 +218,14 @@ fn replay_line(session: &Session, tape: &AnyTape, path: &str) -> String {
 fn show_nearby(session: &Session, tape: &AnyTape, nearby: &Nearby, in_use: &mut Vec<PathBuf>) -> String {
     let (world, moved) = muted(tape.subject(), || (nearby.record(), nearby.tape(tape)));
     let timeline = world.map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
-    let saved = moved.and_then(|moved| {
-        let file = save_variation(session, &moved, in_use).inspect_err(|problem| warn(problem)).ok()?;
-        let line = replay_line(session, tape, &file.to_string_lossy());
-        in_use.push(file);
-        Some(line)
-    });
+    let saved = moved.and_then(|moved| save_for_replay(session, &moved, in_use));
     format!("{}\n\n{timeline}\n{}", nearby.describe(), saved.unwrap_or_default())
+}
+
+/// Saves the tape of a variation, and returns the line that replays it.
+fn save_for_replay(session: &Session, tape: &AnyTape, in_use: &mut Vec<PathBuf>) -> Option<String> {
+    let file = save_variation(session, tape, in_use).inspect_err(|problem| warn(problem)).ok()?;
+    Some(replay_line(session, tape, &in_use.push_mut(file).to_string_lossy()))
 }
 
 /// Writes the tape of a variation that has failed, and returns its file.
@@ -219,19 +246,25 @@ fn save_variation(session: &Session, tape: &AnyTape, in_use: &[PathBuf]) -> Resu
 }
 
 /// Counts the failing variations, and writes the tape again. Without the bug, the counts would mean nothing.
-fn record(Case { path, tape, .. }: &Case<'_>, search: Search<'_>, checked: &mut Checked) -> Result<(), String> {
+fn record(
+    Case { path, tape, recorded, .. }: &Case<'_>,
+    search: Search<'_>,
+    checked: &mut Checked,
+) -> Result<(), String> {
     if !checked.failure.as_ref().is_some_and(|failure| failure.has_signature(&tape.expects)) {
         warn(&format!("--record: {} is unchanged, since its failure has not occurred", path.display()));
         return Ok(());
     }
-    checked.now = muted(tape.subject(), || search.count(tape));
+    let offered = recorded.as_ref().and_then(|it| Some(it.test.as_ref()?.plan.as_ref()?.with_settings(())));
+    let evidence = muted(tape.subject(), || search.count(tape, offered.as_ref()));
+    checked.now = evidence.counts;
     if checked.then.is_some_and(|then| checked.now.tried < then.tried) && !is_enough(checked.now) {
         warn(&format!("--record: {} is unchanged, since it records more variations than these", path.display()));
         return Ok(());
     }
-    replace(path, &tape.to_json_with(Some(checked.now))).map_err(|problem| format!("--record: {problem}"))?;
+    replace(path, &tape.to_json_with(Some(&evidence))).map_err(|problem| format!("--record: {problem}"))?;
     let advice = if is_enough(checked.now) { "" } else { ". A larger --budget counts more" };
-    let _ = write!(checked.summary, ". The tape now records that {}{advice}", counts_in_words(checked.now));
+    let _ = write!(checked.summary, ". The tape now records that {}{advice}", counts_in_words(&evidence));
     Ok(())
 }
 

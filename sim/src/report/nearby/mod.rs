@@ -5,8 +5,11 @@
 
 mod fresh_load;
 mod search;
+mod test_plan;
 mod variation;
 
+#[cfg(feature = "command-line")]
+pub(crate) use self::search::Stage;
 use self::search::{Results, Served};
 pub(crate) use self::search::{Search, is_enough, is_weaker};
 use self::variation::Variation;
@@ -20,7 +23,7 @@ use crate::raft_facts::RULES;
 use crate::run::growth::counts_memory;
 use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Decision, Otherwise, PlanError};
-use crate::tape::{AnyTape, CLEAN, Variations, distance, nearest};
+use crate::tape::{AnyTape, CLEAN, Evidence, TestPlan, Variations, distance, nearest};
 use crate::trace::history;
 
 /// A signature that differs from the expected one in so many characters at most is taken for the one that was meant.
@@ -34,6 +37,8 @@ const UNMEASURED: &str =
 pub(crate) struct Doubts {
     /// How the run of the tape itself fails. No variation is tried then.
     pub(crate) own_failure: Option<Failed>,
+    /// The signature of the known failure in which that run has ended instead.
+    own_known: Option<String>,
     /// The decisions of the tape that its run does not come to.
     unused: Vec<Decision>,
     /// The events of that run.
@@ -42,7 +47,7 @@ pub(crate) struct Doubts {
     pub(crate) results: Results,
 }
 
-/// A run near a tape that fails as the tape expects.
+/// A run near a tape that fails.
 pub(crate) struct Nearby {
     pub(crate) failure: Failed,
     variation: Variation,
@@ -50,7 +55,7 @@ pub(crate) struct Nearby {
 
 impl Doubts {
     /// Runs `tape` and its variations. `recorded` are the counts in its file.
-    pub(crate) fn of(tape: &AnyTape, recorded: Option<Variations>, search: Search<'_>) -> Result<Self, PlanError> {
+    pub(crate) fn of(tape: &AnyTape, recorded: Option<&Evidence>, search: Search<'_>) -> Result<Self, PlanError> {
         Self::after(&tape.world()?.finished(), tape, recorded, search)
     }
 
@@ -58,16 +63,19 @@ impl Doubts {
     pub(crate) fn after(
         world: &AnyWorld,
         tape: &AnyTape,
-        recorded: Option<Variations>,
+        recorded: Option<&Evidence>,
         search: Search<'_>,
     ) -> Result<Self, PlanError> {
         world.within_limits()?;
-        if world.failure().is_some() {
+        let known = world.failure().filter(|it| !it.has_signature(&tape.expects) && (search.is_known)(it));
+        if world.failure().is_some() && known.is_none() {
             return Ok(Self::failed(tape.check_repeatable(Judged::of(world, tape.seed))?.failure));
         }
         let mut results = search.find(tape, recorded);
         results.served.add(Served::of(world, tape));
-        Ok(Self { own_failure: None, unused: world.unused_decisions(), events: world.events(), recorded, results })
+        let (own_known, recorded) = (known.map(|it| it.signature.clone()), recorded.map(|it| it.counts));
+        let unused = if known.is_some() { Vec::new() } else { world.unused_decisions() };
+        Ok(Self { own_failure: None, own_known, unused, events: world.events(), recorded, results })
     }
 
     /// For a tape whose own run has failed.
@@ -104,6 +112,8 @@ impl Doubts {
                 Cause::NothingTested,
                 format!("the tape expects a failure of {checker}, which is switched off"),
             );
+        } else if let Some(known) = self.own_known.as_ref().filter(|_| !tape.expects_failure()) {
+            all.add_gap(Cause::NothingTested, format!("its run ends in a known failure: {}", one_line(known)));
         } else if let Some(text) = unused.take_if(|_| is_outdated) {
             all.add_gap(Cause::OutdatedTape, text);
         } else if let Some(text) = unserved.take_if(|_| needs_replies) {
@@ -135,15 +145,15 @@ impl Doubts {
             }
             None => format!("{failed} of {tried} variations failed now"),
         };
-        match self.results.undecided {
-            0 => counts,
-            undecided => format!("{counts}; {undecided} more had no verdict"),
-        }
+        let more =
+            |count: u64, what: &str| if count == 0 { String::new() } else { format!("; {count} more had {what}") };
+        let own = if self.own_known.is_some() { ". The tape's own run has a known failure" } else { "" };
+        counts + &more(self.results.undecided, "no verdict") + &more(self.results.known, "a known failure") + own
     }
 
     /// True if a variation has failed the expected checker with another signature, as after a renamed function.
     pub(crate) fn has_similar_failure(&self, tape: &AnyTape) -> bool {
-        self.results.others.iter().any(|other| checker_in(other) == checker_in(&tape.expects))
+        self.results.others.iter().any(|other| checker_in(&other.failure.signature) == checker_in(&tape.expects))
     }
 
     /// Why clean runs do not show that the bug is gone. `None` if they do.
@@ -165,7 +175,8 @@ impl Doubts {
     fn misspelling(&self, tape: &AnyTape) -> Option<String> {
         let (expects, checker) = (one_line(&tape.expects), checker_in(&tape.expects));
         let head = format!("the tape expects \"{expects}\", so it may miss a bug that has moved");
-        let similar = self.results.others.iter().find(|other| distance(other, &tape.expects) <= MOST_TYPOS);
+        let mut others = self.results.others.iter().map(|other| &other.failure.signature);
+        let similar = others.find(|other| distance(other, &tape.expects) <= MOST_TYPOS);
         if let Some(similar) = similar.filter(|_| self.results.nearby.is_none()) {
             return Some(format!("{head}. A nearby run fails with almost the same: \"{}\"", one_line(similar)));
         }
@@ -212,13 +223,21 @@ impl Nearby {
     /// The run as a tape of its own. `None` if it needs events that a tape would withhold.
     #[cfg(feature = "command-line")]
     pub(crate) fn tape(&self, original: &AnyTape) -> Option<AnyTape> {
-        let tape = self.variation.tape(original);
+        let mut tape = self.variation.tape(original);
+        if !self.failure.has_signature(&tape.expects) {
+            tape.expects.clone_from(&self.failure.signature);
+        }
         tape.run_once().ok()?.failure?.has_signature(&tape.expects).then_some(tape)
     }
 }
 
 /// The counts of a new tape, for people.
-pub(crate) fn counts_in_words(counts: Variations) -> String {
-    let doubt = if is_enough(counts) { "" } else { ", which is too few to tell a fix from a change of timing" };
-    format!("{} of {} variations of the run fail too{doubt}", counts.failed, counts.tried)
+pub(crate) fn counts_in_words(Evidence { counts, test }: &Evidence) -> String {
+    let doubt = if is_enough(*counts) { "" } else { ", which is too few to tell a fix from a change of timing" };
+    let test = test.as_ref().map_or(String::new(), |TestPlan { repeats, plan }| {
+        let whose = if plan.is_some() { "the original run" } else { "this run" };
+        let times = if *repeats > 1 { format!(", {repeats} times in a row") } else { String::new() };
+        format!(". They have other seeds, and the faults of {whose}{times}")
+    });
+    format!("{} of {} variations of the run fail too{doubt}{test}", counts.failed, counts.tried)
 }

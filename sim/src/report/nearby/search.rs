@@ -3,14 +3,17 @@
 //! Budgets count runs and events, and results are taken in the order of their numbers. So neither the speed of the
 //! machine nor the number of threads changes a verdict.
 
-use super::Nearby;
+use std::ops::Range;
+
 use super::variation::Variation;
-use crate::base::Threads;
+use super::{Nearby, test_plan};
 use crate::base::failure::without_numbers;
+use crate::base::{Failure, Threads};
 use crate::compat::false_assertion_in;
 use crate::findings::Failed;
+use crate::plan::Plan;
 use crate::run::AnyWorld;
-use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
+use crate::tape::{AnyTape, Evidence, MOST_VARIATIONS, TestPlan, Variations};
 use crate::trace::History;
 use crate::trace::history::reports::RequestCounts;
 
@@ -33,6 +36,20 @@ pub(crate) struct Search<'a> {
     /// The most variations of one tape, if the user has named a number.
     pub(crate) budget: Option<u64>,
     pub(crate) may_go_on: &'a dyn Fn() -> bool,
+    /// Called after each run, with its [work](AnyWorld::work).
+    pub(crate) watch: &'a dyn Fn(Stage, u64),
+    /// True for the failures of other bugs that the user knows.
+    pub(crate) is_known: &'a dyn Fn(&Failure) -> bool,
+}
+
+/// What a search is doing.
+#[derive(Clone, Copy)]
+#[cfg_attr(not(feature = "command-line"), expect(dead_code))]
+pub(crate) enum Stage {
+    /// See [`test_plan`].
+    Choosing,
+    /// With the counts so far.
+    Counting(Variations),
 }
 
 /// The results of some variations.
@@ -42,13 +59,16 @@ pub(crate) struct Results {
     pub(crate) counts: Variations,
     /// The first one that failed as the tape expects.
     pub(crate) nearby: Option<Nearby>,
-    /// The distinct signatures of the other failures.
-    pub(crate) others: Vec<String>,
+    /// The first one of each other failure, without the known ones.
+    pub(crate) others: Vec<Nearby>,
+    /// The number of those with a known failure.
+    pub(super) known: u64,
     /// The number of those without a verdict.
     pub(super) undecided: u64,
     pub(super) served: Served,
-    runs: u64,
+    pub(super) runs: u64,
     events: u64,
+    pub(super) work: u64,
 }
 
 /// What runs have given their checkers to check.
@@ -83,10 +103,12 @@ impl Served {
 }
 
 impl Search<'_> {
-    pub(crate) const USUAL: Self = Self { jobs: 1, budget: None, may_go_on: &|| true };
+    pub(crate) const USUAL: Self =
+        Self { jobs: 1, budget: None, may_go_on: &|| true, watch: &|_, _| {}, is_known: &|_| false };
 
-    /// Counts the failing variations of a tape whose bug is still there.
-    pub(crate) fn count(self, tape: &AnyTape) -> Variations {
+    /// Counts the failing variations of a tape whose bug is still there. If the cheap ones could not show a fix, it first
+    /// looks for a better [test](test_plan). `offered` is a further plan that has shown the bug.
+    pub(crate) fn count(self, tape: &AnyTape, offered: Option<&Plan<()>>) -> Evidence {
         let is_affordable = |so_far: &Results| match self.budget {
             Some(budget) => so_far.runs < budget,
             None => {
@@ -94,39 +116,65 @@ impl Search<'_> {
                 is_cheap(tape, so_far.runs / effort, so_far.events / effort)
             }
         };
-        self.run(tape, &|so_far| so_far.counts.failed < ENOUGH_FAILURES && is_affordable(so_far)).counts
+        let wants_more = |so_far: &Results| so_far.counts.failed < ENOUGH_FAILURES && is_affordable(so_far);
+        let is_first = |so_far: &Results| wants_more(so_far) && is_cheap(tape, so_far.runs, so_far.events);
+        let own = self.run(tape, None, Results::default(), &is_first);
+        let is_cheap_test = |needed: u64| is_cheap(tape, needed - 1, own.events / own.runs * (needed - 1));
+        let has_better = own.runs > 0 && !own.counts.needed().is_some_and(is_cheap_test) && (self.may_go_on)();
+        if let Some(test) = has_better.then(|| test_plan::choose(self, tape, offered, &own)).flatten() {
+            let counts = self.run(tape, Some(&test), Results::default(), &wants_more).counts;
+            if is_enough(counts) || counts.failed > own.counts.failed {
+                return Evidence { counts, test: Some(test) };
+            }
+        }
+        Evidence { counts: self.run(tape, None, own, &wants_more).counts, test: None }
     }
 
     /// Looks for the failure that `tape` expects, in as many variations as the `recorded` counts call for. Cheap runs
     /// are made in any case: a change can make a bug much rarer.
-    pub(super) fn find(self, tape: &AnyTape, recorded: Option<Variations>) -> Results {
-        let needed = recorded.and_then(Variations::needed);
-        let most = recorded.map_or(0, usual_budget);
+    pub(super) fn find(self, tape: &AnyTape, recorded: Option<&Evidence>) -> Results {
+        let needed = recorded.and_then(|recorded| recorded.counts.needed());
+        let most = recorded.map_or(0, |recorded| usual_budget(recorded.counts));
         let wants_more = |so_far: &Results| match self.budget {
             Some(budget) => so_far.runs < budget,
             None if needed.is_some_and(|needed| so_far.counts.tried < needed) && so_far.runs < most => true,
             None => is_cheap(tape, so_far.runs, so_far.events),
         };
-        self.run(tape, &|so_far| so_far.nearby.is_none() && wants_more(so_far))
+        let test = recorded.and_then(|recorded| recorded.test.as_ref());
+        self.run(tape, test, Results::default(), &|so_far| so_far.nearby.is_none() && wants_more(so_far))
     }
 
-    fn run(self, tape: &AnyTape, wants_more: &dyn Fn(&Results) -> bool) -> Results {
-        let mut results = Results::default();
-        if !tape.expects_failure() || !(self.may_go_on)() {
-            return results;
-        }
-        let mut take = |attempt| {
-            results.add(tape, attempt);
-            wants_more(&results) && (self.may_go_on)()
-        };
-        let mut numbers = 1..MOST_VARIATIONS + 1;
-        if self.jobs > 1 {
-            let threads = Threads::new(self.jobs).one_by_one(None);
-            let _ = threads.in_order(numbers, |number| attempt(tape, number), |one| Ok::<_, ()>(take(one)));
-        } else {
-            numbers.all(|number| take(attempt(tape, number)));
+    /// Adds the next variations to `results`.
+    fn run(
+        self,
+        tape: &AnyTape,
+        test: Option<&TestPlan>,
+        mut results: Results,
+        wants_more: &dyn Fn(&Results) -> bool,
+    ) -> Results {
+        if tape.expects_failure() && wants_more(&results) && (self.may_go_on)() {
+            self.each(results.runs + 1..MOST_VARIATIONS + 1, &|number| attempt(tape, test, number), &mut |attempt| {
+                let before = results.work;
+                results.add(tape, attempt, self.is_known);
+                (self.watch)(Stage::Counting(results.counts), results.work - before);
+                wants_more(&results) && (self.may_go_on)()
+            });
         }
         results
+    }
+
+    /// Calls `take` with the variations of these `numbers`, in their order, until it returns false.
+    pub(super) fn each(
+        self,
+        mut numbers: Range<u64>,
+        make: &(dyn Fn(u64) -> Option<Attempt> + Sync),
+        take: &mut dyn FnMut(Option<Attempt>) -> bool,
+    ) {
+        if self.jobs > 1 {
+            let _ = Threads::new(self.jobs).one_by_one(None).in_order(numbers, make, |one| Ok::<_, ()>(take(one)));
+        } else {
+            numbers.all(|number| take(make(number)));
+        }
     }
 }
 
@@ -150,19 +198,22 @@ fn is_cheap(tape: &AnyTape, runs: u64, events: u64) -> bool {
 }
 
 /// A variation that was run.
-struct Attempt {
+pub(super) struct Attempt {
     variation: Variation,
     events: u64,
-    failure: Option<Failed>,
+    pub(super) work: u64,
+    pub(super) failure: Option<Failed>,
+    /// The number of repeats of its test plan that it has begun before any failure.
+    pub(super) passes: u32,
     /// True if the run, or a part of its history, was not checked.
     is_undecided: bool,
     served: Served,
 }
 
 /// `None` if the variation is no valid run: a time may have grown beyond what a plan allows.
-fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
-    let variation = Variation::draw(tape, number).ok()?;
-    let world = variation.world().map(AnyWorld::finished).ok()?;
+pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> Option<Attempt> {
+    let variation = Variation::draw(tape, test, number).ok()?;
+    let mut world = variation.world().map(AnyWorld::finished).ok()?;
     // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
     let is_fair = |failure: &&Failed| {
         let allows_loss = !failure.code.is_failure_to_recover() && (!world.is_healed() || world.heals_as_raft());
@@ -173,16 +224,28 @@ fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
     // shown without them.
     let lacks_final_reads = world.schedule().recovery.is_none() && world.subject().workload.is_some();
     let is_undecided = world.is_unreal() || !lacks_final_reads && world.totals().keys_left_open > 0;
+    let repeats = test.map_or(1, |test| test.repeats);
+    let period_ns = (world.schedule().duration_ns / u64::from(repeats)).max(1);
+    let failed_ns = failure.as_ref().map_or(u64::MAX, |it| world.take_recording().plan_ns_after(it.virtual_ms));
+    let passes = failed_ns.div_ceil(period_ns).min(repeats.into()) as u32;
     let events = world.events() + tape.decisions.values.len() as u64;
-    Some(Attempt { variation, events, failure, is_undecided, served: Served::of(&world, tape) })
+    Some(Attempt {
+        variation,
+        events,
+        work: world.work(),
+        failure,
+        passes,
+        is_undecided,
+        served: Served::of(&world, tape),
+    })
 }
 
 impl Results {
-    fn add(&mut self, tape: &AnyTape, attempt: Option<Attempt>) {
+    fn add(&mut self, tape: &AnyTape, attempt: Option<Attempt>, is_known: &dyn Fn(&Failure) -> bool) {
         self.runs += 1;
-        let Some(Attempt { variation, events, failure, is_undecided, served }) = attempt else { return };
+        let Some(Attempt { variation, events, work, failure, is_undecided, served, .. }) = attempt else { return };
         self.served.add(served);
-        self.events += events;
+        (self.events, self.work) = (self.events + events, self.work + work);
         match failure {
             None if is_undecided => self.undecided += 1,
             None => self.counts.tried += 1,
@@ -191,8 +254,9 @@ impl Results {
                 self.counts.failed += 1;
                 self.nearby.get_or_insert(Nearby { failure, variation });
             }
-            Some(other) if self.others.contains(&other.signature) => {}
-            Some(other) => self.others.push(other.public.signature),
+            Some(failure) if is_known(&failure) => self.known += 1,
+            Some(failure) if self.others.iter().any(|other| other.failure.signature == failure.signature) => {}
+            Some(failure) => self.others.push(Nearby { failure, variation }),
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Draws a run near a tape. Each change undoes one way in which a small change of a protocol can miss a tape.
 //!
-//! A variation adds no fault to the plan, apart from repeating its holds of tasks. It leaves the healed phase to the
-//! seed.
+//! A variation may repeat faults of its plan, and adds no others. It leaves the healed phase to the seed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +11,7 @@ use crate::run::AnyWorld;
 use crate::schedule::decisions::Message;
 use crate::schedule::{Action, Decision, Decisions, Effect, Injection, Jitter, Otherwise, PlanError};
 use crate::subject::AnySchedule;
-use crate::tape::AnyTape;
+use crate::tape::{AnyTape, TestPlan};
 use crate::world::tape::leeway::Leeway;
 
 const MS: u64 = 1_000_000;
@@ -43,17 +42,26 @@ enum Series {
 }
 
 impl Variation {
-    /// The variation with this number. It depends on nothing else but `tape`.
-    pub(super) fn draw(tape: &AnyTape, number: u64) -> Result<Self, PlanError> {
+    /// The variation with this number. It depends on nothing else but `tape` and its `test`.
+    pub(super) fn draw(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> Result<Self, PlanError> {
         let choice = &mut Choices::new(number).plan();
         let leeway = Leeway { deadlines: false, kinds: 0, heals_ns: u64::MAX };
         let (schedule, seed, decisions) = (tape.schedule()?, tape.seed, tape.decisions.clone());
         let mut run = Self { schedule, seed, decisions, leeway, commands_seed: seed, changes: Vec::new() };
-        if tape.subject().platform.has_kernel && tape.decisions.values.is_empty() {
-            run.vary_real_servers(number, choice);
+        if let Some(TestPlan { repeats, plan }) = test {
+            if let Some(plan) = plan {
+                run.schedule = plan.with_settings(tape.plan.settings.clone()).schedule(&tape.off()?)?;
+                run.changes.push("its plan is the one under \"test\" in the tape".to_owned());
+            }
+            (run.decisions, run.commands_seed) = (Decisions::default(), Choices::new(seed).rerolled(number).seed());
+            run.vary_seed(*repeats, number, choice);
+            if choice.chance_ppm(333_333) {
+                run.move_holds(choice);
+            }
+        } else if tape.subject().platform.has_kernel && tape.decisions.values.is_empty() {
+            run.vary_seed(1, number, choice);
             return Ok(run);
-        }
-        if fresh_load::suits(&run.schedule) && number.is_multiple_of(FRESH_LOAD_ONE_IN) {
+        } else if fresh_load::suits(&run.schedule) && number.is_multiple_of(FRESH_LOAD_ONE_IN) {
             run.vary_load(number, choice);
         } else {
             run.vary_decisions(number, choice);
@@ -131,11 +139,16 @@ impl Variation {
     /// Any change to a real server may change all its timing and entropy. So each variation has another seed, or the
     /// counts would promise too much. Idle time is costly, so only the time after the last fault grows: shrinking has
     /// cut it to what one seed needs.
-    fn vary_real_servers(&mut self, number: u64, choice: &mut Choice) {
+    fn vary_seed(&mut self, repeats: u32, number: u64, choice: &mut Choice) {
         let duration_ns = self.schedule.duration_ns;
         let last_ns = self.schedule.steps.iter().map(|step| step.at_ns).filter(|at_ns| *at_ns < duration_ns).max();
         let rest_ns = (duration_ns - last_ns.unwrap_or(0)).max(SHORT_NS);
-        self.lengthen(choice.within((rest_ns / 2, rest_ns)));
+        let more_ns = choice.within((rest_ns / 2, rest_ns));
+        self.lengthen(more_ns);
+        if repeats > 1 {
+            self.schedule.repeat(repeats, duration_ns.saturating_add(more_ns));
+            self.changes.push(format!("the faults and the load come {repeats} times in a row"));
+        }
         self.reseed(number, choice);
     }
 

@@ -11,11 +11,11 @@ use std::sync::Arc;
 pub use crate::plan::parts::Part;
 pub use turning_point::{Share, TurningPoint, Turns};
 
-use crate::base::{Choices, Failure};
+use crate::base::{Choices, Failure, Threads};
 use crate::plan::Plan;
 use crate::run::run_taped;
 use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
-use crate::subject::{AnyPlan, Subject};
+use crate::subject::{AnyPlan, AnySchedule, Subject};
 use crate::tape::{AnyTape, Tape};
 
 /// The number of repeated runs from which the share of failing ones is computed.
@@ -66,7 +66,8 @@ pub fn explain<S: Subject>(
     decisions: &Decisions,
     failure: &Failure,
 ) -> Result<Explanation, PlanError> {
-    explain_without(&AnyPlan::of::<S>(plan), seed, decisions, &[], failure, &mut |_| {})
+    let (scenario, expects, decisions) = (String::new(), String::new(), decisions.clone());
+    explain_any(&Tape { scenario, seed, expects, plan: AnyPlan::of::<S>(plan), decisions }, failure)
 }
 
 /// Explains why `tape` ends in `failure`, like [`explain`], with the checkers switched off that the tape names.
@@ -74,77 +75,99 @@ pub fn explain<S: Subject>(
 /// # Errors
 /// Where the plan makes no sense.
 pub fn explain_tape<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> Result<Explanation, PlanError> {
-    explain_watched(&AnyTape::of::<S>(tape), failure, &mut |_| {})
+    explain_any(&AnyTape::of::<S>(tape), failure)
 }
 
-/// Like [`explain_tape`]. Calls `watch` before each run, with the number of that run.
-pub(crate) fn explain_watched(
-    tape: &AnyTape,
-    failure: &Failure,
-    watch: &mut dyn FnMut(u64),
-) -> Result<Explanation, PlanError> {
-    explain_without(&tape.plan, tape.seed, &tape.decisions, &tape.off()?, failure, watch)
-}
-
-fn explain_without(
-    plan: &AnyPlan,
-    seed: u64,
-    decisions: &Decisions,
-    off: &[&'static str],
-    failure: &Failure,
-    watch: &mut dyn FnMut(u64),
-) -> Result<Explanation, PlanError> {
-    let decisions = Arc::new(decisions.clone());
-    let mut runs = Runs { seed, off, decisions: decisions.clone(), signature: &failure.signature, made: 0, watch };
-    let (minimal, necessary) = runs.minimise_plan(plan, failure)?;
-    let needless = Part::all_of(plan).len() - necessary.len();
-    let with_all = runs.share_of(&minimal)?;
-    let mut necessities = Vec::new();
-    for part in necessary {
-        let words = part.in_words(&minimal, plan.settings.wording());
-        let without = runs.share_of(&part.removed_from(&minimal))?;
-        necessities.push(Necessity { part, words, without });
+fn explain_any(tape: &AnyTape, failure: &Failure) -> Result<Explanation, PlanError> {
+    match Inquiry::new(tape, failure, 1, &|| true)?.whole() {
+        Ok(explanation) => Ok(explanation),
+        Err(Stop::Invalid(problem)) => Err(problem),
+        Err(Stop::Ended) => unreachable!("it may always go on"),
     }
-    let needed = runs.try_without_each_decision(plan)?;
-    let turns = turning_point::find(&plan.clone().schedule(off)?, seed, &decisions, failure, &mut || runs.count())?;
-    Ok(Explanation { necessary: necessities, needless, with_all, decisions: needed, turns, reruns: runs.made })
 }
 
-struct Runs<'a> {
-    seed: u64,
-    off: &'a [&'static str],
-    decisions: Arc<Decisions>,
-    signature: &'a str,
-    made: u64,
-    watch: &'a mut dyn FnMut(u64),
+/// Why a question of an [`Inquiry`] has no answer.
+pub(crate) enum Stop {
+    Invalid(PlanError),
+    /// It was told to end.
+    Ended,
 }
 
-impl Runs<'_> {
-    fn count(&mut self) {
-        self.made += 1;
-        (self.watch)(self.made);
+impl From<PlanError> for Stop {
+    fn from(problem: PlanError) -> Self {
+        Self::Invalid(problem)
+    }
+}
+
+/// The questions about one failing run, each of which takes some runs.
+pub(crate) struct Inquiry<'a> {
+    tape: &'a AnyTape,
+    failure: &'a Failure,
+    off: Vec<&'static str>,
+    jobs: usize,
+    /// Called after each run. If it returns false, the current question gets no answer.
+    may_go_on: &'a dyn Fn() -> bool,
+    /// The number of runs so far.
+    pub(crate) runs: u64,
+}
+
+impl<'a> Inquiry<'a> {
+    pub(crate) fn new(
+        tape: &'a AnyTape,
+        failure: &'a Failure,
+        jobs: usize,
+        may_go_on: &'a dyn Fn() -> bool,
+    ) -> Result<Self, PlanError> {
+        Ok(Self { tape, failure, off: tape.off()?, jobs, may_go_on, runs: 0 })
     }
 
-    fn fails(&mut self, plan: &AnyPlan, seed: u64) -> Result<bool, PlanError> {
-        self.count();
-        let (_, report) = run_taped(&plan.clone().schedule(self.off)?, seed, &self.decisions)?;
-        let failure = report.failure;
-        Ok(failure.is_some_and(|failure| failure.signature == self.signature))
+    pub(crate) fn whole(&mut self) -> Result<Explanation, Stop> {
+        let (minimal, parts) = self.minimal_plan()?;
+        let needless = Part::all_of(&self.tape.plan).len() - parts.len();
+        let (with_all, mut necessary) = (self.share_of(&minimal)?, Vec::new());
+        for part in parts {
+            let words = part.in_words(&minimal, minimal.settings.wording());
+            necessary.push(Necessity { without: self.share_of(&part.removed_from(&minimal))?, part, words });
+        }
+        let (decisions, turns) = (self.needed_decisions()?, self.turns()?);
+        Ok(Explanation { necessary, needless, with_all, decisions, turns, reruns: self.runs })
+    }
+
+    /// Calls `fails` with the numbers from 1 to `count`, and returns its results.
+    fn each(&mut self, count: u64, fails: &(dyn Fn(u64) -> Result<bool, PlanError> + Sync)) -> Result<Vec<bool>, Stop> {
+        let mut results = Vec::new();
+        let mut take = |result: Result<bool, PlanError>| {
+            self.runs += 1;
+            results.push(result?);
+            if (self.may_go_on)() { Ok(true) } else { Err(Stop::Ended) }
+        };
+        match self.jobs > 1 && count > 1 {
+            true => Threads::new(self.jobs).one_by_one(None).in_order(1..count + 1, fails, take)?,
+            false => (1..=count).try_for_each(|number| take(fails(number)).map(drop))?,
+        }
+        Ok(results)
+    }
+
+    fn share(&mut self, fails: &(dyn Fn(u64) -> Result<bool, PlanError> + Sync)) -> Result<Share, Stop> {
+        Ok(Share { failing: self.each(REROLLS, fails)?.into_iter().map(u64::from).sum(), of: REROLLS })
     }
 
     /// Removes everything from the plan that the failure does not need. Returns the smaller plan, and the parts that
     /// are left.
-    fn minimise_plan(&mut self, plan: &AnyPlan, failure: &Failure) -> Result<(AnyPlan, Vec<Part>), PlanError> {
-        let mut minimal = plan.clone();
-        let mut parts = Part::all_of(plan);
+    pub(crate) fn minimal_plan(&mut self) -> Result<(AnyPlan, Vec<Part>), Stop> {
+        let (tape, failure, decisions) = (self.tape, self.failure, Arc::new(self.tape.decisions.clone()));
+        let (mut minimal, mut parts) = (tape.plan.clone(), Part::all_of(&tape.plan));
         // Late parts are removed first, since they are needed least. The second round removes parts that only mattered
         // for parts that the first round removed later.
         for _ in 0..2 {
             let before = parts.len();
             for place in (0..parts.len()).rev() {
                 let shorter = parts[place].removed_from(&minimal);
-                let is_too_late = parts[place].starts_ms().is_some_and(|ms| ms > failure.virtual_ms);
-                if is_too_late || self.fails(&shorter, self.seed)? {
+                // A plan that skips ahead is later than its run.
+                let is_too_late = parts[place].starts_ms().is_some_and(|ms| ms > failure.virtual_ms)
+                    && !tape.subject().platform.has_kernel;
+                let schedule = shorter.clone().schedule(&self.off)?;
+                if is_too_late || self.each(1, &|_| fails(&schedule, tape.seed, &decisions, failure))?[0] {
                     minimal = shorter;
                     parts.remove(place);
                 }
@@ -157,28 +180,38 @@ impl Runs<'_> {
     }
 
     /// Removes each decision of a tape that leaves nothing to chance, and returns whether the failure needs it.
-    fn try_without_each_decision(&mut self, plan: &AnyPlan) -> Result<Vec<(Decision, bool)>, PlanError> {
-        let whole = Arc::clone(&self.decisions);
-        let mut needed = Vec::new();
-        if whole.otherwise != Otherwise::Nothing || whole.values.len() > MOST_DECISIONS {
-            return Ok(needed);
+    pub(crate) fn needed_decisions(&mut self) -> Result<Vec<(Decision, bool)>, Stop> {
+        let Self { tape, failure, .. } = *self;
+        let all: Vec<Decision> = tape.decisions.values.keys().copied().collect();
+        if tape.decisions.otherwise != Otherwise::Nothing || all.len() > MOST_DECISIONS {
+            return Ok(Vec::new());
         }
-        for decision in whole.values.keys() {
-            let mut without = Decisions::clone(&whole);
-            without.values.remove(decision);
-            self.decisions = Arc::new(without);
-            needed.push((*decision, !self.fails(plan, self.seed)?));
-        }
-        self.decisions = whole;
-        Ok(needed)
+        let schedule = tape.plan.clone().schedule(&self.off)?;
+        let results = self.each(all.len() as u64, &|number| {
+            let mut without = tape.decisions.clone();
+            without.values.remove(&all[number as usize - 1]);
+            fails(&schedule, tape.seed, &Arc::new(without), failure)
+        })?;
+        Ok(all.into_iter().zip(results.into_iter().map(|fails| !fails)).collect())
     }
 
-    fn share_of(&mut self, plan: &AnyPlan) -> Result<Share, PlanError> {
-        let mut share = Share { failing: 0, of: REROLLS };
-        for salt in 1..=REROLLS {
-            let seed = Choices::new(self.seed).rerolled(salt).seed();
-            share.failing += u64::from(self.fails(plan, seed)?);
-        }
-        Ok(share)
+    /// How many runs of `plan` with other seeds fail in the same way.
+    pub(crate) fn share_of(&mut self, plan: &AnyPlan) -> Result<Share, Stop> {
+        let (tape, failure, decisions) = (self.tape, self.failure, Arc::new(self.tape.decisions.clone()));
+        let schedule = plan.clone().schedule(&self.off)?;
+        self.share(&|salt| fails(&schedule, Choices::new(tape.seed).rerolled(salt).seed(), &decisions, failure))
     }
+
+    pub(crate) fn turns(&mut self) -> Result<Turns, Stop> {
+        let (tape, failure, decisions) = (self.tape, self.failure, Arc::new(self.tape.decisions.clone()));
+        let schedule = tape.plan.clone().schedule(&self.off)?;
+        turning_point::find(failure.event, &mut |event| {
+            self.share(&|salt| turning_point::future_fails(&schedule, tape.seed, &decisions, (event, salt), failure))
+        })
+    }
+}
+
+fn fails(schedule: &AnySchedule, seed: u64, decisions: &Arc<Decisions>, like: &Failure) -> Result<bool, PlanError> {
+    let (_, report) = run_taped(schedule, seed, decisions)?;
+    Ok(report.failure.is_some_and(|failure| failure.signature == like.signature))
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use litemap::LiteMap;
 
-use super::REROLLS;
+use super::{REROLLS, Stop};
 use crate::base::{Failure, FailureKind};
 use crate::run::AnyWorld;
 use crate::schedule::{Decisions, PlanError};
@@ -61,29 +61,20 @@ pub struct Turns {
     pub certain: TurningPoint,
 }
 
-pub(super) fn find(
-    schedule: &AnySchedule,
-    seed: u64,
-    decisions: &Arc<Decisions>,
-    failure: &Failure,
-    count_run: &mut dyn FnMut(),
-) -> Result<Turns, PlanError> {
+/// `last` is the event of the failure. `count` returns how many futures fail after an event.
+pub(super) fn find(last: u64, count: &mut dyn FnMut(u64) -> Result<Share, Stop>) -> Result<Turns, Stop> {
     let mut known = LiteMap::<u64, Share>::new();
-    let mut share_after = |event: u64| -> Result<Share, PlanError> {
+    let mut share_after = |event: u64| -> Result<Share, Stop> {
         if let Some(share) = known.get(&event) {
             return Ok(*share);
         }
-        let mut share = Share { failing: 0, of: REROLLS };
-        for salt in 1..=REROLLS {
-            count_run();
-            share.failing += u64::from(future_fails(schedule, seed, decisions, (event, salt), failure)?);
-        }
+        let share = count(event)?;
         known.insert(event, share);
         Ok(share)
     };
     let at_the_start = share_after(0)?;
-    let likely = bisect(0, failure.event, &mut share_after, Share::is_likely)?;
-    let certain = bisect(likely.event, failure.event, &mut share_after, |share| share.failing == share.of)?;
+    let likely = bisect(0, last, &mut share_after, Share::is_likely)?;
+    let certain = bisect(likely.event, last, &mut share_after, |share| share.failing == share.of)?;
     Ok(Turns { at_the_start, likely, certain })
 }
 
@@ -93,9 +84,9 @@ pub(super) fn find(
 fn bisect(
     first: u64,
     last: u64,
-    share_after: &mut impl FnMut(u64) -> Result<Share, PlanError>,
+    share_after: &mut impl FnMut(u64) -> Result<Share, Stop>,
     is_enough: impl Fn(Share) -> bool,
-) -> Result<TurningPoint, PlanError> {
+) -> Result<TurningPoint, Stop> {
     let mut before = share_after(first)?;
     if is_enough(before) {
         return Ok(TurningPoint { event: first, before, after: before });
@@ -124,7 +115,7 @@ fn latest_failure_ns(failure: &Failure) -> u64 {
     }
 }
 
-fn future_fails(
+pub(super) fn future_fails(
     schedule: &AnySchedule,
     seed: u64,
     decisions: &Arc<Decisions>,

@@ -9,12 +9,12 @@
 
 mod failed_syncs;
 
+use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::{Choices, FailureKind, sort_by_key};
+use crate::base::{Choices, sort_by_key};
 use crate::schedule::{Action, Burst, CallTrigger, Calls, Effect, Schedule, Step};
 use crate::subject::AnySchedule;
 
-const MS: u64 = 1_000_000;
 /// The numbers of tries with other seeds. After each, rounds are removed with the seed that there is.
 const EFFORTS: [u64; 3] = [15, 63, 511];
 /// A plan with so many faults is short enough, and gets only the first of these efforts.
@@ -27,13 +27,12 @@ const MORE_LOAD: u64 = 8;
 const SEEDS_OF_A_CHANGE: u64 = 3;
 
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    failing = end_at_failure(tries, failing);
     if cfg!(feature = "os") && failing.recording.has_lost_failed_sync && failing.schedule.fault_count() > FEW {
-        failing = failed_syncs::try_pairs(tries, &failing).map_or(failing, |pair| end_at_failure(tries, pair));
+        failing = failed_syncs::try_pairs(tries, &failing).map_or(failing, |pair| end_at_violation(tries, pair));
     }
     for effort in EFFORTS {
         while let Some(shorter) = try_fewer_rounds(tries, &failing, effort) {
-            failing = end_at_failure(tries, shorter);
+            failing = end_at_violation(tries, shorter);
         }
         if cfg!(feature = "os") && failing.schedule.settings.deployment.is_some() {
             failing = remove_single_faults(tries, failing);
@@ -43,33 +42,11 @@ pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingR
             break;
         }
         if let Some(without_faults) = try_load_alone(tries, &failing, effort) {
-            return end_at_failure(tries, without_faults);
+            return end_at_violation(tries, without_faults);
         }
         failing = remove_last_faults(tries, failing);
     }
     failing
-}
-
-/// The time of the plan at which the run has gone wrong. A history is checked only later.
-fn failure_ns(failing: &FailingRun) -> u64 {
-    let at_ns = (failing.failure.virtual_ms + 1) * MS;
-    let skipped_ns = failing.recording.skips.iter().rfind(|skip| skip.0 < at_ns).map_or(0, |skip| skip.1);
-    (at_ns + skipped_ns).saturating_sub(failing.recording.origin_ns).max(1)
-}
-
-/// Leaves out what comes after the failure. That changes nothing before it.
-fn end_at_failure(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
-    let mut duration_ns = failure_ns(&failing);
-    // With other timing, the failure may come after any of the waits of its round.
-    if failing.schedule.has(Effect::is_fast_forward) {
-        duration_ns = borders(&failing.schedule).into_iter().find(|at_ns| *at_ns >= duration_ns).unwrap_or(duration_ns);
-    }
-    if failing.failure.kind == FailureKind::Liveness || failure_ns(&failing) >= failing.schedule.duration_ns {
-        return failing;
-    }
-    let mut schedule = Schedule { duration_ns, recovery: None, ..failing.schedule.clone() };
-    schedule.retain_times(&|at_ns| at_ns < duration_ns);
-    tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing)
 }
 
 /// Tries `schedule` with the seed that there is, and then with a few others.
@@ -81,7 +58,7 @@ fn try_with_seeds(tries: &mut Tries<'_>, failing: &FailingRun, mut schedule: Any
     for number in 1..SEEDS_OF_A_CHANGE {
         candidates.push(same.clone().with_seed(seeds.rerolled(tries.made() + number).seed()));
     }
-    tries.first(candidates).map(|failing| end_at_failure(tries, failing))
+    tries.first(candidates).map(|failing| end_at_violation(tries, failing))
 }
 
 /// Removes single rounds from the last to the first, and then single faults of the rounds whose load is needed. Only
@@ -139,7 +116,7 @@ fn remove_last_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> Failing
             None => too_few = rounds,
         }
     }
-    end_at_failure(tries, failing)
+    end_at_violation(tries, failing)
 }
 
 /// When the last fault of `schedule` is over, and at least `least_ns`.
@@ -148,7 +125,7 @@ fn end_of_faults(schedule: &AnySchedule, least_ns: u64) -> u64 {
 }
 
 /// When each round begins, and when the last one ends. If no step waits for a call, each step and burst begins one.
-fn borders(schedule: &AnySchedule) -> Vec<u64> {
+pub(super) fn borders(schedule: &AnySchedule) -> Vec<u64> {
     let mut times: Vec<u64> =
         schedule.steps.iter().filter(|step| step.waits_for_call()).map(|step| step.at_ns).collect();
     if times.is_empty() {

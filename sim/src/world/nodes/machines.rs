@@ -268,6 +268,7 @@ pub(crate) fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64)
     on_new_thread(seed, &mut || {
         let Some(setup) = setup.take() else { return };
         let (scope, node) = (Scope::of_run(settings.subject.name, seed, 0), setup.node);
+        let _names = settings.names().enter();
         settings.with_adapter(1, |adapter| {
             scope.pulse.beat(Doing::step(node));
             confine(&settings.subject);

@@ -96,6 +96,13 @@ impl Step {
 }
 
 impl Recording {
+    /// The time of the plan at the end of this millisecond of the run.
+    pub(crate) fn plan_ns_after(&self, virtual_ms: u64) -> u64 {
+        let at_ns = (virtual_ms + 1) * 1_000_000;
+        let skipped_ns = self.skips.iter().rfind(|skip| skip.0 < at_ns).map_or(0, |skip| skip.1);
+        (at_ns + skipped_ns).saturating_sub(self.origin_ns).max(1)
+    }
+
     /// For each write that completed, the time when it did. The key is the step that started it, and its index among
     /// the writes of that step.
     pub(crate) fn done_writes(&self) -> LiteMap<(usize, usize), u64> {

@@ -1,0 +1,118 @@
+//! Chooses the plan whose runs show a bug most often for their cost.
+//!
+//! The shortest run is often a lucky one: it has one chance to meet its bug, and pays for the start of the cluster. So
+//! its plan competes with that of the run before shrinking, and both may repeat their faults. The runs of this contest
+//! are not counted as evidence, since the winner has had more than its share of luck in them.
+
+use super::search::{Attempt, Results, Search, Stage, attempt};
+use crate::findings::Code;
+use crate::plan::Plan;
+use crate::schedule::Effect;
+use crate::tape::{AnyTape, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
+
+/// The first plan with so many failures wins.
+const FAILURES: u64 = 4;
+/// The contest may cost so many times the cheap variations, and once more for each failure.
+const EFFORT: u64 = 4;
+/// A plan has so many runs at a time.
+const RUNS: u64 = 2;
+
+struct Entrant {
+    test: TestPlan,
+    most_repeats: u32,
+    work: u64,
+    failures: u64,
+    /// How often its runs have gone through the plan.
+    passes: u64,
+    /// The latest repeat in which a run has failed. Some bugs show only at the start of a cluster.
+    latest: Option<u32>,
+}
+
+/// `own` are the results of the cheap variations of the tape itself. `None` if those are best.
+pub(super) fn choose(
+    search: Search<'_>,
+    tape: &AnyTape,
+    offered: Option<&Plan<()>>,
+    own: &Results,
+) -> Option<TestPlan> {
+    // Growth needs a run of its own length.
+    if tape.expects.starts_with(Code::Grows.checker()) {
+        return None;
+    }
+    let offered = offered.filter(|plan| **plan != tape.plan.with_settings(()));
+    let mut entrants: Vec<Entrant> =
+        [None].into_iter().chain(offered.map(Some)).map(|it| Entrant::new(tape, it)).collect();
+    let (mut number, mut goes_on) = (MOST_VARIATIONS, true);
+    loop {
+        let (work, failures) = entrants.iter().fold((0, 0), |sum, one| (sum.0 + one.work, sum.1 + one.failures));
+        let named = search.budget.map(|runs| own.work / own.runs.max(1) * runs);
+        let is_won = entrants.iter().any(|one| one.failures >= FAILURES);
+        if is_won || !goes_on || work >= named.unwrap_or(own.work * (EFFORT + failures)) {
+            break;
+        }
+        let next = entrants.iter_mut().min_by_key(|one| one.work)?;
+        let (test, mut attempts) = (next.test.clone(), Vec::new());
+        search.each(number + 1..number + 1 + RUNS, &|number| attempt(tape, Some(&test), number), &mut |attempt| {
+            (search.watch)(Stage::Choosing, attempt.as_ref().map_or(0, |attempt| attempt.work));
+            attempts.push(attempt);
+            goes_on = (search.may_go_on)();
+            goes_on
+        });
+        next.add(tape, &attempts);
+        number += RUNS;
+    }
+    let best =
+        entrants.into_iter().reduce(|one, other| match one.failures * other.work < other.failures * one.work {
+            true => other,
+            false => one,
+        })?;
+    // Few runs give a rough rate. In doubt, fresh seeds are better, since they depend least on the code.
+    let is_better = best.failures > 0 && 2 * best.failures * own.work >= own.counts.failed * best.work;
+    is_better.then(|| {
+        // With these, about three runs in four fail.
+        let mean = (best.passes / best.failures).min(best.latest.unwrap_or(1).into()) as u32;
+        let repeats = (3 * mean / 2).clamp(1, best.most_repeats);
+        TestPlan { repeats, ..best.test }
+    })
+}
+
+impl Entrant {
+    fn new(tape: &AnyTape, plan: Option<&Plan<()>>) -> Self {
+        // A cluster need not survive more of these than its scenario has drawn.
+        let lasts =
+            |effect: &Effect| effect.loses_durable_data() || effect.breaks_clocks() || *effect == Effect::Upgrade;
+        let may_repeat = !plan.map_or_else(|| tape.plan.with_settings(()), Plan::clone).lower(0).has(lasts);
+        let test = TestPlan { repeats: 1, plan: plan.map(|plan| plan.with_settings(None)) };
+        Self {
+            test,
+            most_repeats: if may_repeat { MOST_REPEATS } else { 1 },
+            work: 0,
+            failures: 0,
+            passes: 0,
+            latest: None,
+        }
+    }
+
+    /// Doubles the repeats if all runs were clean, and halves them if none was.
+    fn add(&mut self, tape: &AnyTape, attempts: &[Option<Attempt>]) {
+        let (repeats, mut clean) = (self.test.repeats, 0);
+        for attempt in attempts {
+            let Some(Attempt { work, failure, passes, .. }) = attempt else {
+                // A plan that makes no sense must not keep the turn.
+                self.work += self.work.max(1_000);
+                continue;
+            };
+            self.work += work;
+            self.passes += u64::from(*passes);
+            if failure.as_ref().is_some_and(|failure| failure.has_signature(&tape.expects)) {
+                (self.failures, self.latest) = (self.failures + 1, self.latest.max(Some(*passes)));
+            }
+            clean += u64::from(failure.is_none());
+        }
+        self.test.repeats = match clean {
+            0 => repeats.div_ceil(2),
+            RUNS => (2 * repeats).min(self.most_repeats).min(self.latest.map_or(u32::MAX, |latest| 4 * latest)),
+            _ => repeats,
+        };
+    }
+}
