@@ -63,12 +63,13 @@ fn a_busy_wait_takes_few_events_and_is_hardly_late() {
         return;
     }
     let program = CProgram { least_ns: 5_000_000_000, ..CProgram::compile("simulated/busy.c") };
-    for (way, most_ms) in [("clock", 10), ("yield", 0), ("read", 0), ("poll", 0)] {
+    for (way, most_ms) in [("clock", 10), ("counter", 11), ("yield", 0), ("read", 0), ("poll", 0)] {
         let late_ms: u64 = program.simulate(way, "", 0).output()[0].parse().unwrap();
         let mut world = program.world(way, "", 0);
         while world.step() {}
         assert!(late_ms <= most_ms && world.events() < 500, "{way}: {late_ms} ms late, {} events", world.events());
     }
+    assert_eq!(program.simulate("work", "", 0).output()[0], "0", "work that reads the counter is no busy wait");
 }
 
 #[test]

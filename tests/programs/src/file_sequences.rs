@@ -36,7 +36,12 @@ macro_rules! player {
                     (2, _) => line(format!("read {one}"), fs::read(from).await),
                     (3, _) => line(format!("copy {one} {other}"), fs::copy(from, to).await),
                     // Versions of Linux differ in which of two errors they return.
-                    (4, _) if !(other.ends_with('/') && one.starts_with(other) || one.ends_with('/') && other.starts_with(one)) => line(format!("rename {one} {other}"), fs::rename(from, to).await),
+                    (4, _)
+                        if !(other.ends_with('/') && one.starts_with(other)
+                            || one.ends_with('/') && other.starts_with(one)) =>
+                    {
+                        line(format!("rename {one} {other}"), fs::rename(from, to).await)
+                    }
                     (5, _) => line(format!("hard_link {one} {other}"), fs::hard_link(from, to).await),
                     (6, _) => line(format!("remove_file {one}"), fs::remove_file(from).await),
                     (7, _) => line(format!("create_dir {one}"), fs::create_dir(from).await),

@@ -4,10 +4,11 @@ use std::arch::x86_64::{__cpuid_count, CpuidResult};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use super::{Limit, Tracee};
+use super::{Limit, Registers, Tracee};
 
-/// Executes the instruction at which a thread has faulted, if it is `rdtsc`, `rdtscp` or `cpuid`. Returns its end then.
-pub(crate) fn emulate_instruction(tracee: Tracee, now_ns: u64) -> Result<Option<u64>, Limit> {
+/// Executes the instruction at which a thread has faulted, if it is `rdtsc`, `rdtscp` or `cpuid`. Returns the
+/// registers after it then.
+pub(crate) fn emulate_instruction(tracee: Tracee, now_ns: u64) -> Result<Option<Registers>, Limit> {
     let mut registers = tracee.registers()?;
     let ticks = (now_ns & 0xffff_ffff, now_ns >> 32);
     registers.rip += match tracee.memory().array(registers.rip) {
@@ -26,7 +27,7 @@ pub(crate) fn emulate_instruction(tracee: Tracee, now_ns: u64) -> Result<Option<
         }
         _ => return Ok(None),
     };
-    tracee.set_registers(&registers).map(|()| Some(registers.rip))
+    tracee.set_registers(&registers).map(|()| Some(registers))
 }
 
 /// What the real processor says, without the number of the core and without features that do not repeat.

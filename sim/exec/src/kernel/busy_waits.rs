@@ -13,6 +13,7 @@ use super::calls::{Answer, Call, Error, Outcome};
 use super::scheduler::{On, Thread, Wait};
 use super::time::NAP_NS;
 use super::{Id, Kernel};
+use crate::host::Registers;
 
 /// Locks and runtimes spin for a while before they block. A thread is busy only after more polls in a row than those make.
 const PATIENCE: u32 = 1_000;
@@ -31,6 +32,8 @@ pub(super) struct Polls {
     pub(super) rests_until_ns: u64,
     /// [`Kernel::activity`] when its round began.
     activity: u64,
+    /// Some registers at its last emulated instruction.
+    at_instruction: [u64; 8],
 }
 
 impl Kernel {
@@ -61,8 +64,21 @@ impl Kernel {
         self.activity += 1;
     }
 
+    /// Called when a thread has read the time-stamp counter. Some programs do that for random numbers in all their work.
+    /// So it is a poll only if the last read was at the same place, with the same values in the preserved registers.
+    pub(super) fn note_instruction(
+        &mut self,
+        id: Id,
+        &Registers { rip, rsp, rbx, rbp, r12, r13, r14, r15, .. }: &Registers,
+    ) {
+        let state = [rip, rsp, rbx, rbp, r12, r13, r14, r15];
+        if std::mem::replace(&mut self.thread(id).polls.at_instruction, state) == state {
+            self.note_poll(id, [u64::MAX, rip, rsp, 0]);
+        }
+    }
+
     /// Called when a thread has looked for something to do, and has found nothing. `place` tells its polls apart.
-    pub(super) fn note_poll(&mut self, id: Id, place: [u64; 4]) {
+    fn note_poll(&mut self, id: Id, place: [u64; 4]) {
         let (now_ns, longest_ns) = (self.now_ns, self.hardware.busy_wait_step_ns);
         let Some(polls) = self.threads.get_mut(&id).map(|thread| &mut thread.polls) else { return };
         if polls.count == 0 {

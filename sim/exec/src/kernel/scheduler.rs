@@ -277,7 +277,7 @@ impl Kernel {
                 Some(Stop::Signal(libc::SIGSEGV)) if let Some(at) = host::emulate_instruction(tracee, self.now_ns)? => {
                     self.now_ns += CALL_NS;
                     self.add_cpu_time(id, began_ns);
-                    self.note_poll(id, [u64::MAX, at, 0, 0]);
+                    self.note_instruction(id, &at);
                     break;
                 }
                 Some(Stop::Signal(number)) => signal = self.signal_to_deliver(id, number)?,

@@ -16,6 +16,11 @@ int main(int count, char **arguments) {
     pthread_t thread;
     pipe2(ends, O_NONBLOCK);
     long due_us = clock_us(CLOCK_MONOTONIC) + 3000000;
+    if (IS("counter"))
+        for (unsigned long end = __builtin_ia32_rdtsc() + 3000000000; __builtin_ia32_rdtsc() < end;) {}
+    // This is no wait. It must be over when the three seconds are.
+    for (int round = 0; IS("work") && round < 2000; round++) buffer[__builtin_ia32_rdtsc() % 8] += __builtin_ia32_rdtsc();
+    if (IS("work")) while (clock_us(CLOCK_MONOTONIC) < due_us) usleep(1000);
     if (!IS("clock")) pthread_create(&thread, NULL, act_later, NULL);
     if (IS("clock")) while (clock_us(CLOCK_MONOTONIC) < due_us) {}
     if (IS("yield")) while (!flag) QUIET(sched_yield);
