@@ -26,6 +26,8 @@ mod triggers;
 mod validation;
 mod words;
 
+use std::ops::Range;
+
 pub(crate) use self::classes::class_of;
 pub use self::classes::{FaultClass, FaultCounts};
 pub(crate) use self::decisions::{Decision, Decisions, Jitter, Otherwise};
@@ -203,21 +205,22 @@ impl<Settings> Schedule<Settings> {
         background.remove_from(&mut self.network, &mut self.disk, &mut self.links, &mut self.clock_drift_ppm);
     }
 
-    /// Lets the steps and bursts come `times` in all, each time `period_ns` later. No fault outlasts its period.
-    pub(crate) fn repeat(&mut self, times: u32, period_ns: u64) {
-        self.retain_times(&|at_ns| at_ns < period_ns);
+    /// Lets the steps and bursts of `period` come `times` in a row. None is before it, and no fault outlasts it.
+    pub(crate) fn repeat(&mut self, times: u32, period: &Range<u64>) {
+        self.retain_times(&|at_ns| period.contains(&at_ns));
         let (mut steps, bursts) = (std::mem::take(&mut self.steps), std::mem::take(&mut self.bursts));
-        for step in steps.iter_mut().filter(|_| times > 1) {
-            let left_ns = period_ns - step.at_ns;
+        for step in &mut steps {
+            let left_ns = period.end - step.at_ns;
             let outlasting = step.faults_mut().iter_mut().filter(|fault| fault.lasts_ns() > left_ns);
             outlasting.for_each(|fault| fault.set_lasts_ns(left_ns));
         }
-        for from_ns in (0..u64::from(times)).map(|number| number.saturating_mul(period_ns)) {
-            let later = |at_ns: u64| at_ns.saturating_add(from_ns);
+        let duration_ns = self.duration_ns;
+        for number in 0..u64::from(times) {
+            let later = |at_ns: u64| at_ns.saturating_add(number.saturating_mul(period.end - period.start));
             self.steps.extend(steps.iter().map(|step| Step { at_ns: later(step.at_ns), ..step.clone() }));
             self.bursts.extend(bursts.iter().map(|burst| Burst { at_ns: later(burst.at_ns), ..*burst }));
+            self.duration_ns = later(duration_ns);
         }
-        self.duration_ns = self.duration_ns.saturating_add(u64::from(times - 1).saturating_mul(period_ns));
         self.order_bursts();
     }
 

@@ -224,10 +224,9 @@ pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> O
     // shown without them.
     let lacks_final_reads = world.schedule().recovery.is_none() && world.subject().workload.is_some();
     let is_undecided = world.is_unreal() || !lacks_final_reads && world.totals().keys_left_open > 0;
-    let repeats = test.map_or(1, |test| test.repeats);
-    let period_ns = (world.schedule().duration_ns / u64::from(repeats)).max(1);
+    let (repeats, Range { start, end }) = (test.map_or(1, |test| test.repeats), variation.period.clone());
     let failed_ns = failure.as_ref().map_or(u64::MAX, |it| world.take_recording().plan_ns_after(it.virtual_ms));
-    let passes = failed_ns.div_ceil(period_ns).min(repeats.into()) as u32;
+    let passes = failed_ns.saturating_sub(start).div_ceil(end - start).clamp(1, repeats.into()) as u32;
     let events = world.events() + tape.decisions.values.len() as u64;
     Some(Attempt {
         variation,

@@ -5,6 +5,7 @@
 //! are not counted as evidence, since the winner has had more than its share of luck in them.
 
 use super::search::{Attempt, Results, Search, Stage, attempt};
+use crate::compat::checker_in;
 use crate::findings::Code;
 use crate::plan::Plan;
 use crate::schedule::Effect;
@@ -12,8 +13,8 @@ use crate::tape::{AnyTape, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
 
 /// The first plan with so many failures wins.
 const FAILURES: u64 = 4;
-/// The contest may cost so many times the cheap variations, and once more for each failure.
-const EFFORT: u64 = 4;
+/// Each plan may cost so many times the cheap variations, and once more for each of its failures.
+const EFFORT: u64 = 3;
 /// A plan has so many runs at a time.
 const RUNS: u64 = 2;
 
@@ -36,21 +37,17 @@ pub(super) fn choose(
     own: &Results,
 ) -> Option<TestPlan> {
     // Growth needs a run of its own length.
-    if tape.expects.starts_with(Code::Grows.checker()) {
+    if checker_in(&tape.expects) == Code::Grows.checker() {
         return None;
     }
     let offered = offered.filter(|plan| **plan != tape.plan.with_settings(()));
     let mut entrants: Vec<Entrant> =
         [None].into_iter().chain(offered.map(Some)).map(|it| Entrant::new(tape, it)).collect();
     let (mut number, mut goes_on) = (MOST_VARIATIONS, true);
-    loop {
-        let (work, failures) = entrants.iter().fold((0, 0), |sum, one| (sum.0 + one.work, sum.1 + one.failures));
-        let named = search.budget.map(|runs| own.work / own.runs.max(1) * runs);
-        let is_won = entrants.iter().any(|one| one.failures >= FAILURES);
-        if is_won || !goes_on || work >= named.unwrap_or(own.work * (EFFORT + failures)) {
-            break;
-        }
-        let next = entrants.iter_mut().min_by_key(|one| one.work)?;
+    let named = search.budget.map(|runs| own.work / own.runs.max(1) * runs);
+    while goes_on && entrants.iter().all(|one| one.failures < FAILURES) {
+        let open = entrants.iter_mut().filter(|one| one.work < named.unwrap_or(own.work * (EFFORT + one.failures)));
+        let Some(next) = open.min_by_key(|one| one.work) else { break };
         let (test, mut attempts) = (next.test.clone(), Vec::new());
         search.each(number + 1..number + 1 + RUNS, &|number| attempt(tape, Some(&test), number), &mut |attempt| {
             (search.watch)(Stage::Choosing, attempt.as_ref().map_or(0, |attempt| attempt.work));

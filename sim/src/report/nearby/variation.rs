@@ -3,13 +3,14 @@
 //! A variation may repeat faults of its plan, and adds no others. It leaves the healed phase to the seed.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::fresh_load;
 use crate::base::{Choice, Choices, NodeId, in_ms};
 use crate::run::AnyWorld;
 use crate::schedule::decisions::Message;
-use crate::schedule::{Action, Decision, Decisions, Effect, Injection, Jitter, Otherwise, PlanError};
+use crate::schedule::{Action, Clients, Decision, Decisions, Effect, Injection, Jitter, Otherwise, PlanError};
 use crate::subject::AnySchedule;
 use crate::tape::{AnyTape, TestPlan};
 use crate::world::tape::leeway::Leeway;
@@ -29,6 +30,8 @@ pub(super) struct Variation {
     leeway: Leeway,
     /// The seed of the original tape, from which its commands are drawn.
     commands_seed: u64,
+    /// The part of the plan that is repeated.
+    pub(super) period: Range<u64>,
     /// How the run differs, for people.
     pub(super) changes: Vec<String>,
 }
@@ -47,7 +50,8 @@ impl Variation {
         let choice = &mut Choices::new(number).plan();
         let leeway = Leeway { deadlines: false, kinds: 0, heals_ns: u64::MAX };
         let (schedule, seed, decisions) = (tape.schedule()?, tape.seed, tape.decisions.clone());
-        let mut run = Self { schedule, seed, decisions, leeway, commands_seed: seed, changes: Vec::new() };
+        let mut run =
+            Self { schedule, seed, decisions, leeway, commands_seed: seed, period: 0..u64::MAX, changes: Vec::new() };
         if let Some(TestPlan { repeats, plan }) = test {
             if let Some(plan) = plan {
                 run.schedule = plan.with_settings(tape.plan.settings.clone()).schedule(&tape.off()?)?;
@@ -146,7 +150,14 @@ impl Variation {
         let more_ns = choice.within((rest_ns / 2, rest_ns));
         self.lengthen(more_ns);
         if repeats > 1 {
-            self.schedule.repeat(repeats, duration_ns.saturating_add(more_ns));
+            // The cluster needs the time before the first fault only once. Later, it gets as long as a client waits.
+            let timeout_ns = match self.schedule.clients {
+                Clients::Closed { timeout_ns, .. } | Clients::Stream { timeout_ns, .. } => timeout_ns,
+                Clients::Open { .. } => u64::MAX,
+            };
+            let first_ns = self.schedule.spans_ns().into_iter().map(|(at_ns, _)| at_ns.min(duration_ns)).min();
+            self.period = first_ns.unwrap_or(0).saturating_sub(timeout_ns)..duration_ns.saturating_add(more_ns);
+            self.schedule.repeat(repeats, &self.period);
             self.changes.push(format!("the faults and the load come {repeats} times in a row"));
         }
         self.reseed(number, choice);
