@@ -50,11 +50,16 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
 
 fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let is_checked_later = coarse::until_violation(&failing).is_some_and(|cut| cut.duration_ns < failing.ends_ns());
-    let failing = if is_checked_later { coarse::end_at_violation(tries, failing) } else { failing };
-    let failing = end_at_failure(tries, failing);
-    // Other knobs give other steps. So they can go most easily while the seed still fills in what is missing.
-    let failing = plans::remove_small_knobs(tries, failing);
-    let failing = if failing.is_unsafe_over_tcp() { streams::shrink(tries, failing) } else { failing };
+    let failing = if is_checked_later {
+        let cut = coarse::end_at_violation(tries, failing.clone());
+        let (steps, cut) = (cut.before_heal(), remove_inputs(tries, cut));
+        // Over TCP, each removal changes all later timing. The whole run then has more chances to fail again.
+        let is_stuck = failing.is_unsafe_over_tcp() && 2 * cut.before_heal() > steps;
+        let whole = is_stuck.then(|| remove_inputs(tries, failing));
+        whole.filter(|whole| whole.before_heal() < cut.before_heal()).unwrap_or(cut)
+    } else {
+        remove_inputs(tries, failing)
+    };
     let failing = starts::end_faults_earlier(tries, failing);
     let Some(taped) = replay_recording_alone(tries, &failing) else {
         // The recording alone does not repeat the failure, so the seed is still needed. Then only the plan can be made
@@ -68,6 +73,14 @@ fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     // The first removals decide which others are still possible, so another order often ends with another length.
     let second = shrink_recording(tries, taped, SECOND_ORDER);
     if second.before_heal() < first.before_heal() { second } else { first }
+}
+
+/// Removes what can go before the run is a tape of single steps.
+fn remove_inputs(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
+    let failing = end_at_failure(tries, failing);
+    // Other knobs give other steps. So they can go most easily while the seed still fills in what is missing.
+    let failing = plans::remove_small_knobs(tries, failing);
+    if failing.is_unsafe_over_tcp() { streams::shrink(tries, failing) } else { failing }
 }
 
 /// Removes what is not needed, and shortens the times. With other times, further steps may be needless. So this is
