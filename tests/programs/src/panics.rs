@@ -143,7 +143,7 @@ fn a_backtrace_shows_the_callers_once() {
 }
 
 #[test]
-fn a_handle_of_another_runtime_is_named_among_the_causes() {
+fn a_task_on_the_handle_of_an_earlier_run_is_reported_as_cancelled() {
     static HANDLE: OnceLock<tokio::runtime::Handle> = OnceLock::new();
     let scenario = case("handle", |_: Tokio| async {
         HANDLE
@@ -153,7 +153,7 @@ fn a_handle_of_another_runtime_is_named_among_the_causes() {
             .map_err(|error| error.to_string())?;
         pending().await
     });
-    fails_with(&scenario, 5, &["usual causes", "static"]);
+    fails_with(&scenario, 5, &["task # was cancelled"]);
 }
 
 #[test]
