@@ -18,8 +18,8 @@ use crate::tape::{self, AnyTape, Evidence};
 /// A small change of the protocol can make a tape miss its bug. So if the run is clean and the tape
 /// [expects](crate::tape::Tape::expects) a failure, variations of it are tried: with other times, more messages, writes
 /// and deadlines, other held tasks, another order, and other random numbers. They are the same each time. Only the
-/// failure that the tape expects counts in them. The tape [records](tape::Variations) how many failed with the bug, and that
-/// sets how many are tried. If they are too few to show a fix, the test passes with a warning.
+/// failure that the tape expects counts in them. The tape [records](tape::Variations) how many failed with the bug, and
+/// that sets how many are tried. If they are too few to show a fix, the test passes with a warning.
 ///
 /// If the run does not come to all decisions of the tape, the test prints a warning, even if it passes.
 ///

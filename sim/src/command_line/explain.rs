@@ -81,7 +81,7 @@ fn show(
             args.seed_or_tape, run.replay
         ));
     }
-    let (watch, jobs) = (Watch::new(args.time)?, args.jobs.map_or_else(processors, usize::from));
+    let (watch, jobs) = (Watch::new(args.time), args.jobs.map_or_else(processors, usize::from));
     let (world, _) = record().map_err(|problem| problem.to_string())?;
     let mut page = Page { run, failure, world: &world, watch: &watch, jobs, problems: Vec::new() };
     let written = if args.json { page.write_json(session) } else { page.write(session) };
@@ -221,8 +221,8 @@ impl Page<'_> {
         parts.retain(is_cause);
         let (with_all, needed) = (inquiry.share_of(&minimal)?, parts.len());
         let sentence = format!(
-            "Of the {planned} that are planned, {whose} needs {needed}. If only those are kept, and delays, timeouts and \
-             requests are drawn anew, {with_all} runs fail like this."
+            "Of the {planned} that are planned, {whose} needs {needed}. If only those are kept, and delays, timeouts \
+             and requests are drawn anew, {with_all} runs fail like this."
         );
         self.print(&format!("Faults and operations that the failure needs\n  {}", wrapped(&sentence, 2)));
         let words = |part: &Part| format!("  {}", wrapped(&part.in_words(&minimal, minimal.settings.wording()), 2));

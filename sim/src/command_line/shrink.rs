@@ -140,7 +140,7 @@ fn shrink_and_show(
     start: &Start<'_>,
     shrink: impl FnOnce(&Effort<'_>) -> Result<Option<AnyShrunk>, String>,
 ) -> Outcome {
-    let (started, watch) = (Instant::now(), Watch::new(args.shrink_time)?);
+    let (started, watch) = (Instant::now(), Watch::new(args.shrink_time));
     let jobs = args.jobs.map_or_else(processors, usize::from);
     let budget = if args.shrink_time.is_some() { u64::MAX } else { subject.platform.shrink_work };
     let shrunk = watch.shrink((jobs, budget), shrink)?;
@@ -166,7 +166,7 @@ fn shrink_and_show(
         if tape.subject().platform.is_slow {
             tell(&format!("wrote {file}; counting how often its variations fail (Ctrl-C ends that)"));
         }
-        let watch = Watch::new(args.shrink_time)?;
+        let watch = Watch::new(args.shrink_time);
         let (may_go_on, note) = (&|| watch.may_go_on(), &|stage, _| watch.note_variation(stage));
         let evidence = record_variations(&folder, &shrunk, Search { jobs, may_go_on, watch: note, ..Search::USUAL });
         watch.clear();

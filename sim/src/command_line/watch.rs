@@ -19,9 +19,11 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn new(time: Option<Duration>) -> Result<Self, String> {
-        let (interrupts, progress) = (count_ctrl_c()?, RefCell::new(Progress::new()));
-        Ok(Self { started: Instant::now(), time, interrupts, progress, runs: Cell::new(0) })
+    pub(super) fn new(time: Option<Duration>) -> Self {
+        // The program may have a handler of its own.
+        static NONE: AtomicU8 = AtomicU8::new(0);
+        let (interrupts, progress) = (count_ctrl_c().unwrap_or(&NONE), RefCell::new(Progress::new()));
+        Self { started: Instant::now(), time, interrupts, progress, runs: Cell::new(0) }
     }
 
     pub(super) fn is_interrupted(&self) -> bool {

@@ -156,8 +156,8 @@ pub(super) fn faults_of(recording: &Recording) -> impl Iterator<Item = &Injectio
 
 type Group = Box<dyn Fn(&Step) -> bool>;
 
-/// Steps that may all be useless together: everything on one node; all faults, or those of one class; all operations or requests; everything of
-/// one client; the messages or the deadlines of one node.
+/// Steps that may all be useless together: everything on one node; all faults, or those of one class; all operations or
+/// requests; everything of one client; the messages or the deadlines of one node.
 fn groups(recording: &Recording, nodes: u8) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     let nodes = || NodeId::all(nodes);

@@ -27,8 +27,8 @@ const LONG_NS: u64 = 5_000_000_000;
 type State = [u64; 19];
 
 /// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked in a spin. It may use
-/// `longest_ns` of CPU time. `expects_spin` changes only how soon a spin is noticed. `is_slow` is called with the thread
-/// stopped, once that has run for seconds.
+/// `longest_ns` of CPU time. `expects_spin` changes only how soon a spin is noticed. `is_slow` is called with the
+/// thread stopped, once that has run for seconds.
 pub(crate) fn run(
     tracee: Tracee,
     signal: i32,

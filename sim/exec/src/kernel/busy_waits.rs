@@ -15,7 +15,8 @@ use super::time::NAP_NS;
 use super::{Id, Kernel};
 use crate::host::Registers;
 
-/// Locks and runtimes spin for a while before they block. A thread is busy only after more polls in a row than those make.
+/// Locks and runtimes spin for a while before they block. A thread is busy only after more polls in a row than those
+/// make.
 const PATIENCE: u32 = 1_000;
 
 #[derive(Default)]
@@ -64,8 +65,9 @@ impl Kernel {
         self.activity += 1;
     }
 
-    /// Called when a thread has read the time-stamp counter. Some programs do that for random numbers in all their work.
-    /// So it is a poll only if the last read was at the same place, with the same values in the preserved registers.
+    /// Called when a thread has read the time-stamp counter. Some programs do that for random numbers in all their
+    /// work. So it is a poll only if the last read was at the same place, with the same values in the preserved
+    /// registers.
     pub(super) fn note_instruction(
         &mut self,
         id: Id,

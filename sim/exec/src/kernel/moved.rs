@@ -47,8 +47,8 @@ impl Moved {
         all.take_while(|(seen, _)| !seen.is_empty())
     }
 
-    /// For a `path` that processes see in a moved folder: how far above the innermost that folder is, its real path, and
-    /// the rest of `path`.
+    /// For a `path` that processes see in a moved folder: how far above the innermost that folder is, its real path,
+    /// and the rest of `path`.
     fn split<'a>(&'a self, path: &'a str) -> Option<(usize, &'a str, &'a str)> {
         // One checkout may be inside the other, and its programs may know their real paths.
         let is_real = is_below(&self.real, &self.seen) && is_below(path, &self.real);

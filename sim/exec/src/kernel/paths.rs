@@ -139,7 +139,8 @@ impl Kernel {
         Ok(self.path_of(file).ok_or(Errno::ENOENT)?)
     }
 
-    /// Follows `path` name by name from the directory `at`: see `path_resolution(7)`. Real links are left to the real kernel.
+    /// Follows `path` name by name from the directory `at`: see `path_resolution(7)`. Real links are left to the real
+    /// kernel.
     fn walk(&self, call: &Call, mut at: String, path: &str, follows: bool) -> Result<Place, Error> {
         let names_of =
             |path: &str| path.rsplit('/').filter(|name| !name.is_empty()).map(str::to_owned).collect::<Vec<_>>();
@@ -293,7 +294,8 @@ impl Kernel {
         Err(error.into())
     }
 
-    /// The inode on the simulated disk for a call that changes one. `flags` are those of [`locate_with`](Self::locate_with).
+    /// The inode on the simulated disk for a call that changes one. `flags` are those of
+    /// [`locate_with`](Self::locate_with).
     pub(super) fn inode_to_change(&self, call: &Call, name: Name, flags: u64) -> Result<u64, Error> {
         match self.locate_with(call, name, flags)? {
             Place::Disk(path) => Ok(self.disk.find(&path, false)?),

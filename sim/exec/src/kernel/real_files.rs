@@ -61,7 +61,8 @@ impl Kernel {
         xxh3_64(self.hardware.moved.seen(canonical.to_string_lossy().trim_end_matches('/')).as_bytes()) >> 1
     }
 
-    /// In the order of the names. A process reads each directory once, so that files which appear meanwhile change no run.
+    /// In the order of the names. A process reads each directory once, so that files which appear meanwhile change no
+    /// run.
     pub(super) fn real_listing(&self, path: &str) -> io::Result<Listing> {
         type Names = Vec<(std::ffi::OsString, u8)>;
         static KNOWN: Mutex<BTreeMap<String, Names>> = Mutex::new(BTreeMap::new());

@@ -1,5 +1,5 @@
-//! Starts and ends the tasks of probes, operations and checks. A request stands in for a job, so its owner gets the same
-//! notices as for a command: a line, and an exit code.
+//! Starts and ends the tasks of probes, operations and checks. A request stands in for a job, so its owner gets the
+//! same notices as for a command: a line, and an exit code.
 
 use std::collections::BTreeMap;
 

@@ -203,7 +203,8 @@ fn of_subject(frames: &str) -> &str {
 #[cfg(all(feature = "tokio", tokio_unstable))]
 pub(crate) mod tokio_tasks;
 
-/// `text` without the number in a `JoinError`. tokio counts the tasks of the whole process, so that differs in each run.
+/// `text` without the number in a `JoinError`. tokio counts the tasks of the whole process, so that differs in each
+/// run.
 pub(crate) fn without_task_ids(text: &str) -> String {
     let mut text = text.to_owned();
     for (before, after) in

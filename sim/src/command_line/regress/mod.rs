@@ -101,7 +101,7 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
     let junit = args.junit.as_deref().map(junit::choose_file).transpose()?;
     // The tapes, and the variations that were saved.
     let mut in_use: Vec<PathBuf> = cases.iter().map(|case| case.path.to_owned()).collect();
-    let (watch, known) = (Watch::new(args.time)?, args.known.read(Vec::new())?);
+    let (watch, known) = (Watch::new(args.time), args.known.read(Vec::new())?);
     let search = Search {
         jobs: args.jobs.map_or_else(processors, usize::from),
         budget: args.budget,

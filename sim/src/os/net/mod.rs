@@ -432,7 +432,8 @@ impl Network {
         }
     }
 
-    /// False if the [readiness](Self::readiness) of a socket is as at the last [`forget_changes`](Self::forget_changes).
+    /// False if the [readiness](Self::readiness) of a socket is as at the last
+    /// [`forget_changes`](Self::forget_changes).
     #[must_use]
     pub fn may_have_changed(&self, id: SocketId) -> bool {
         self.sockets.changed.contains(&id)

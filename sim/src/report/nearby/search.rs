@@ -106,8 +106,8 @@ impl Search<'_> {
     pub(crate) const USUAL: Self =
         Self { jobs: 1, budget: None, may_go_on: &|| true, watch: &|_, _| {}, is_known: &|_| false };
 
-    /// Counts the failing variations of a tape whose bug is still there. If the cheap ones could not show a fix, it first
-    /// looks for a better [test](test_plan). `offered` is a further plan that has shown the bug.
+    /// Counts the failing variations of a tape whose bug is still there. If the cheap ones could not show a fix, it
+    /// first looks for a better [test](test_plan). `offered` is a further plan that has shown the bug.
     pub(crate) fn count(self, tape: &AnyTape, offered: Option<&Plan<()>>) -> Evidence {
         let is_affordable = |so_far: &Results| match self.budget {
             Some(budget) => so_far.runs < budget,

@@ -23,6 +23,8 @@ struct Entrant {
     most_repeats: u32,
     work: u64,
     failures: u64,
+    /// Its runs with any failure.
+    ended: u64,
     /// How often its runs have gone through the plan.
     passes: u64,
     /// The latest repeat in which a run has failed. Some bugs show only at the start of a cluster.
@@ -65,12 +67,7 @@ pub(super) fn choose(
         })?;
     // Few runs give a rough rate. In doubt, fresh seeds are better, since they depend least on the code.
     let is_better = best.failures > 0 && 2 * best.failures * own.work >= own.counts.failed * best.work;
-    is_better.then(|| {
-        // With these, about three runs in four fail.
-        let mean = (best.passes / best.failures).min(best.latest.unwrap_or(1).into()) as u32;
-        let repeats = (3 * mean / 2).clamp(1, best.most_repeats);
-        TestPlan { repeats, ..best.test }
-    })
+    is_better.then(|| TestPlan { repeats: best.repeats(), ..best.test })
 }
 
 impl Entrant {
@@ -85,9 +82,20 @@ impl Entrant {
             most_repeats: if may_repeat { MOST_REPEATS } else { 1 },
             work: 0,
             failures: 0,
+            ended: 0,
             passes: 0,
             latest: None,
         }
+    }
+
+    /// With so many repeats, about three times as many runs show the bug as are clean. It must have a failure.
+    fn repeats(&self) -> u32 {
+        // A few early failures may be chance.
+        let latest = self.latest.filter(|_| self.failures >= FAILURES).map_or(u64::MAX, u64::from);
+        let mean = (self.passes / self.ended).min(latest);
+        // Other failures end runs too. The share of clean ones halves with each three quarters of the mean.
+        let halvings = u64::from((1 + 3 * self.ended / self.failures).ilog2());
+        (3 * mean * halvings / 4).clamp(1, self.most_repeats.into()) as u32
     }
 
     /// Doubles the repeats if all runs were clean, and halves them if none was.
@@ -104,6 +112,7 @@ impl Entrant {
             if failure.as_ref().is_some_and(|failure| failure.has_signature(&tape.expects)) {
                 (self.failures, self.latest) = (self.failures + 1, self.latest.max(Some(*passes)));
             }
+            self.ended += u64::from(failure.is_some());
             clean += u64::from(failure.is_none());
         }
         self.test.repeats = match clean {

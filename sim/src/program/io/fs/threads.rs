@@ -6,11 +6,12 @@ use super::background::lock;
 use crate::context::RunContext;
 use crate::program::Executor;
 
-/// Runs code that makes [blocking](super::blocking) calls. It has the signature of `tokio::task::spawn_blocking`, and needs the feature `tokio`.
+/// Runs code that makes [blocking](super::blocking) calls. It has the signature of `tokio::task::spawn_blocking`, and
+/// needs the feature `tokio`.
 ///
-/// With the feature `hermetic`, `f` gets a thread that takes turns with the tasks of the node. It may then sleep, and wait for the locks
-/// and channels of the standard library, of `parking_lot` and of tokio, unless they are in a `static`. Without that feature, this is
-/// like [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
+/// With the feature `hermetic`, `f` gets a thread that takes turns with the tasks of the node. It may then sleep, and
+/// wait for the locks and channels of the standard library, of `parking_lot` and of tokio, unless they are in a
+/// `static`. Without that feature, this is like [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
 ///
 /// **Unlike in tokio, `abort` ends the handle at once even if `f` has begun.** `f` goes on, and a report says so.
 #[track_caller]
@@ -60,10 +61,11 @@ impl Drop for Handle {
     }
 }
 
-/// Calls `f`, which may make [blocking](super::blocking) calls. It takes the place of `tokio::task::block_in_place`, and needs the feature `tokio`.
+/// Calls `f`, which may make [blocking](super::blocking) calls. It takes the place of `tokio::task::block_in_place`,
+/// and needs the feature `tokio`.
 ///
-/// No other task runs meanwhile, and the whole node waits for the syncs of `f`. So `f` must not wait for a task, as `blocking_lock` and
-/// `Handle::block_on` do. Use [`spawn_blocking`] for that.
+/// No other task runs meanwhile, and the whole node waits for the syncs of `f`. So `f` must not wait for a task, as
+/// `blocking_lock` and `Handle::block_on` do. Use [`spawn_blocking`] for that.
 pub fn block_in_place<R>(f: impl FnOnce() -> R) -> R {
     let (mut f, mut output) = (Some(f), None);
     crate::program::tokio::without_stops(&mut || output = f.take().map(|f| f()));
