@@ -149,7 +149,7 @@ fn shrunk_text(
                  with a report, every event, and a test to paste\n        {}",
             cargo_test::shown(&folder.join(PAGE)),
             cargo_test::shown(folder),
-            wrapped(&counts_in_words(&evidence), 8)
+            counts_in_words(evidence.counts)
         ),
         Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
     };

@@ -27,7 +27,7 @@ pub(super) fn long_about(about: &str) -> String {
     format!(
         "{about}\n\nA seed decides the cluster, the faults and the timing of a run. With the same code, it gives the\n\
          same run again, so a failure can be replayed, shrunk and explained. A run of real servers also\n\
-         depends on their programs, libraries, files and PATH, and on the processor."
+         depends on their programs, libraries and files, and on the processor."
     )
 }
 

@@ -209,13 +209,13 @@ impl Page<'_> {
     /// Says which planned faults, operations and network properties matter. `whose` names the run of `tape`.
     fn write_needed_parts(&mut self, inquiry: &mut Inquiry<'_>, tape: &AnyTape, whose: &str) -> Result<(), Stop> {
         let (minimal, mut parts) = inquiry.minimal_plan()?;
-        // Load and waits are no causes.
+        // Load, waits and the usual time of writes are no faults.
         let is_cause = |part: &Part| match part {
             Part::Fault(timed) => {
                 let alone = Plan { faults: vec![timed.clone()], ..minimal.with_settings(()) };
                 alone.lower(0).fault_count() > 0
             }
-            _ => true,
+            _ => *part != Part::DiskLatency,
         };
         let planned = Part::all_of(&tape.plan).iter().filter(|part| is_cause(part)).count();
         parts.retain(is_cause);

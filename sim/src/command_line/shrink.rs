@@ -14,7 +14,7 @@ use super::tape_file::TapeFile;
 use super::watch::Watch;
 use crate::base::outputs::{check_folder, is_same_file};
 use crate::base::{Failure, run_name, wrapped_within};
-use crate::report::nearby::{Search, counts_in_words, is_enough};
+use crate::report::nearby::{Search, counts_in_words, is_enough, test_in_words};
 use crate::report::story::Story;
 use crate::run::AnyScenario;
 use crate::shrink::claim::{Claim, keep_shorter};
@@ -203,10 +203,11 @@ fn shrink_and_show(
         let saved = match written {
             Err(_) => "This run was not saved.".to_owned(),
             Ok(evidence) => format!(
-                "Wrote {}/, with a report and a test that replays this run.\n{}.\n\
+                "Wrote {}/, with a report and a test that replays this run.\n{}.\n{}\
                  Next: see it again  {replay_tape}\n      {}",
                 folder.display(),
-                wrapped_within(&counts_in_words(&evidence), 0, width()),
+                counts_in_words(evidence.counts),
+                test_in_words(&evidence).map_or(String::new(), |sentence| sentence + "\n"),
                 match is_enough(evidence.counts) {
                     true => format!("check a fix   {}", session.regress(&file)),
                     false => format!(

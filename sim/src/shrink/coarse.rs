@@ -12,7 +12,7 @@ use crate::subject::AnySchedule;
 pub(super) type Class = Discriminant<Effect>;
 
 /// The classes of `faults`, in the order in which they first occur.
-pub(super) fn classes<'a>(faults: &mut dyn Iterator<Item = &'a Injection>) -> Vec<Class> {
+pub(super) fn classes(faults: &mut dyn Iterator<Item = &Injection>) -> Vec<Class> {
     let mut classes = Vec::new();
     for fault in faults.filter(|fault| fault.effect.is_fault()) {
         classes.extend(Some(discriminant(&fault.effect)).filter(|class| !classes.contains(class)));

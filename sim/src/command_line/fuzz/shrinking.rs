@@ -89,7 +89,7 @@ pub(super) fn write_folders(
             Ok(evidence) if is_enough(evidence.counts) => {}
             Ok(evidence) => {
                 way.doubt =
-                    Some(counts_in_words(&evidence) + ". Before you fix it, run `regress --record` on its tape");
+                    Some(counts_in_words(evidence.counts) + ". Before you fix it, run `regress --record` on its tape");
             }
             Err(problem) => problems.push(problem),
         }

@@ -111,7 +111,7 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
     };
     let (mut all, mut problems) = (Vec::new(), Vec::new());
     for case in cases.iter().take_while(|_| !watch.is_interrupted()) {
-        let mut one = check(session, case, search, &mut in_use)
+        let mut one = check(session, case, (search, &args.known.options()), &mut in_use)
             .map_err(|problem| format!("{}: {problem}", case.path.display()))?;
         if args.record {
             problems.extend(record(case, search, &mut one).err());
@@ -123,8 +123,7 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
         all.push(one);
     }
     if !watch.may_go_on() {
-        let left = counted((cases.len() - all.len()) as u64, "tape");
-        warn(&format!("the search {}, with {left} not begun", watch.cause()));
+        warn(&format!("the search {} after {} of {}", watch.cause(), all.len(), counted(cases.len() as u64, "tape")));
     }
     let [passed, failed, open] = [Verdict::Passed, Verdict::Failed, Verdict::Inconclusive].map(|it| count(&all, it));
     let tapes = counted(all.len() as u64, "tape");
@@ -145,10 +144,11 @@ fn count(all: &[Checked], verdict: Verdict) -> usize {
     all.iter().filter(|one| one.verdict == verdict).count()
 }
 
+/// `known` are the options that name known failures.
 fn check(
     session: &Session,
     case: &Case<'_>,
-    search: Search<'_>,
+    (search, known): (Search<'_>, &str),
     in_use: &mut Vec<PathBuf>,
 ) -> Result<Checked, PlanError> {
     let (Case { tape, recorded, .. }, started) = (case, Instant::now());
@@ -169,17 +169,21 @@ fn check(
     } else if let Some(nearby) = &doubts.results.nearby {
         (doubts.evidence(), show_nearby(session, tape, nearby, in_use))
     } else if let Some(gap) = conclusion.gaps.first() {
-        let command = session.regress(&path) + &session.option_of(tape.subject());
+        let command = session.regress(&path) + &session.option_of(tape.subject()) + known;
         let mut advice = format!("Count failing variations with the code that has the bug:\n  {command} --record");
         if let Some(then) = recorded {
             let _ = write!(advice, " --budget {}", MOST_VARIATIONS.min(100 + 5 * then.tried));
         }
+        let (clean, runs) = (doubts.results.counts.tried, doubts.results.runs);
         if doubts.has_similar_failure(tape) {
             "If those are other bugs, write their signatures into a file, and name it with --known."
                 .clone_into(&mut advice);
+        } else if clean == 0 && doubts.results.known > 0 {
+            "A known failure hides this one in all variations. Fix that first.".clone_into(&mut advice);
         } else if let Some(needed) = recorded.and_then(Variations::needed) {
-            let _ =
-                write!(advice, "\nOr try more of them now:\n  {command} --budget {}", MOST_VARIATIONS.min(2 * needed));
+            // Further variations will be lost to other failures as often as these.
+            let budget = MOST_VARIATIONS.min(2 * needed * (runs / clean.max(1)).max(1));
+            let _ = write!(advice, "\nOr try more of them now:\n  {command} --budget {budget}");
         }
         (gap.text.clone(), if gap.cause == Cause::FewVariations { advice } else { String::new() })
     } else if tape.expects_failure() {
@@ -264,7 +268,7 @@ fn record(
     }
     replace(path, &tape.to_json_with(Some(&evidence))).map_err(|problem| format!("--record: {problem}"))?;
     let advice = if is_enough(checked.now) { "" } else { ". A larger --budget counts more" };
-    let _ = write!(checked.summary, ". The tape now records that {}{advice}", counts_in_words(&evidence));
+    let _ = write!(checked.summary, ". The tape now records that {}{advice}", counts_in_words(evidence.counts));
     Ok(())
 }
 

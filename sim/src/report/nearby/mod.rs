@@ -23,7 +23,7 @@ use crate::raft_facts::RULES;
 use crate::run::growth::counts_memory;
 use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Decision, Otherwise, PlanError};
-use crate::tape::{AnyTape, CLEAN, Evidence, TestPlan, Variations, distance, nearest};
+use crate::tape::{AnyTape, CLEAN, Evidence, Variations, distance, nearest};
 use crate::trace::history;
 
 /// A signature that differs from the expected one in so many characters at most is taken for the one that was meant.
@@ -232,12 +232,16 @@ impl Nearby {
 }
 
 /// The counts of a new tape, for people.
-pub(crate) fn counts_in_words(Evidence { counts, test }: &Evidence) -> String {
-    let doubt = if is_enough(*counts) { "" } else { ", which is too few to tell a fix from a change of timing" };
-    let test = test.as_ref().map_or(String::new(), |TestPlan { repeats, plan }| {
-        let whose = if plan.is_some() { "the original run" } else { "this run" };
-        let times = if *repeats > 1 { format!(", {repeats} times in a row") } else { String::new() };
-        format!(". They have other seeds, and the faults of {whose}{times}")
-    });
-    format!("{} of {} variations of the run fail too{doubt}{test}", counts.failed, counts.tried)
+pub(crate) fn counts_in_words(counts: Variations) -> String {
+    let doubt = if is_enough(counts) { "" } else { ", which is too few to tell a fix from a change of timing" };
+    format!("{} of {} variations of the run fail too{doubt}", counts.failed, counts.tried)
+}
+
+/// A sentence on what those variations are. `None` if they are near the tape.
+#[cfg(feature = "command-line")]
+pub(crate) fn test_in_words(evidence: &Evidence) -> Option<String> {
+    let crate::tape::TestPlan { repeats, plan } = evidence.test.as_ref()?;
+    let whose = if plan.is_some() { "the original run" } else { "this run" };
+    let times = if *repeats > 1 { format!(", {repeats} times in a row") } else { String::new() };
+    Some(format!("They have other seeds, and the faults of {whose}{times}."))
 }

@@ -62,11 +62,11 @@ pub(crate) struct Results {
     /// The first one of each other failure, without the known ones.
     pub(crate) others: Vec<Nearby>,
     /// The number of those with a known failure.
-    pub(super) known: u64,
+    pub(crate) known: u64,
     /// The number of those without a verdict.
     pub(super) undecided: u64,
     pub(super) served: Served,
-    pub(super) runs: u64,
+    pub(crate) runs: u64,
     events: u64,
     pub(super) work: u64,
 }

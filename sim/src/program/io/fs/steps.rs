@@ -73,7 +73,7 @@ pub(super) fn create_dir_all(path: &Path) -> Steps<()> {
         };
         match (blocking::create_dir(&path), path.parent().map(Path::to_owned)) {
             (Err(error), Some(parent)) if error.kind() == ErrorKind::NotFound && may_go_up => {
-                missing.extend([path, parent])
+                missing.extend([path, parent]);
             }
             (Err(error), _) if !blocking::metadata(&path).is_ok_and(|found| found.is_dir()) => return Err(error),
             _ => may_go_up = false,
