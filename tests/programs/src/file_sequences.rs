@@ -109,6 +109,7 @@ player!(with_sim, sim::fs);
 
 /// `FILE_SEQUENCES=20000` compares more.
 #[test]
+#[allow(clippy::disallowed_methods, reason = "the variable only chooses the number of sequences")]
 fn seeded_calls_on_files_have_the_results_of_tokio() {
     let count = std::env::var("FILE_SEQUENCES").map_or(100, |count| count.parse().unwrap());
     let top = std::env::temp_dir().join(format!("raft-sim-file-sequences-{}", std::process::id()));

@@ -1,4 +1,5 @@
 //! Habits of tokio that programs get wrong, and what a report says about them.
+#![allow(clippy::disallowed_methods, reason = "with `hermetic`, the sleep of a thread is virtual")]
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -14,6 +15,14 @@ async fn pause(ms: u64) {
 
 fn script(body: impl AsyncFn(Faults) -> Result<(), Error> + Send + Sync + 'static) -> Test {
     Test::new().client("app", body)
+}
+
+/// Its client only gives the hosts some time.
+fn waiting() -> Test {
+    script(async |_| {
+        pause(100).await;
+        Ok(())
+    })
 }
 
 #[track_caller]
@@ -89,8 +98,11 @@ fn a_socket_can_be_ready_for_an_error() {
 
 #[test]
 fn the_error_of_a_host_names_its_line() {
-    let host = async || -> Result<(), Error> { Ok(drop(fs::read("settings").await?)) };
-    assert_fails_with(&script(async |_| Ok(pause(100).await)).host("db", host), 1, "like_tokio.rs:");
+    let host = async || -> Result<(), Error> {
+        fs::read("settings").await?;
+        Ok(())
+    };
+    assert_fails_with(&waiting().host("db", host), 1, "like_tokio.rs:");
 }
 
 #[test]
@@ -100,7 +112,12 @@ fn a_join_error_is_the_same_in_each_run() {
             let task = tokio::spawn(pause(100));
             task.abort();
             let result = task.await;
-            if unwraps { Ok(result.unwrap()) } else { Ok(result?) }
+            if unwraps {
+                result.unwrap();
+            } else {
+                result?;
+            }
+            Ok(())
         });
         assert!(test.expect_failure(1).detail.to_lowercase().contains("cancelled"));
     }
@@ -131,14 +148,14 @@ mod with_threads {
             assert!(!std::path::Path::new("saved-state").exists());
             fs::blocking::write("saved-state", "1")
         };
-        let test = script(async |_| Ok(pause(100).await)).host("db", host);
+        let test = waiting().host("db", host);
         assert_fails_with(&test, 1, "looks for \"saved-state\" on the real disk");
     }
 
     #[test]
     fn a_host_may_copy_a_real_file() {
         let host = async || fs::blocking::write("Cargo.toml", std::fs::read("Cargo.toml")?);
-        script(async |_| Ok(pause(100).await)).host("db", host).check(1);
+        waiting().host("db", host).check(1);
     }
 
     #[test]
