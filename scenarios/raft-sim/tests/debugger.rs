@@ -47,7 +47,7 @@ fn a_tape_begins_at_its_crash_and_conditions_and_steps_work_backwards() {
 fn a_crash_in_a_handler_begins_at_the_faulting_instruction() {
     let Some(project) = Project::in_c() else { return };
     project.describe(1, "handled", "");
-    let expected = format!("gets SIGSEGV…#0  compact…{}…received signal SIGABRT", project.line("segfault"));
+    let expected = format!("gets SIGSEGV…#0 …compact () at {}…received signal SIGABRT", project.line("segfault"));
     assert_has(&project.debug("", "backtrace 1; continue"), &expected);
 }
 

@@ -24,6 +24,11 @@ pub(super) fn classes(faults: &mut dyn Iterator<Item = &Injection>) -> Vec<Class
 /// has gone wrong after its faults.
 pub(super) fn until_violation(failing: &FailingRun) -> Option<AnySchedule> {
     let mut duration_ns = failing.recording.plan_ns_after(failing.failure.virtual_ms);
+    let subject = failing.schedule.subject();
+    // The wrong reply is still on its way, and the timeline should end with it.
+    if subject.platform.shrinks_steps && !subject.uses_tcp {
+        duration_ns = duration_ns.saturating_add(failing.schedule.network.latency_ns.1);
+    }
     if failing.failure.kind == FailureKind::Liveness || duration_ns >= failing.schedule.duration_ns {
         return None;
     }

@@ -32,7 +32,7 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = coarse::end_at_violation(tries, failing);
             // A few rounds alone cost less than the whole run without one class.
-            let has_rounds = failing.schedule.has(Effect::is_fast_forward);
+            let has_rounds = failing.schedule.has(Effect::is_fast_forward) || !failing.schedule.bursts.is_empty();
             let failing = if has_rounds { failing } else { coarse::remove_classes(tries, failing) };
             let failing = rounds::shrink(tries, failing);
             // Such a plan fits itself to other timing, as a regression test needs. So it keeps its load and its waits.

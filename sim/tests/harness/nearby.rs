@@ -162,10 +162,11 @@ fn the_first_try_cuts_a_run_at_the_violation_of_its_history() {
     let failing = (0..).filter_map(|seed| Some((seed, sim::run_seed(&scenario, seed).ok()?.failure?)));
     for (seed, failure) in failing.take(3) {
         let (plan, decisions) = (scenario.plan(seed), sim::tape::Decisions::default());
+        let latest_ns = (failure.virtual_ms + 1) * 1_000_000 + plan.network.latency_ns.1;
         let tape = Tape { scenario: "register".to_owned(), seed, expects: String::new(), plan, decisions };
         let shrunk = sim::shrink_tape::<Subject>(tape, &Shrinking { most_events: 1, ..Shrinking::usual() });
         let duration_ns = shrunk.expect("a plan").expect("it fails").tape.plan.duration_ns;
-        assert!(duration_ns <= (failure.virtual_ms + 1) * 1_000_000, "seed {seed}: {duration_ns} ns, {failure:?}");
+        assert!(duration_ns <= latest_ns, "seed {seed}: {duration_ns} ns, {failure:?}");
     }
 }
 
