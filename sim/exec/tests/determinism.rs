@@ -63,7 +63,8 @@ fn a_busy_wait_takes_few_events_and_is_hardly_late() {
         return;
     }
     let program = CProgram { least_ns: 5_000_000_000, ..CProgram::compile("simulated/busy.c") };
-    for (way, most_ms) in [("clock", 10), ("counter", 11), ("yield", 0), ("read", 0), ("poll", 0)] {
+    // A thread gets the value that the counter had before its rest, so it needs a second step.
+    for (way, most_ms) in [("clock", 10), ("counter", 20), ("yield", 0), ("read", 0), ("poll", 0)] {
         let late_ms: u64 = program.simulate(way, "", 0).output()[0].parse().unwrap();
         let mut world = program.world(way, "", 0);
         while world.step() {}

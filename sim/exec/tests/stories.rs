@@ -80,7 +80,7 @@ fn in_a_story_each_read_of_a_transaction_has_its_list() {
     }
     let report = forgetful(&[("kind = \"set\"", "kind = 'list-append'")]);
     let story = report.split("FAILED").find(|part| part.contains("failure summary")).expect("the report has a story");
-    assert_in_order(story, &["✗", ": Transaction ", "read k", " [", "─▶ done", "(timeline.txt"]);
+    assert_in_order(story, &["✗", ": Transaction ", "read k", " [", "─▶ done", "(`replay --trace full`"]);
 }
 
 #[test]

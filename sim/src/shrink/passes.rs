@@ -31,9 +31,10 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let failing = match failing.failure.code.is_failure_to_recover() || failing.failure.code == Code::NoBackoff {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = coarse::end_at_violation(tries, failing);
-            // A few rounds alone cost less than the whole run without one class.
+            // A few rounds alone, or a failed sync with its power failure, cost less than the run without one class.
             let has_rounds = failing.schedule.has(Effect::is_fast_forward) || !failing.schedule.bursts.is_empty();
-            let failing = if has_rounds { failing } else { coarse::remove_classes(tries, failing) };
+            let has_cheaper_tries = has_rounds || failing.recording.has_lost_failed_sync;
+            let failing = if has_cheaper_tries { failing } else { coarse::remove_classes(tries, failing) };
             let failing = rounds::shrink(tries, failing);
             // Such a plan fits itself to other timing, as a regression test needs. So it keeps its load and its waits.
             match failing.schedule.has(Effect::is_fast_forward) {

@@ -196,11 +196,12 @@ impl<'a> Tries<'a> {
                 self.made += 1;
                 self.events_left = self.events_left.saturating_sub(events);
                 (self.how.watch)(events, failing.as_ref().map(FailingRun::before_heal));
-                self.is_over = self.events_left == 0;
                 if failing.is_some() {
                     self.seed = seed;
                     return failing.map(|failing| (number, failing));
-                } else if self.is_over {
+                }
+                self.is_over = self.events_left == 0;
+                if self.is_over {
                     return None;
                 }
             }
