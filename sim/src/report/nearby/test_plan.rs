@@ -15,6 +15,8 @@ use crate::tape::{AnyTape, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
 const FAILURES: u64 = 4;
 /// Each plan may cost so many times the cheap variations, and once more for each of its failures.
 const EFFORT: u64 = 3;
+/// Slow runs have few cheap variations, which may be very short. They count as at least this part of shrinking's budget.
+const PARTS_OF_SHRINKING: u64 = 8;
 /// A plan has so many runs at a time.
 const RUNS: u64 = 2;
 
@@ -47,8 +49,10 @@ pub(super) fn choose(
         [None].into_iter().chain(offered.map(Some)).map(|it| Entrant::new(tape, it)).collect();
     let (mut number, mut goes_on) = (MOST_VARIATIONS, true);
     let named = search.budget.map(|runs| own.work / own.runs.max(1) * runs);
+    let platform = tape.subject().platform;
+    let unit = own.work.max(if platform.is_slow { platform.shrink_work / PARTS_OF_SHRINKING } else { 0 });
     while goes_on && entrants.iter().all(|one| one.failures < FAILURES) {
-        let open = entrants.iter_mut().filter(|one| one.work < named.unwrap_or(own.work * (EFFORT + one.failures)));
+        let open = entrants.iter_mut().filter(|one| one.work < named.unwrap_or(unit * (EFFORT + one.failures)));
         let Some(next) = open.min_by_key(|one| one.work) else { break };
         let (test, mut attempts) = (next.test.clone(), Vec::new());
         search.each(number + 1..number + 1 + RUNS, &|number| attempt(tape, Some(&test), number), &mut |attempt| {
