@@ -23,7 +23,7 @@ pub(super) enum Effects {
 /// First tries to remove whole groups of steps, such as all steps of one node or one client. Then tries smaller and
 /// smaller parts, until every remaining step is needed. Parts of each size are tried in each of the ways in `order`.
 pub(super) fn remove_steps(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
-    for group in groups(&failing.recording_before_heal(), failing.schedule.nodes) {
+    for group in groups(&failing.recording_before_heal(), &failing.schedule) {
         if tries.are_over() {
             return failing;
         }
@@ -158,14 +158,15 @@ type Group = Box<dyn Fn(&Step) -> bool>;
 
 /// Steps that may all be useless together: everything on one node; all faults, or those of one class; all operations or
 /// requests; everything of one client; the messages or the deadlines of one node.
-fn groups(recording: &Recording, nodes: u8) -> Vec<Group> {
+fn groups(recording: &Recording, schedule: &AnySchedule) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
-    let nodes = || NodeId::all(nodes);
+    let nodes = || NodeId::all(schedule.nodes);
     for node in nodes() {
         groups.push(Box::new(move |step| step.node == node && !matches!(step.cause, Cause::Fault(_))));
     }
     groups.push(Box::new(|step| matches!(step.cause, Cause::Fault(_))));
-    for class in classes(&mut faults_of(recording)) {
+    // This saves tries, and may end with more steps. The tries of state machines are cheap.
+    for class in classes(&mut faults_of(recording).filter(|_| schedule.subject().platform.is_service)) {
         groups.push(Box::new(move |step| matches!(&step.cause, Cause::Fault(it) if discriminant(&it.effect) == class)));
     }
     groups.push(Box::new(|step| matches!(step.cause, Cause::Operation(_))));
