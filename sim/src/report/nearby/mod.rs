@@ -241,7 +241,7 @@ pub(crate) fn counts_in_words(counts: Variations) -> String {
 #[cfg(feature = "command-line")]
 pub(crate) fn test_in_words(evidence: &Evidence) -> Option<String> {
     let crate::tape::TestPlan { repeats, plan } = evidence.test.as_ref()?;
-    let whose = if plan.is_some() { "the original run" } else { "this run" };
+    let whose = if plan.is_some() { "the tape's key \"test\"" } else { "this run" };
     let times = if *repeats > 1 { format!(", {repeats} times in a row") } else { String::new() };
     Some(format!("They have other seeds, and the faults of {whose}{times}."))
 }

@@ -7,8 +7,8 @@
 use super::search::{Attempt, Results, Search, Stage, attempt};
 use crate::compat::checker_in;
 use crate::findings::Code;
-use crate::plan::Plan;
-use crate::schedule::Effect;
+use crate::plan::{Fault, Plan};
+use crate::schedule::{Calls, Effect};
 use crate::tape::{AnyTape, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
 
 /// The first plan with so many failures wins.
@@ -17,6 +17,8 @@ const FAILURES: u64 = 4;
 const EFFORT: u64 = 3;
 /// Slow runs have few cheap variations, which may be very short. They count as at least this part of shrinking's budget.
 const PARTS_OF_SHRINKING: u64 = 8;
+/// The server that is first to send so often mostly leads.
+const SENDS_OF_A_LEADER: u32 = 12;
 /// A plan has so many runs at a time.
 const RUNS: u64 = 2;
 
@@ -45,8 +47,9 @@ pub(super) fn choose(
         return None;
     }
     let offered = offered.filter(|plan| **plan != tape.plan.with_settings(()));
-    let mut entrants: Vec<Entrant> =
-        [None].into_iter().chain(offered.map(Some)).map(|it| Entrant::new(tape, it)).collect();
+    let aimed = aimed_at_leader(tape.plan.with_settings(()));
+    let others = aimed.as_ref().into_iter().chain(offered).map(Some);
+    let mut entrants: Vec<Entrant> = [None].into_iter().chain(others).map(|it| Entrant::new(tape, it)).collect();
     let (mut number, mut goes_on) = (MOST_VARIATIONS, true);
     let named = search.budget.map(|runs| own.work / own.runs.max(1) * runs);
     let platform = tape.subject().platform;
@@ -72,6 +75,18 @@ pub(super) fn choose(
     // Few runs give a rough rate. In doubt, fresh seeds are better, since they depend least on the code.
     let is_better = best.failures > 0 && 2 * best.failures * own.work >= own.counts.failed * best.work;
     is_better.then(|| TestPlan { repeats: best.repeats(), ..best.test })
+}
+
+/// A rare call is rare only once, so the repeats of a fault that waits for one strike late and anywhere. In this plan,
+/// such faults hit the server that sends most. `None` if there are none.
+fn aimed_at_leader(mut plan: Plan<()>) -> Option<Plan<()>> {
+    let mut is_changed = false;
+    for timed in &mut plan.faults {
+        if let Fault::AtCall { calls: calls @ (Calls::Rare(_) | Calls::OfKind(_)), nth, .. } = &mut timed.fault {
+            (*calls, *nth, is_changed) = (Calls::Sends, SENDS_OF_A_LEADER, true);
+        }
+    }
+    (is_changed && plan.nodes > 1).then_some(plan)
 }
 
 impl Entrant {
