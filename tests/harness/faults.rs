@@ -310,3 +310,12 @@ fn no_plan_that_is_drawn_sets_clocks_where_leases_trust_them() {
     }
     assert!(leases > 100 && steps > 50, "{leases} with leases, {steps} with clocks set");
 }
+
+#[test]
+fn clients_begin_no_request_in_a_lull_and_go_on_after_it() {
+    let plan = plan(Fault::Lull { for_ns: 1_000 * MS });
+    let commits = |after_ms| at(&plan, after_ms).totals().commits;
+    assert!(commits(1_200) > 10);
+    assert_eq!(commits(1_200), commits(1_990));
+    assert!(commits(2_500) > commits(1_990) + 10);
+}

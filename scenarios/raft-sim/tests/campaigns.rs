@@ -21,6 +21,14 @@ fn describe(project: &Project, habit: &str, more: &str) {
     fs::write(project.folder.join("chatty.toml"), text).expect("the folder is writable");
 }
 
+/// Requests explain work, and their rate follows from the timeout.
+fn describe_with_few_requests(project: &Project, habit: &str, more: &str) {
+    describe(project, habit, more);
+    let file = project.folder.join("chatty.toml");
+    let text = fs::read_to_string(&file).expect("it was just written").replace("'100ms'", "'1s'");
+    fs::write(file, text).expect("the folder is writable");
+}
+
 fn fuzz(project: &Project, options: &str, code: i32) -> String {
     project.run(&format!("./raft-sim fuzz --cluster chatty.toml --jobs 1 --no-shrink {options}"), code)
 }
@@ -152,6 +160,41 @@ fn transfers_heartbeats_and_bursts_are_no_storm() {
         describe(&project, habit, &format!("storm_after = 300\n{faults}"));
         fuzz(&project, "--count 1", 0);
     }
+}
+
+#[test]
+fn a_livelock_fails_soon_and_shows_its_cycle_once() {
+    let Some(project) = project() else { return };
+    let faults = "faults = { runs = 'light', classes = [], duration = '60s' }";
+    describe(&project, "toil-endless-repeat-refuse", &format!("storm_after = 300\n{faults}"));
+    let text = fuzz(&project, "--count 1", 3);
+    assert_has(&text, "servers repeat the same work without progress…new requests are not carried out…| n1: 0.");
+    assert_eq!(["sends snapshot 7", "entry 8 is rejected"].map(|line| text.matches(line).count()), [1, 1], "{text}");
+}
+
+#[test]
+fn repeated_work_only_ends_the_faults_of_servers_that_serve() {
+    let Some(project) = project() else { return };
+    describe_with_few_requests(&project, "toil-repeat", &format!("storm_after = 2000\n{LIGHT}"));
+    assert_has(&fuzz(&project, "--seeds 0..1 --verbose", 0), "faults_ended_by_repeated_work… 1\n");
+}
+
+#[test]
+fn slow_recoveries_and_heartbeats_are_no_livelock() {
+    let Some(project) = project() else { return };
+    for habit in ["toil-count-refuse", "wait"] {
+        describe(&project, habit, &format!("storm_after = 300\n{LIGHT}"));
+        let text = project.run("./raft-sim replay 0 --cluster chatty.toml", 0);
+        assert_has(&text, "Nothing was violated");
+    }
+}
+
+#[test]
+fn a_run_with_far_too_many_events_is_set_aside_with_its_tape_and_its_lines() {
+    let Some(project) = project() else { return };
+    describe_with_few_requests(&project, "toil-endless-count", &format!("storm_after = 300\n{LIGHT}"));
+    let text = fuzz(&project, "--count 2", 6);
+    assert_has(&text, "the run is set aside…times like n1: replays entry…original.json");
 }
 
 #[test]

@@ -85,6 +85,30 @@ fn a_fault_can_wait_for_a_line() {
 }
 
 #[test]
+fn only_the_thread_that_has_printed_a_win_is_held() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let aim = Fault::AtCall { calls: Calls::Wins, nth: 1, for_ns: 2_000 * MS };
+    let said = |text: &str| after(text, "said: ").join(" ");
+    assert_eq!(said(&run("wins", &[aim])), "tick tick leads tick tick");
+    let text = run("wins", &[aim, Fault::HoldCaller { nodes: N1, for_ns: 600 * MS }]);
+    assert_eq!(after(&text, "CALL: "), ["n2 prints that it has won term 2"]);
+    assert_eq!(said(&text), "tick tick tick leads tick");
+}
+
+#[test]
+fn a_fault_can_wait_for_a_follower_of_the_stated_leader() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let plan = edited("tests/servers/aimed.toml", &[("py works", "py wins")]).plan(1);
+    let aim = Fault::AtCall { calls: Calls::OfFollower, nth: 1, for_ns: 1_000 * MS };
+    let text = timeline_of(plan, 1_500 * MS, &[aim, Fault::Pause { nodes: N1, for_ns: MS }]);
+    assert_eq!(after(&text, "CALL: "), ["n3 reads from a connection with server 2"]);
+}
+
+#[test]
 fn the_removal_of_a_file_that_is_not_empty_is_a_cut() {
     if !sim_exec::is_available() {
         return;

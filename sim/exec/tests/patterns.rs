@@ -1,9 +1,10 @@
-//! With the default faults, enough dense plans must have the patterns lag, election, together and quiet.
+//! With the default faults, enough dense plans must have each pattern.
 
 use sim::faults::{Calls, Fault, Shape, TimedFault, WriteError};
 use sim::subject::NodeSet;
 
 use crate::dense_runs::deployed;
+use crate::servers::edited;
 
 const SERVERS: NodeSet = NodeSet(0b111);
 
@@ -56,4 +57,27 @@ fn a_kill_aims_at_a_line_of_a_background_task() {
     assert_planned(|first, second| {
         matches!((first.fault, second.fault), (Fault::AtCall { calls: Calls::Lines, .. }, Fault::ProcessCrash { .. }))
     });
+}
+
+#[test]
+fn facts_replace_the_guesses_about_the_leader_and_add_their_patterns() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let kinds: [fn(&Fault) -> bool; 5] = [
+        |fault| matches!(fault, Fault::AtCall { calls: Calls::Sends, .. }),
+        |fault| matches!(fault, Fault::AtCall { calls: Calls::Wins, .. }),
+        |fault| matches!(fault, Fault::AtCall { calls: Calls::OfFollower, .. }),
+        |fault| matches!(fault, Fault::HoldCaller { .. }),
+        |fault| matches!(fault, Fault::Lull { .. }),
+    ];
+    let planned = |keys: &str| {
+        let scenario =
+            edited("tests/servers/aimed.toml", &[("leader = \"test {id} = 2\"", keys), ("classes = []", "")]);
+        let faults: Vec<Fault> =
+            (0..100).flat_map(|seed| scenario.plan(seed).faults).map(|timed| timed.fault).collect();
+        kinds.map(|is_meant| faults.iter().any(is_meant))
+    };
+    assert_eq!(planned(""), [true, false, false, false, false]);
+    assert_eq!(planned("raft = 'facts'"), [false, true, true, true, true]);
 }

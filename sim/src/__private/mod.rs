@@ -8,6 +8,7 @@ use crate::plan::Plan;
 pub use crate::plan::nemesis::failovers::Failovers;
 use crate::run::Scenario;
 use crate::subject::Subject;
+pub use crate::world::livelock::FAULTS_ENDED_EARLY;
 
 /// For a scenario that draws its plans with another one: a plan of `inner`, whose seed comes from `choice`. Unlike
 /// [`Scenario::plan`], it follows the `--nodes` and `--faults` of the outer scenario.
@@ -43,4 +44,14 @@ pub fn ask_for_raft_facts(
 #[must_use]
 pub fn stated_leader() -> Option<NodeId> {
     RunContext::with(|context| context.stated_leader)
+}
+
+/// Runs of `deployment` look for a livelock, once so many packets and syncs are not explained.
+pub fn look_for_livelocks(deployment: &mut crate::subject::Deployment, needless_messages: u64) {
+    deployment.needless_messages = Some(needless_messages);
+}
+
+/// Called when a real process begins a sync.
+pub fn note_sync() {
+    RunContext::with(|context| context.syncs += 1);
 }

@@ -350,6 +350,19 @@ pub enum Fault {
         /// One bit for each group, as in [`Buggify`](Self::Buggify).
         groups: u64,
     },
+    /// The thread that has made the call of the last [`AtCall`](Self::AtCall) stands still, while the other threads of
+    /// its server go on. A tape with it has format 2.
+    HoldCaller {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// Nothing breaks, but clients begin no new request. A tape with it has format 2.
+    Lull {
+        /// How long it lasts.
+        for_ns: u64,
+    },
 }
 
 impl Fault {
@@ -366,6 +379,6 @@ impl Fault {
 
     /// True if only tapes of format 2 can have it.
     pub(crate) fn needs_format_2(&self) -> bool {
-        matches!(self, Self::Step(_) | Self::SmallKnobs { .. })
+        matches!(self, Self::Step(_) | Self::SmallKnobs { .. } | Self::HoldCaller { .. } | Self::Lull { .. })
     }
 }

@@ -81,6 +81,7 @@ inner! {
     Terminate { nodes: NodeSet, down_ns: u64 }
     HoldThreads { nodes: NodeSet, one_in: u32, longest_ns: u64, for_ns: u64 }
     ReorderingPause { nodes: NodeSet, for_ns: u64, apart_ns: u64 }
+    HoldCaller { nodes: NodeSet, for_ns: u64 }
 }
 
 /// The groups in which each node stands for itself.

@@ -232,6 +232,8 @@ impl Fault {
             Self::HoldThreads { nodes, one_in, longest_ns, for_ns } => {
                 on(nodes, Effect::HoldThreads { one_in, longest_ns }, for_ns)
             }
+            Self::HoldCaller { nodes, for_ns } => on(nodes, Effect::HoldCaller, for_ns),
+            Self::Lull { for_ns } => anywhere(Effect::Lull, for_ns),
             Self::HoldTasks { nodes, polls, after, each_ns, times } => {
                 on(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0)
             }

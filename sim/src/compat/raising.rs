@@ -124,6 +124,8 @@ impl Fault {
             Effect::Pause => Self::Pause { nodes, for_ns },
             Effect::ReorderingPause { apart_ns } => Self::ReorderingPause { nodes, for_ns, apart_ns },
             Effect::HoldThreads { one_in, longest_ns } => Self::HoldThreads { nodes, one_in, longest_ns, for_ns },
+            Effect::HoldCaller => Self::HoldCaller { nodes, for_ns },
+            Effect::Lull => Self::Lull { for_ns },
             Effect::HoldTasks { polls, after, each_ns, times, at: None } => {
                 Self::HoldTasks { nodes, polls, after, each_ns, times }
             }

@@ -196,6 +196,7 @@ pub(super) const SIGNATURES: &[(Code, &str)] = &[
     (RefusesOneKind, "the service is stalled after the faults: the nodes refuse one kind of command for good"),
     (KeepsFailing, "requests keep failing without any fault"),
     (NotConverged, "the cluster does not recover from the faults: {problem}"),
+    (Livelock, "after the faults, servers repeat the same work without progress"),
     (FalseCondition, "{problem}"),
     (OpenRequest, "{node} is stalled: it has neither answered request # of client # nor given it up"),
     (AlwaysInStep, "some node is always in the middle of a step"),
@@ -223,4 +224,5 @@ pub(super) const SIGNATURES: &[(Code, &str)] = &[
     (Diverges, "{difference}"),
     (MeetsLimit, "{node}: {limit}"),
     (Uncontrolled, "{report}"),
+    (SetAside, "the run is set aside, since its plan does not explain its events"),
 ];

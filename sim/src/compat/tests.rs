@@ -39,6 +39,8 @@ fn any_other_fault(choice: &mut Choice) -> Fault {
         Fault::ReorderingPause { nodes, for_ns, apart_ns: 9 },
         Fault::Redraw { salt: 11 },
         Fault::MeasureGrowth {},
+        Fault::HoldCaller { nodes, for_ns },
+        Fault::Lull { for_ns },
     ])
 }
 

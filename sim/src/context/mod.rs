@@ -53,6 +53,8 @@ pub(crate) struct RunContext {
     pub(crate) has_lost_failed_sync: bool,
     /// The number of system calls that real processes have made.
     pub(crate) system_calls: u64,
+    /// The number of their syncs.
+    pub(crate) syncs: u64,
     /// The server that leads, by the facts in its log lines.
     pub(crate) stated_leader: Option<NodeId>,
     /// True if blocking work was aborted after it had begun.

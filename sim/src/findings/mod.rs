@@ -106,7 +106,7 @@ impl Code {
     pub(crate) fn is_failure_to_recover(self) -> bool {
         use Code::{BrokenAtEnd, DropsRequests, KeepsFailing, NoService, NotConverged, RefusesOneKind, Restless};
         matches!(self, NoService | Self::SilentNodes | DropsRequests | RefusesOneKind | KeepsFailing)
-            || matches!(self, NotConverged | Restless | BrokenAtEnd)
+            || matches!(self, NotConverged | Restless | BrokenAtEnd | Self::Livelock)
     }
 
     /// True if a node has ignored that it has heard from a leader, or a leader that it has not heard from others.

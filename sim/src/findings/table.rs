@@ -452,6 +452,9 @@ findings! {
         NotConverged { problem: Part, more: Lines } "the cluster does not recover from the faults: {problem}{more}",
         LagsWhenIdle { node: Host, applied: Number, other: Host, index: Index }
             "without new requests, {node} stays at index {applied}, although {other} has applied {index}",
+        Livelock { problem: Part, more: Lines }
+            "after the faults, servers repeat the same work without progress\n{problem}{more}",
+        RequestsWait {} "new requests are not carried out",
         FalseCondition { problem: Foreign } "{problem}",
         OpenRequest { node: Host, id: Request }
             "{node} is stalled: it has neither answered request {id.number} of client {id.client} nor given it up",
@@ -501,6 +504,9 @@ findings! {
     Limit "simulator_limit" {
         MeetsLimit { node: Host, limit: Foreign } "{node}: {limit}",
         Uncontrolled { report: Foreign } "{report}",
+        SetAside { events: Number, ms: Number, requests: Number, lines: Lines }
+            "the run is set aside, since its plan does not explain its events\nIt has had {events} events and \
+             {requests} requests in {ms} ms.{lines}\nIf that is normal for the servers, raise storm_after.",
         Abandoned { node: Host } "{node}: nobody waits for this run",
     }
 }

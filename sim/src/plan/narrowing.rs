@@ -57,6 +57,7 @@ fn classes_of(TimedFault { fault, trigger, .. }: &TimedFault) -> Vec<FaultClass>
         Fault::LyingSync { .. } => FaultClass::LyingSync,
         Fault::BitRot { .. } => FaultClass::BitRot,
         Fault::Pause { .. } | Fault::ReorderingPause { .. } => FaultClass::Pause,
+        Fault::HoldThreads { .. } | Fault::HoldCaller { .. } => FaultClass::Pause,
         Fault::LoseLog { .. } => FaultClass::LostLog,
         Fault::SlowDisk { .. } => FaultClass::SlowDisk,
         Fault::ProcessCrash { .. } => FaultClass::ProcessCrash,

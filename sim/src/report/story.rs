@@ -180,7 +180,11 @@ fn damage(records: &[Record], suspect: Option<NodeId>) -> Vec<Row> {
 }
 
 fn is_fault(record: &Record) -> bool {
-    matches!(record.what, What::Fault { .. })
+    matches!(record.what, What::Fault { .. }) && !is_lull(record)
+}
+
+fn is_lull(record: &Record) -> bool {
+    record.details.fault.as_ref().is_some_and(|shown| shown.fault.effect == Effect::Lull)
 }
 
 /// The `most` rows that are nearest to any of `events`, in the order of time.
@@ -193,7 +197,7 @@ fn nearest(mut rows: Vec<Row>, events: &[u64], most: usize) -> Vec<Row> {
 
 /// The faults near `events`, each with the call that it has waited for, and with its end.
 fn faults(records: &[Record], events: &[u64]) -> Vec<Row> {
-    let struck = records.iter().filter(|record| is_fault(record));
+    let struck = records.iter().filter(|record| is_fault(record) || is_lull(record));
     let struck = struck.map(|record| Row::at(record, Kind::Fault, String::new()));
     let (mut rows, mut is_any_open) = (Vec::<Row>::new(), false);
     for row in nearest(struck.collect(), events, MOST_FAULTS) {
@@ -209,7 +213,7 @@ fn faults(records: &[Record], events: &[u64]) -> Vec<Row> {
         is_any_open |= end.is_none();
         let end = end.filter(|end| end.at_ns > record.at_ns);
         let what = record.details.fault.as_ref().map_or(says, |fault| &fault.title);
-        rows.push(Row { text: format!("FAULT {says}"), ..row });
+        rows.push(Row { text: if is_lull(record) { says.clone() } else { format!("FAULT {says}") }, ..row });
         rows.extend(end.map(|end| Row::at(end, Kind::Fault, format!("ENDS {what}"))));
     }
     let healed = records.iter().find(|record| is_any_open && matches!(record.what, What::Heals));

@@ -69,6 +69,8 @@ pub(crate) enum Effect {
         one_in: u32,
         longest_ns: u64,
     },
+    /// The thread of a real server that has made the awaited call stands still.
+    HoldCaller,
     /// Tasks on tokio are held up, `times` on each host.
     HoldTasks {
         polls: u64,
@@ -135,6 +137,8 @@ pub(crate) enum Effect {
     },
     /// The memory and the disk of each node must level off in this run.
     MeasureGrowth,
+    /// Clients begin no new request.
+    Lull,
     /// The plan skips the rest of its length when the cluster reaches the milestone.
     FastForward {
         at: Milestone,
@@ -144,7 +148,7 @@ pub(crate) enum Effect {
 impl Effect {
     /// False if nothing breaks.
     pub(crate) fn is_fault(&self) -> bool {
-        !matches!(self, Self::Reseed { .. } | Self::MeasureGrowth | Self::FastForward { .. })
+        !matches!(self, Self::Reseed { .. } | Self::MeasureGrowth | Self::Lull | Self::FastForward { .. })
     }
 
     pub(crate) fn is_fast_forward(&self) -> bool {

@@ -101,7 +101,7 @@ pub enum Calls {
     Sends,
     /// Those that sync a file.
     Syncs,
-    /// All of a server that the user's probe calls the leader.
+    /// All of the leader, as the user's probe or the facts of Raft name it.
     OfLeader,
     /// Those of the kind that has this number in the [machine](crate::subject::Machine::with_awaited_call). Shrinking
     /// writes it.
@@ -110,6 +110,10 @@ pub enum Calls {
     Cuts,
     /// Those that print a line. A server mostly does that when a task begins or ends.
     Lines,
+    /// Those that read from a connection with the leader that the facts of Raft name.
+    OfFollower,
+    /// Those that print the fact that the server has won an election. The lines of all servers count together.
+    Wins,
 }
 
 /// What ends a [fast-forward](crate::faults::Fault::fast_forward) of real servers. Only what happens after its
@@ -128,4 +132,6 @@ pub enum Milestone {
     Compaction,
     /// A new write is acknowledged, and each server that must serve requests has served a new one.
     Recovery,
+    /// By the facts of Raft, no server has applied less than another.
+    CaughtUp,
 }

@@ -97,6 +97,8 @@ impl Injection {
             Effect::HoldThreads { longest_ns, .. } => {
                 [format!("holds of threads of {hosts}"), format!("{lasting}, each of up to {}", ms(longest_ns))]
             }
+            Effect::HoldCaller => [format!("hold of the calling thread of {hosts}"), lasting],
+            Effect::Lull => ["a pause of all clients".to_owned(), lasting],
             Effect::HoldTasks { each_ns, times, .. } => {
                 [format!("tasks of {hosts} held"), format!(" for {}, up to {times} on each", ms(each_ns))]
             }
@@ -182,6 +184,7 @@ impl Milestone {
             Self::Write => "an acknowledged write",
             Self::Compaction => "a compaction",
             Self::Recovery => "a recovery",
+            Self::CaughtUp => "all servers have caught up",
         }
     }
 }
@@ -197,6 +200,8 @@ impl CallTrigger {
             Calls::Cuts => "calls that cut or remove a file".to_owned(),
             Calls::Lines => "lines that a server prints".to_owned(),
             Calls::OfLeader => "calls of the leader".to_owned(),
+            Calls::OfFollower => "reads of a server from the leader".to_owned(),
+            Calls::Wins => "lines that say who has won an election".to_owned(),
         };
         format!("an aim at number {} of the {calls}, for up to {}", self.nth, ms(self.for_ns))
     }

@@ -135,6 +135,8 @@ pub struct Deployment {
     /// `None` unless the servers must state facts of Raft.
     pub(crate) raft_patterns: Option<Patterns>,
     pub(crate) catches_up_when_idle: bool,
+    /// So many packets and syncs that nothing explains may be a livelock. `None` if the run looks for none.
+    pub(crate) needless_messages: Option<u64>,
 }
 
 /// What a [`Machine`] is told.

@@ -153,7 +153,8 @@ impl Platform {
 fn faults_of_machines(effect: &Effect) -> Option<FaultClass> {
     Some(match effect {
         Effect::Kill => FaultClass::ProcessCrash,
-        Effect::Pause | Effect::ReorderingPause { .. } | Effect::HoldThreads { .. } => FaultClass::Pause,
+        Effect::Pause | Effect::ReorderingPause { .. } => FaultClass::Pause,
+        Effect::HoldThreads { .. } | Effect::HoldCaller => FaultClass::Pause,
         Effect::BitRot => FaultClass::BitRot,
         Effect::Upgrade => FaultClass::RollingUpgrade,
         Effect::StepClock { by_ns: ..0 } => FaultClass::ClockBackward,

@@ -6,6 +6,7 @@ use litemap::LiteMap;
 
 use super::ending::FIRST_HISTORY_CHECK;
 use super::length::CHECKED_EVERY;
+use super::livelock::Livelock;
 use crate::base::{MAX_NODES, NodeId, sort_by_key};
 use crate::findings::Finding;
 use crate::subject::AnyAdapter;
@@ -42,10 +43,12 @@ pub(crate) struct Growth {
     /// When the last deadline has come, and how many have come at that instant, without the first one.
     last_alarm_ns: u64,
     alarms_at_once: u64,
+    /// `None` unless the nodes are real servers.
+    pub(super) livelock: Option<Box<Livelock>>,
 }
 
 impl Growth {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(has_kernel: bool) -> Self {
         Self {
             stale_to_come: 0,
             event_limit: FIRST_HISTORY_CHECK.min(MOST_EVENTS_AT_ONCE),
@@ -53,7 +56,18 @@ impl Growth {
             next_length_check: CHECKED_EVERY,
             last_alarm_ns: 0,
             alarms_at_once: 0,
+            livelock: (cfg!(feature = "os") && has_kernel).then(Box::default),
         }
+    }
+
+    /// Called with each line that a server prints.
+    pub(super) fn note_line(&mut self, node: NodeId, text: &str) {
+        self.livelock.iter_mut().for_each(|livelock| livelock.note_line(node, text));
+    }
+
+    /// Called when a server has stated a higher index than before.
+    pub(super) fn note_advance(&mut self) {
+        self.livelock.iter_mut().for_each(|livelock| livelock.applied += 1);
     }
 
     /// Counts a deadline that has come. Returns true if too many have come at the same instant.
@@ -99,7 +113,12 @@ impl<O: Observer> Simulator<O> {
         if self.trace.events > self.growth.next_history_check {
             self.growth.next_history_check = self.check_history_early();
         }
-        self.growth.event_limit = most_events.min(self.growth.next_length_check).min(self.growth.next_history_check);
+        if cfg!(feature = "os") && self.failure.is_none() {
+            self.check_repeated_work();
+        }
+        let Growth { next_length_check, next_history_check, ref livelock, .. } = self.growth;
+        let next_check = livelock.as_ref().map_or(u64::MAX, |livelock| livelock.next_check);
+        self.growth.event_limit = most_events.min(next_length_check).min(next_history_check).min(next_check);
     }
 
     /// How many messages of each kind are under way, the most frequent first, on a line of its own.

@@ -26,6 +26,19 @@ static void ask(int peer, long length) {
     recv(peer, answer, sizeof answer, MSG_DONTWAIT);
 }
 
+static int is_busy;
+
+/* The first machine sends large messages for some rounds, which are no storm. It may say so, and refuse requests. */
+static void toil(int peer, long rounds) {
+    is_busy = has("refuse");
+    for (long round = 0; round < rounds; round++) {
+        ask(peer, 2000), usleep(150);
+        if (has("repeat")) dprintf(2, "0.%06ld sends snapshot 7\nentry 8 is rejected\n", round);
+        if (has("count")) dprintf(2, "replays entry %ld\n", round);
+    }
+    is_busy = 0;
+}
+
 /* The first machine asks, and the second answers. */
 static void *chat(void *is_first) {
     int peer = socket(AF_INET, SOCK_DGRAM, 0);
@@ -34,6 +47,8 @@ static void *chat(void *is_first) {
         while (has("storm")) ask(peer, 6), usleep(20);
         for (int i = 0; has("transfer") && i < 1000; i++) ask(peer, 2000), usleep(20);
         for (int i = 0; has("heartbeat") && i < 1000; i++) ask(peer, 6), usleep(300);
+        if (has("toil")) toil(peer, has("endless") ? 1L << 60 : 9000);
+        for (int i = 0; has("wait") && i < 500; i++) is_busy = i < 499, ask(peer, 6), dprintf(2, "beats\n"), usleep(9000);
         return 0;
     }
     bind(peer, (void *)&second, sizeof second);
@@ -65,7 +80,7 @@ int main(int count, char **words) {
         long length = 0, more = 1, key = 0, value = 0;
         while (!strstr(text, "\r\n\r\n") && (more = read(client, text + length, 1023 - length)) > 0) length += more;
         if (has("exit") || (has("tire") && ++requests > 2)) return 3;
-        if (!strncmp(text, "TYPO", 4)) {
+        if (!strncmp(text, "TYPO", 4) || is_busy) {
             dprintf(client, "HTTP/1.1 501 X\r\nConnection: close\r\n\r\n"), close(client);
             continue;
         }

@@ -47,6 +47,8 @@ use crate::kernel::Moved;
 
 /// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
 const MODEL: u32 = 5;
+/// The default of `storm_after`.
+const STORM_AFTER: u64 = 10_000;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
 #[derive(Clone, Serialize, Deserialize)]
@@ -95,7 +97,7 @@ pub(crate) struct Description {
     /// The longest step in which time passes for a thread that only polls.
     #[serde(skip_serializing_if = "Option::is_none")]
     busy_wait_step: Option<Span>,
-    /// So many needless messages from one server to another are a storm.
+    /// So many needless messages from one server to another are a storm. The limits for livelocks follow from it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) storm_after: Option<u32>,
     /// What a node runs after a rolling upgrade.
@@ -266,6 +268,10 @@ impl OwnCheck {
 }
 
 impl Description {
+    pub(crate) fn storm_after(&self) -> u64 {
+        self.storm_after.map_or(STORM_AFTER, u64::from)
+    }
+
     pub(crate) fn cpus(&self) -> u8 {
         self.cpus.unwrap_or(2)
     }

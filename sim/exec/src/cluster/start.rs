@@ -129,6 +129,7 @@ impl Cluster {
         deployment.has_watches = cluster.workload.watch && cluster.model >= 4;
         deployment.ready_within =
             (cluster.start != Start::Timed).then(|| Duration::from_nanos(cluster.ready_within_ns()));
+        sim::__private::look_for_livelocks(&mut deployment, cluster.storm_after());
         // No machine starts with a wrong pattern.
         cluster.raft.iter().for_each(|raft| _ = raft.add_to(&mut deployment));
         deployment.remark = match cluster.start {

@@ -13,6 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::calls::Call;
 use super::descriptors::{FileId, Object};
 use super::paths::read_path;
+use super::scheduler::NEVER;
 use super::{Id, Kernel};
 
 /// The smallest stack of Go. Stacks of all sizes begin at a multiple of it, so the rest is the same in all threads.
@@ -31,7 +32,13 @@ pub(crate) struct Sites {
     pub(crate) awaited: Option<(Calls, u32)>,
     /// The site of the awaited call and the call in words, once it is made. The turn of the machine ends with it.
     pub(crate) made: Option<(u32, String)>,
+    /// The thread that has made it.
+    pub(crate) caller: Option<Id>,
+    /// The id of the server that leads, for [`Calls::OfFollower`].
+    pub(crate) leader: Option<u8>,
     pub(crate) holds: Option<Holds>,
+    /// The thread that [`Kernel::hold_caller`] has stopped.
+    held_caller: Option<Id>,
     /// A thread is held for so long after each read from the disk.
     pub(crate) read_ns: Option<u64>,
     /// The kind and the beginning of the line that the current call has printed.
@@ -110,6 +117,24 @@ impl Kernel {
         self.threads.values_mut().for_each(|thread| thread.held_until_ns = 0);
     }
 
+    /// Stops the thread that has made the awaited call, if it still exists.
+    pub(crate) fn hold_caller(&mut self) {
+        self.release_caller();
+        self.sites.held_caller = self.sites.caller.take();
+        self.set_hold_of_caller(NEVER);
+    }
+
+    pub(crate) fn release_caller(&mut self) {
+        self.set_hold_of_caller(0);
+        self.sites.held_caller = None;
+    }
+
+    fn set_hold_of_caller(&mut self, until_ns: u64) {
+        if let Some(thread) = self.sites.held_caller.and_then(|id| self.threads.get_mut(&id)) {
+            thread.held_until_ns = until_ns;
+        }
+    }
+
     /// Called after a call that has succeeded, or has begun a sync.
     pub(super) fn note_call(&mut self, call: &Call) {
         let (line, has_cut) = (self.sites.line.take(), std::mem::take(&mut self.sites.has_cut));
@@ -119,6 +144,7 @@ impl Kernel {
         thread.naps = 0;
         let (address, depth) = (thread.registers.rip, thread.registers.rsp % STACK_UNIT);
         let is_server = self.job_of(call.process).is_some_and(|job| job.role.is_some());
+        let has_printed = line.is_some();
         let Some(about) = is_server.then(|| self.about(call, line)).flatten() else { return };
         self.sites.has_tidied |= has_cut || verb == RENAMES;
         let kind = match &about {
@@ -134,17 +160,27 @@ impl Kernel {
         }
         self.maybe_hold(call, site, &|kernel| kernel.in_words(verb, &about));
         let Some((calls, left)) = &mut self.sites.awaited else { return };
-        *left -= u32::from(match *calls {
+        let is_counted = match *calls {
             Calls::Rare(most) => seen <= most,
             Calls::Sends => verb == WRITES && matches!(about, About::Socket(Some(_))),
             Calls::OfKind(kind) => kind == site as u32,
             Calls::Syncs => verb == SYNCS,
             Calls::Lines => matches!(about, About::Line(..)),
             Calls::Cuts => has_cut,
+            Calls::OfFollower => verb == READS && matches!(about, About::Socket(peer) if peer == self.sites.leader),
+            Calls::Wins => has_printed,
             _ => true,
-        });
-        if *left == 0 {
-            (self.sites.awaited, self.sites.made) = (None, Some((site as u32, self.in_words(verb, &about))));
+        };
+        // The simulator finds the wins among the lines, and counts them itself.
+        let is_last = if *calls == Calls::Wins {
+            is_counted
+        } else {
+            *left -= u32::from(is_counted);
+            self.sites.awaited.take_if(|(_, left)| *left == 0).is_some()
+        };
+        if is_last {
+            (self.sites.made, self.sites.caller) =
+                (Some((site as u32, self.in_words(verb, &about))), Some(call.thread));
         }
     }
 

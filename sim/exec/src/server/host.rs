@@ -211,6 +211,8 @@ impl Host {
                 self.kernel.sites.holds = Some(Holds::new(one_in, longest_ns));
             }
             MachineEvent::Ends(Fault::HoldThreads { .. }) => self.kernel.sites.holds = None,
+            MachineEvent::Begins(Fault::HoldCaller { .. }) => self.kernel.hold_caller(),
+            MachineEvent::Ends(Fault::HoldCaller { .. }) => self.kernel.release_caller(),
             MachineEvent::BeginsOnRole(fault, role) => {
                 let services = self.services_with(role);
                 self.services[services]
@@ -468,6 +470,7 @@ impl Host {
             Notice::Sync { path } => {
                 log::debug!(target: "machine", "syncs {path}");
                 milestones::note(Fact::Syncs, self.place.machine());
+                sim::__private::note_sync();
                 out.write(Sync(path));
             }
             Notice::Line { job, is_error, text, is_cut } => {

@@ -38,6 +38,10 @@ impl LeaderProbe {
             None if calls == Calls::OfLeader && machine.cluster.raft.is_some() => {
                 kernel.sites.awaited = (stated_leader() == Some(machine.node)).then_some((Calls::All, nth));
             }
+            _ if calls == Calls::OfFollower => {
+                kernel.sites.leader = stated_leader().map(|leader| leader.0 + 1);
+                kernel.sites.awaited = kernel.sites.leader.map(|_| (calls, nth));
+            }
             _ => kernel.sites.awaited = Some((calls, nth)),
         }
         Ok(())
@@ -45,7 +49,7 @@ impl LeaderProbe {
 
     /// The machine counts no more calls.
     pub(super) fn stop(&mut self, tasks: &mut Tasks, kernel: &mut Kernel) -> Result<(), Limit> {
-        kernel.sites.awaited = None;
+        (kernel.sites.awaited, kernel.sites.caller) = (None, None);
         self.running.take().map_or(Ok(()), |(job, _)| tasks.kill(job, kernel))
     }
 

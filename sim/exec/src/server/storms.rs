@@ -12,8 +12,6 @@ use sim::{NodeId, Outputs, Subject};
 use super::host::Host;
 use super::{Message, Server};
 
-/// The default of `storm_after`.
-const STORM_AFTER: u64 = 10_000;
 /// So many messages drain in a second, or in a timeout if that is shorter.
 const PER_SECOND: u64 = 500;
 const SECOND_NS: u64 = 1_000_000_000;
@@ -123,7 +121,7 @@ impl Host {
         let (link, requests) = (self.storms.links.entry(if is_sent { to } else { from }).or_default(), demand());
         let allowed = now_ns / (cluster.timeout.0.min(SECOND_NS) / PER_SECOND) + PER_REQUEST * requests;
         link.bucket.count(is_sent, payload.len(), allowed);
-        let capacity = cluster.storm_after.map_or(STORM_AFTER, u64::from) + PER_EARLIER_REQUEST * requests;
+        let capacity = cluster.storm_after() + PER_EARLIER_REQUEST * requests;
         if link.bucket.level < capacity / 2 {
             link.calm_ns = now_ns;
             return link.flows.clear();

@@ -5,6 +5,7 @@ import os
 import select
 import socket
 import sys
+import threading
 import time
 
 NAME = socket.gethostname()
@@ -50,6 +51,28 @@ def listens():
     while True:
         for ready in select.select(sockets, [], [])[0]:
             print("hears", ready.recv(1).decode(), flush=True)
+
+
+def wins():
+    """n2 wins after one second, and then feeds n3. Another of its threads goes on printing."""
+
+    def tick():
+        for _ in range(4):
+            time.sleep(0.45)
+            os.write(1, b"said: tick\n")
+
+    if NAME == "n2":
+        listener = socket.create_server(("", 2))
+        threading.Thread(target=tick).start()
+        time.sleep(1)
+        os.write(1, b"raft-fact: leader term=2 :end\n")
+        os.write(1, b"said: leads\n")
+        follower = listener.accept()[0]
+        time.sleep(1)
+        follower.send(b"x")
+    elif NAME == "n3":
+        time.sleep(0.5)
+        socket.create_connection(("n2", 2)).recv(1)
 
 
 def naps():

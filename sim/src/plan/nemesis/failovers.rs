@@ -5,7 +5,7 @@
 //! services and real servers make too few runs to wait for it.
 
 use super::cuts::split;
-use crate::base::{Choice, NodeSet};
+use crate::base::{Choice, Choices, NodeSet};
 use crate::plan::{Fault, Plan, TimedFault, Trigger};
 use crate::schedule::{Aim, FaultClass, Injection, Moment, Shape};
 
@@ -13,6 +13,8 @@ use crate::schedule::{Aim, FaultClass, Injection, Moment, Shape};
 const FAILOVER_RUN_PPM: u32 = 500_000;
 /// How many of a million other faults they keep.
 const KEPT_PPM: u32 = 125_000;
+/// How many of a million of them are [varied](vary).
+const VARIED_PPM: u32 = 333_333;
 /// In a longer run, the usual faults go on after so many timeouts.
 const MOST_TIMEOUTS: u64 = 200;
 /// A leader that was elected earlier, or has outlasted its fault, is hit after so many timeouts.
@@ -48,8 +50,15 @@ impl Failovers {
         (is_possible && choice.chance_ppm(FAILOVER_RUN_PPM)).then_some(Self(outages))
     }
 
-    /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout.
-    pub fn add_to<Settings>(&self, plan: &mut Plan<Settings>, timeout_ns: u64, choice: &mut Choice) {
+    /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout. `hold` is the fault that holds the
+    /// threads or tasks of a node, if the subject may have one.
+    pub fn add_to<Settings>(
+        &self,
+        plan: &mut Plan<Settings>,
+        timeout_ns: u64,
+        hold: Option<Fault>,
+        choice: &mut Choice,
+    ) {
         let timeouts = (plan.duration_ns / timeout_ns).min(MOST_TIMEOUTS);
         let has_victims = |Injection { effect, .. }| effect.has_hosts() || effect.closes_links();
         plan.faults.retain(|timed| {
@@ -72,6 +81,41 @@ impl Failovers {
         let moments = [Moment::LeaderCommits, Moment::WriteStarts].into_iter().cycle();
         for (timeout, moment) in (0..timeouts).step_by(REIGN_IN_TIMEOUTS).zip(moments) {
             depose(timeout * timeout_ns, moment, 1, Aim::Leader);
+        }
+        let own = &mut Choices::new(choice.clone().below(u64::MAX)).plan();
+        if own.chance_ppm(VARIED_PPM) {
+            vary(&mut plan.faults, (timeouts, timeout_ns), hold, own);
+        }
+    }
+}
+
+/// Changes the load and the threads around the failovers of the first `timeouts`, each way in half of the calls.
+fn vary(faults: &mut Vec<TimedFault>, (timeouts, timeout_ns): (u64, u64), hold: Option<Fault>, choice: &mut Choice) {
+    let [has_tails, has_comebacks, has_lulls, has_holds] = [(); 4].map(|()| choice.chance_ppm(500_000));
+    let reigns = (0..timeouts).step_by(REIGN_IN_TIMEOUTS).map(|timeout| timeout * timeout_ns);
+    let first = faults.len() - reigns.clone().count();
+    for (place, at_ns) in (first..).zip(reigns) {
+        // A leader whose followers go instead has the longest log, and mostly leads again.
+        if has_comebacks && choice.chance_ppm(500_000) {
+            faults[place].trigger.iter_mut().for_each(|trigger| trigger.aim = Aim::Followers);
+        }
+        // It takes requests that it cannot commit.
+        if has_tails {
+            faults.push(TimedFault::at(at_ns, Fault::Burst { think_ns: timeout_ns / 32, for_ns: timeout_ns }));
+        }
+    }
+    for nth in 1..=timeouts as u32 / 2 {
+        let mut at_win = |after_ns, aim, fault| {
+            let trigger = Some(Trigger { moment: Moment::LeaderElected, nth, after_ns, aim });
+            faults.push(TimedFault { at_ns: 0, trigger, fault });
+        };
+        // The old leader is among the followers, and is about to hear from its successor.
+        if let Some(hold) = hold.filter(|_| has_holds) {
+            at_win(0, *choice.pick(&[Aim::There, Aim::Followers, Aim::Followers]), hold);
+        }
+        // It then catches up without new entries.
+        if has_lulls && choice.chance_ppm(333_333) {
+            at_win(choice.within((0, timeout_ns / 2)), Aim::Named, Fault::Lull { for_ns: 2 * timeout_ns });
         }
     }
 }

@@ -37,6 +37,9 @@ impl<O: Observer> Simulator<O> {
             }
             return Ok(());
         }
+        if self.waits_for_lull(client) {
+            return Ok(());
+        }
         let lost_attempts = if self.has_taped_requests() { self.taped_client_wakes(adapter, client) } else { Some(0) };
         let Some(lost_attempts) = lost_attempts else { return Ok(()) };
         match self.cluster.schedule.clients {

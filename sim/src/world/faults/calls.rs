@@ -1,7 +1,7 @@
 //! Steps that wait for a system call of a real server.
 
 use crate::base::{HostSet, NodeId};
-use crate::schedule::{CallTrigger, Entry};
+use crate::schedule::{CallTrigger, Calls, Entry};
 use crate::subject::{AnyAdapter, ToMachine};
 use crate::trace::{Source, What};
 use crate::world::{Checked, Event, Observer, Simulator};
@@ -27,6 +27,39 @@ impl<O: Observer> Simulator<O> {
         match self.awaited_call.filter(|_| !self.is_healed()).map(|number| self.entries[number]) {
             Some(Entry::Wait(trigger, _)) => self.notify_machines(adapter, nodes, ToMachine::CountCalls(trigger)),
             _ => Ok(()),
+        }
+    }
+
+    /// Called after each step of a machine, with the kind and the words of the awaited call that it has ended with.
+    pub(crate) fn note_call(&mut self, node: NodeId, call: Option<(u32, String)>) {
+        // A machine reports each line then, since only the simulator reads facts.
+        let call = call.filter(|_| self.awaited_wins().is_none());
+        if cfg!(feature = "os") {
+            self.skip_if_reached(call.is_some() && self.awaited_call.is_some());
+        }
+        let Some((kind, words)) = call else { return };
+        if let (Some(taped), Some(number)) = (&mut self.taped, self.awaited_call) {
+            let is_wait = |entry: &&Entry| matches!(entry, Entry::Wait(..));
+            taped.awaited_call_is_made(self.entries[..number].iter().filter(is_wait).count(), kind);
+        }
+        self.end_wait_for_call(Some((node, words)));
+    }
+
+    /// Called when `node` has stated that it leads `term`.
+    pub(crate) fn note_win(&mut self, node: NodeId, term: u64) {
+        let Some(left) = self.awaited_wins() else { return };
+        *left -= 1;
+        if *left == 0 {
+            self.skip_if_reached(true);
+            self.end_wait_for_call(Some((node, format!("prints that it has won term {term}"))));
+        }
+    }
+
+    /// The number of wins that a step still waits for, if one does.
+    fn awaited_wins(&mut self) -> Option<&mut u32> {
+        match &mut self.entries[self.awaited_call?] {
+            Entry::Wait(CallTrigger { calls: Calls::Wins, nth, .. }, _) => Some(nth),
+            _ => None,
         }
     }
 

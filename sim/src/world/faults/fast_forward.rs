@@ -34,11 +34,13 @@ impl<O: Observer> Simulator<O> {
     /// Called after each step of a machine. `has_called` is true if it has made the call that a fault waits for.
     #[inline]
     pub(crate) fn skip_if_reached(&mut self, has_called: bool) {
-        let is_reached = |(milestone, _): &mut (Milestone, u64)| match milestone {
+        let is_reached = |(milestone, _): &(Milestone, u64)| match milestone {
             Milestone::Call => has_called,
+            Milestone::CaughtUp => self.have_servers_caught_up(),
             _ => RunContext::with(|context| context.milestone.is_none()),
         };
-        let Some((milestone, until_ns)) = self.fast_forward.awaited.take_if(is_reached) else { return };
+        let Some((milestone, until_ns)) = self.fast_forward.awaited.filter(is_reached) else { return };
+        self.fast_forward.awaited = None;
         let now_ns = self.cluster.now_ns;
         if until_ns <= now_ns || self.is_healed() {
             return;

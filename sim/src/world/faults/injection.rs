@@ -52,6 +52,7 @@ impl<O: Observer> Simulator<O> {
             }
             Effect::ResetConnections => self.reset_connections(adapter, hosts)?,
             Effect::Reseed { salt } => self.reseed(salt),
+            Effect::Lull => self.lull.begin(),
             Effect::CrashTogether { apart_ns, order } => {
                 let down_ns = |node| apart_ns.saturating_mul(order.turn_of(node).into()).saturating_add(for_ns);
                 return self.crash_together(adapter, number, hosts, &down_ns).map(|()| None);
@@ -68,7 +69,12 @@ impl<O: Observer> Simulator<O> {
             Effect::BitRot => return Ok(self.rot(adapter, only(hosts), number)?.then_some(for_ns)),
             Effect::LyingSync => return Ok(self.begin_lie(adapter, only(hosts)).then_some(for_ns)),
             // Only machines have threads and system calls, and a run is measured after its end.
-            Effect::ReorderingPause { .. } | Effect::HoldThreads { .. } | Effect::MeasureGrowth => return Ok(None),
+            Effect::ReorderingPause { .. }
+            | Effect::HoldThreads { .. }
+            | Effect::HoldCaller
+            | Effect::MeasureGrowth => {
+                return Ok(None);
+            }
             effect => {
                 if owner != Owner::Script && matches!(effect, Effect::FillDisk { .. } | Effect::Terminate) {
                     self.causes_of_exits.push(number);
@@ -178,6 +184,7 @@ impl<O: Observer> Simulator<O> {
             }
             effect if effect.closes_links() || effect == Effect::ClientPartition => self.links.heal(fault),
             Effect::Hold { .. } => self.end_holds(adapter, |hold| hold == number),
+            Effect::Lull => self.end_lull(),
             effect => {
                 self.causes_of_exits.retain(|cause| *cause != number);
                 for node in self.cluster.members(hosts) {

@@ -4,7 +4,6 @@ use crate::base::logs::OutsideNodes;
 use crate::base::{Interest, MAX_NODES, NodeId};
 use crate::context::RunContext;
 use crate::findings::Finding;
-use crate::schedule::Entry;
 use crate::subject::{
     AnyAdapter, AnyNode, Claim, Driver, Handle, ImplicitClaim, Invariant, Observation, Promise, RequestId, Response,
     Shown,
@@ -195,16 +194,9 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn machine_stepped(&mut self, node: NodeId, digest: u64, limit: Option<String>, call: Option<(u32, String)>) {
         self.trace.fold(digest);
+        self.note_call(node, call);
         if cfg!(feature = "os") {
-            self.skip_if_reached(call.is_some() && self.awaited_call.is_some());
             self.history.texts.extend(RunContext::with(|context| std::mem::take(&mut context.foreign_values)));
-        }
-        if let Some((kind, words)) = call {
-            if let (Some(taped), Some(number)) = (&mut self.taped, self.awaited_call) {
-                let is_wait = |entry: &&Entry| matches!(entry, Entry::Wait(..));
-                taped.awaited_call_is_made(self.entries[..number].iter().filter(is_wait).count(), kind);
-            }
-            self.end_wait_for_call(Some((node, words)));
         }
         self.show_progress();
         // This never ends the set-up, which later runs need: it has a thread of its own.

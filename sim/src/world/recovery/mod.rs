@@ -219,6 +219,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Gives the cluster at least its bound from now on, and `extra_ns` more.
     fn restart_bound(&mut self, extra_ns: u64) {
+        self.forget_repeated_work();
         if let Some(recovery) = &mut self.recovery {
             let deadline_ns = self.cluster.now_ns.saturating_add(recovery.bound_ns).saturating_add(extra_ns);
             recovery.deadline_ns = recovery.deadline_ns.max(deadline_ns);

@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use super::Recovery;
 use super::errors::FailedRound;
 use super::service::{Probes, ResponseKind};
 use crate::base::{HostSet, NodeId};
@@ -90,6 +91,21 @@ impl<O: Observer> Simulator<O> {
         let (bound, tasks) = (self.bound_in_words(), self.tasks_in_words(adapter, HostSet::NONE));
         let more = format!("\nThat is still so after {bound} without faults.{tasks}");
         self.fail(Finding::NotConverged { problem: problem.boxed(), more });
+    }
+
+    /// Servers have repeated the lines of `cycle` for `busy_ns`. That fails the run if it is still waiting for something.
+    pub(in crate::world) fn fail_with_livelock(&mut self, busy_ns: u64, cycle: &str) {
+        let problem = match self.recovery.as_deref() {
+            Some(Recovery { is_quiet: true, .. }) => self.find_lagging_server(),
+            Some(Recovery { probes: Some(_), .. }) => Some(Finding::RequestsWait {}),
+            recovery => recovery.and_then(|recovery| recovery.problem.clone()),
+        };
+        let Some(problem) = problem.map(Finding::boxed) else { return };
+        let more = format!(
+            "\nFor {} ms, they have kept printing:{cycle}\nIf such work is normal in a recovery, raise storm_after.",
+            busy_ns / 1_000_000
+        );
+        self.fail_to_recover(Finding::Livelock { problem, more });
     }
 
     /// The `tasks` of `node` have kept it busy for `limit_ns`, and for [`POLLS_TO_REST`].

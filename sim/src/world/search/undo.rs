@@ -91,6 +91,7 @@ impl<O: SearchedObserver> Simulator<O> {
             entries: _,
             ambushes: _,
             awaited_call: _,
+            lull: _,
             fast_forward: _,
             damage_budget: _,
             slowed_by_ns: _,

@@ -65,6 +65,12 @@ impl<O: Observer> Simulator<O> {
         self.find_lagging_server().is_some()
     }
 
+    /// True if all servers of each group have stated the same index.
+    pub(in crate::world) fn have_servers_caught_up(&self) -> bool {
+        let is_level = |group: &Group| group.reached.values().min() == group.reached.values().max();
+        self.stated.as_ref().is_none_or(|stated| stated.catch_up.groups.values().all(is_level))
+    }
+
     pub(in crate::world) fn find_lagging_server(&self) -> Option<Finding> {
         let CatchUp { groups, servers } = &self.stated.as_ref()?.catch_up;
         groups.values().find_map(|Group { goal, reached, .. }| {

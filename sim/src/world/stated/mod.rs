@@ -93,6 +93,7 @@ impl<O: Observer> Simulator<O> {
             let Some(server) = self.stated.as_mut().map(|stated| &mut stated.servers[node]) else { return };
             match heard {
                 Heard::Line { process, text, is_cut } => {
+                    self.growth.note_line(node, &text);
                     let facts: Vec<_> = text.lines().flat_map(|line| server.reader.read(line, is_cut)).collect();
                     facts.into_iter().for_each(|(fact, quoted)| self.take_fact(node, process, &fact, quoted));
                 }
@@ -128,6 +129,10 @@ impl<O: Observer> Simulator<O> {
         }
         if leads != led {
             self.publish_stated_leader();
+            leads.inspect(|term| self.note_win(node, *term));
+        }
+        if commits {
+            self.growth.note_advance();
         }
         if leads.is_some() && (leads != led || commits) {
             self.notice(if commits { Moment::LeaderCommits } else { Moment::LeaderElected }, node, node);

@@ -6,6 +6,7 @@
 mod aims;
 mod outages;
 mod patterns;
+mod raft_patterns;
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -18,7 +19,7 @@ use sim::subject::NodeSet;
 use sim::{Choice, NodeId};
 
 use self::aims::Aim;
-use self::outages::{hitting, length_of, parts_servers, servers, stops_servers};
+use self::outages::{hitting, length_of, servers, takes_out_servers};
 use self::patterns::Pattern;
 use super::dense_settings::{draw_settings, draw_size, needs_many_processes};
 use super::{Cluster, Description, Span, Start};
@@ -114,7 +115,7 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
         most_requests: (most_requests * requests / REQUESTS).max(2),
         requests_left: (requests / part).min(BYTES / u64::from(cluster.workload.value_bytes.max(1))),
         pattern: Pattern::draw(&groups.concat(), &cluster, choice),
-        has_outages: drawn.iter().any(|timed| stops_servers(timed.fault) || parts_servers(timed.fault)),
+        has_outages: drawn.iter().any(|timed| takes_out_servers(timed.fault)),
         groups: groups.into(),
         next_aim: (from_ns == 0 && cluster.start == Start::First).then_some(Aim::FirstStart),
         faults: Vec::new(),
@@ -262,7 +263,11 @@ impl Rounds<'_> {
     }
 
     fn add_burst(&mut self, at_ns: u64, for_ns: u64, think_ns: u64) {
-        self.faults.push(TimedFault::at(at_ns, Fault::Burst { think_ns, for_ns }));
+        self.add_fault(at_ns, Fault::Burst { think_ns, for_ns });
+    }
+
+    fn add_fault(&mut self, at_ns: u64, fault: Fault) {
+        self.faults.push(TimedFault::at(at_ns, fault));
     }
 
     fn draw_server(&mut self) -> NodeSet {

@@ -12,6 +12,7 @@ pub(super) fn length_of(fault: &mut Fault) -> Option<&mut u64> {
     match fault {
         Crash { down_ns, .. } | ProcessCrash { down_ns, .. } | Upgrade { down_ns, .. } => Some(down_ns),
         Pause { for_ns, .. } | ReorderingPause { for_ns, .. } => Some(for_ns),
+        Fault::HoldCaller { for_ns, .. } => Some(for_ns),
         Partition { for_ns, .. } | OneWayPartition { for_ns, .. } | Cut { for_ns, .. } => Some(for_ns),
         _ => None,
     }
@@ -35,8 +36,16 @@ pub(super) fn stops_servers(fault: Fault) -> bool {
 
 /// True if servers keep their memory, and do not hear each other.
 pub(super) fn parts_servers(fault: Fault) -> bool {
-    use Fault::{Cut, Partition, Pause};
-    matches!(fault, Cut { shape: Shape::Isolated, .. } | Partition { .. } | Pause { .. })
+    cuts_servers(fault) || matches!(fault, Fault::Pause { .. })
+}
+
+/// True if servers keep running, and do not hear each other.
+pub(super) fn cuts_servers(fault: Fault) -> bool {
+    matches!(fault, Fault::Cut { shape: Shape::Isolated, .. } | Fault::Partition { .. })
+}
+
+pub(super) fn takes_out_servers(fault: Fault) -> bool {
+    stops_servers(fault) || parts_servers(fault)
 }
 
 /// As many of the servers as a fault can name. The faults of larger clusters name groups, and count as no outages.
@@ -53,7 +62,7 @@ pub(super) fn hitting(mut fault: Fault, victims: NodeSet, cluster: &Description)
             *nodes = victims;
         }
         _ if others.is_empty() => {}
-        Pause { nodes, .. } => *nodes = victims,
+        Pause { nodes, .. } | Fault::HoldCaller { nodes, .. } => *nodes = victims,
         _ if victims.len() > 1 => {}
         Upgrade { nodes, .. } | Partition { side: nodes, .. } => *nodes = victims,
         // Client machines reach both sides, so that they can see stale data.

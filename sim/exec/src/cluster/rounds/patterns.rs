@@ -5,7 +5,7 @@ use sim::Choice;
 use sim::faults::{Fault, Milestone};
 
 use super::aims::Aim;
-use super::outages::{parts_servers, servers, spares_majority, stops_servers};
+use super::outages::{cuts_servers, parts_servers, servers, spares_majority, stops_servers, takes_out_servers};
 use super::{ELECTION_IN_TIMEOUTS, HOLDS_IN_A_ROW, RECOVERY_IN_TIMEOUTS, Rounds, Strike};
 use crate::cluster::Description;
 use crate::cluster::dense_settings::draw_size;
@@ -24,6 +24,12 @@ pub(super) enum Pattern {
     Together,
     /// The fault aims at the background work that follows a single request.
     Quiet,
+    /// A thread of the leader is held until that has a successor. This and the next two need the facts of Raft.
+    Deposed,
+    /// The leader is cut off with entries that it cannot commit, and returns while clients are idle.
+    Tail,
+    /// The leader loses its quorum during the user's operations, and is the only one that can lead next.
+    Comeback,
 }
 
 impl Pattern {
@@ -33,6 +39,7 @@ impl Pattern {
         let (stops, parts) = (any(stops_servers), any(parts_servers));
         let spoils = any(|fault| matches!(fault, Fault::FailWrites { .. }));
         let replicated = usize::from(cluster.nodes > 1);
+        let has_facts = usize::from(cluster.raft.is_some() && cluster.nodes > 2);
         let weights = [
             (Self::Plain, 3),
             (Self::Election, replicated * (stops + 2 * parts)),
@@ -40,6 +47,9 @@ impl Pattern {
             (Self::Lag, replicated * (1 + 6 * stops * parts)),
             (Self::Together, replicated * stops * (1 + 6 * spoils)),
             (Self::Quiet, 3 * stops),
+            (Self::Deposed, 6 * has_facts * any(|fault| matches!(fault, Fault::Pause { .. }))),
+            (Self::Tail, 6 * has_facts * any(cuts_servers)),
+            (Self::Comeback, 3 * has_facts * any(takes_out_servers)),
         ];
         *choice.pick(&weights.map(|(pattern, weight)| vec![pattern; weight]).concat())
     }
@@ -56,6 +66,9 @@ impl Rounds<'_> {
             _ if self.next_aim.is_some() || !self.has_outages => self.add_single(at_ns, Pattern::Plain),
             Pattern::Election if self.skips => self.add_election(at_ns),
             Pattern::Lag if self.skips => self.add_lag(at_ns),
+            Pattern::Deposed if self.skips => self.add_deposed(at_ns),
+            Pattern::Tail if self.skips => self.add_tail(at_ns),
+            Pattern::Comeback if self.skips => self.add_comeback(at_ns),
             Pattern::Quiet if self.skips => return self.add_quiet(at_ns),
             _ => self.add_single(at_ns, pattern),
         };
@@ -105,14 +118,19 @@ impl Rounds<'_> {
 
     fn add_election(&mut self, at_ns: u64) -> (Strike, u64) {
         let (timeout_ns, one) = (self.cluster.timeout.0, self.draw_server());
-        let is_outage = |fault| stops_servers(fault) || parts_servers(fault);
-        let faults = self.take(is_outage, Some(one));
+        let faults = self.take(takes_out_servers, Some(one));
         let mut last = self.strike(at_ns, Some(Aim::Leader), &faults);
         for _ in 0..draw_size(self.choice, 1, 7) {
-            // Until then, the old leader may still sync and send.
-            let at_ns = self.wait(Milestone::Sync, last.at_ns + 3 * timeout_ns / 4, ELECTION_IN_TIMEOUTS * timeout_ns);
-            let faults = self.take(is_outage, Some(one));
-            let next = self.strike(at_ns, Some(Aim::Election), &faults);
+            let (at_ns, aim) = match self.cluster.raft {
+                // Until then, the old leader may still sync and send.
+                None => {
+                    let from_ns = last.at_ns + 3 * timeout_ns / 4;
+                    (self.wait(Milestone::Sync, from_ns, ELECTION_IN_TIMEOUTS * timeout_ns), Aim::Election)
+                }
+                Some(_) => (self.strike(last.at_ns + last.burst_ns, Some(Aim::Election), &[]).at_ns, Aim::NewLeader),
+            };
+            let faults = self.take(takes_out_servers, Some(one));
+            let next = self.strike(at_ns, Some(aim), &faults);
             // The old leader returns during the election, or in place of its winner.
             let ends_ns = *self.choice.pick(&[at_ns, next.at_ns + next.burst_ns]);
             self.end_outages(&std::mem::replace(&mut last, next), ends_ns);

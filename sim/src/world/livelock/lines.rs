@@ -1,0 +1,142 @@
+//! Counts the log lines of servers, to find those that keep coming.
+
+use std::cmp::Reverse;
+
+use litemap::LiteMap;
+
+use crate::base::{Fingerprint, NodeId, sort_by_key};
+
+/// With so many kinds of lines, the rare ones are forgotten.
+const MOST_KINDS: usize = 1_000;
+const KEPT_CHARS: usize = 200;
+/// A line keeps coming if it has come so often.
+const LEAST_REPEATS: u64 = 10;
+/// A report has at most so many lines of a cycle, or so many of the most frequent ones.
+const SHOWN_OF_CYCLE: usize = 24;
+const SHOWN_FREQUENT: usize = 5;
+/// A number with so many digits is taken for a time since 1970.
+const DIGITS_OF_A_TIME: usize = 10;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lines {
+    count: u64,
+    /// Those of the whole run. Lines that differ only in numbers are of one kind.
+    all: Kinds,
+    /// Those since [`forget_cycle`](Self::forget_cycle). Lines that differ only in times are of one kind.
+    recent: Kinds,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Kinds(LiteMap<u64, Kind>);
+
+#[derive(Clone, Debug, Default)]
+struct Kind {
+    count: u64,
+    /// Its latest line: the number, and the text after the name of its server.
+    number: u64,
+    text: String,
+}
+
+impl Lines {
+    pub(super) fn add(&mut self, node: NodeId, text: &str) {
+        let text = text.chars().take(KEPT_CHARS).map(|one| if one.is_control() { ' ' } else { one });
+        let text: String = format!("{node}: ").chars().chain(text).collect();
+        self.count += 1;
+        self.all.add(&without_numbers(&text, |_| true), self.count, &text);
+        self.recent.add(&without_numbers(&text, is_time), self.count, &text);
+    }
+
+    pub(super) fn forget_cycle(&mut self) {
+        self.recent.0.clear();
+    }
+
+    /// Further lines for a report: once each line that keeps coming, in their order. `None` if there is none. Lines that
+    /// count up differ from each other, so they are no cycle.
+    pub(super) fn cycle(&self) -> Option<String> {
+        let mut kinds = self.recent.most_frequent(SHOWN_OF_CYCLE);
+        sort_by_key(&mut kinds, |kind| kind.number);
+        (!kinds.is_empty()).then(|| kinds.iter().fold(String::new(), |text, kind| text + "\n| " + &kind.text))
+    }
+
+    /// Further lines for a report.
+    pub(super) fn most_frequent(&self) -> String {
+        let kinds = self.all.most_frequent(SHOWN_FREQUENT);
+        let head = if kinds.is_empty() { "\nIts servers repeat no line." } else { "\nIts most frequent lines:" };
+        kinds.iter().fold(head.to_owned(), |text, kind| format!("{text}\n| {} times like {}", kind.count, kind.text))
+    }
+}
+
+impl Kinds {
+    fn add(&mut self, key: &str, number: u64, text: &str) {
+        if self.0.len() >= MOST_KINDS {
+            let mut room = MOST_KINDS / 2;
+            self.0.retain(|_, kind| {
+                let is_kept = kind.count >= LEAST_REPEATS && room > 0;
+                room -= usize::from(is_kept);
+                is_kept
+            });
+        }
+        let kind = self.0.entry(Fingerprint::of(key)).or_default();
+        (kind.count, kind.number) = (kind.count + 1, number);
+        text.clone_into(&mut kind.text);
+    }
+
+    /// At most `most` of those that keep coming, the most frequent first.
+    fn most_frequent(&self, most: usize) -> Vec<&Kind> {
+        let mut kinds: Vec<&Kind> = self.0.values().filter(|kind| kind.count >= LEAST_REPEATS).collect();
+        sort_by_key(&mut kinds, |kind| Reverse(kind.count));
+        kinds.truncate(most);
+        kinds
+    }
+}
+
+/// True for a number such as `08:00:01`, `1.25` or `1800000000`.
+fn is_time(number: &str) -> bool {
+    number.len() >= DIGITS_OF_A_TIME || !number.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// `text` without the numbers that are ignored. A number may have dots, colons and commas between its digits.
+fn without_numbers(mut text: &str, is_ignored: fn(&str) -> bool) -> String {
+    let (mut kept, is_digit) = (String::new(), |one: char| one.is_ascii_digit());
+    while let Some((before, rest)) = text.find(is_digit).map(|at| text.split_at(at)) {
+        let number = rest.split(|one| !is_digit(one) && !".:,".contains(one)).next().unwrap_or_default();
+        let number = number.trim_end_matches(|one| !is_digit(one));
+        kept.extend([before, if is_ignored(number) { "" } else { number }]);
+        text = &rest[number.len()..];
+    }
+    kept + text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lines_of(rounds: u64, round: fn(u64) -> Vec<String>) -> Lines {
+        let mut lines = Lines::default();
+        (0..rounds).flat_map(round).for_each(|text| lines.add(NodeId(1), &text));
+        lines
+    }
+
+    #[test]
+    fn a_cycle_is_shown_once_although_its_times_differ() {
+        let round = |n| vec![format!("08:00:{n:02},5 gets 7-18000000{n:02}"), format!("took {n}.5ms at 7.")];
+        let mut lines = lines_of(50, round);
+        assert_eq!(lines.cycle().as_deref(), Some("\n| n2: 08:00:49,5 gets 7-1800000049\n| n2: took 49.5ms at 7."));
+        lines.forget_cycle();
+        assert_eq!(lines.cycle(), None);
+    }
+
+    #[test]
+    fn lines_that_count_up_are_no_cycle_but_may_be_the_most_frequent() {
+        let lines = lines_of(50, |n| vec![format!("replays entry {n}.")]);
+        assert_eq!(lines.cycle(), None);
+        assert!(lines.most_frequent().ends_with("\n| 50 times like n2: replays entry 49."));
+    }
+
+    #[test]
+    fn a_cycle_is_found_among_any_number_of_other_lines() {
+        let lines = lines_of(5_000, |n| vec![format!("request {n}"), "again".to_owned()]);
+        assert_eq!(lines.cycle().as_deref(), Some("\n| n2: again"));
+        assert!(lines.recent.0.len() <= MOST_KINDS);
+    }
+}
