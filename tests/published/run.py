@@ -24,6 +24,7 @@ HERE = Path(__file__).resolve().parent
 WORK = HERE.parent.parent / "target" / "published"
 SUITES = "../../examples/real-servers"
 DEBIAN = ["etcd-server", "nats-server", "python3-psycopg2", "python3-pymysql"]
+DEBIAN += ["golang-go", "golang-github-hashicorp-raft-dev", "golang-github-hashicorp-raft-boltdb-dev"]
 # Progress is saved after each such time.
 SLICE_SECONDS = 300
 SEEDS = 1_000_000
@@ -53,9 +54,15 @@ def install_from_debian() -> None:
         subprocess.run([need("apt-get"), "install", "--yes", *DEBIAN], stdout=sys.stderr, check=True)
 
 
+def build_hashicorp() -> None:
+    command = [need("go"), "build", "-o", str(WORK / "bin" / "hashicorp-kv")]
+    environment = {**os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode"}
+    subprocess.run(command, cwd=HERE / SUITES / "hashicorp", env=environment, stdout=sys.stderr, check=True)
+
+
 def path_with(package: str) -> str:
     """The PATH in which servers are those of a package from conda-forge, or else Debian's."""
-    folders = ["/usr/bin", "/usr/sbin", "/bin"]
+    folders = [str(WORK / "bin"), "/usr/bin", "/usr/sbin", "/bin"]
     if package:
         prefix = WORK / package.replace("=", "-")
         if not (prefix / "installed").exists():
@@ -165,6 +172,7 @@ def main() -> int:
         parser.error(f"there is no finding {name}; these are known: {', '.join(findings)}")
     install_from_debian()
     WORK.mkdir(parents=True, exist_ok=True)
+    build_hashicorp()
 
     first_seed, shrink_seconds, are_all_found = arguments.first_seed, arguments.shrink_seconds, True
     wanted = {name: findings[name] for name in arguments.names or findings}

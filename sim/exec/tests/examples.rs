@@ -67,3 +67,21 @@ fn every_cluster_file_of_the_examples_starts_acknowledges_writes_and_repeats() {
     let problems: Vec<String> = files.iter().filter_map(problem).collect();
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
+
+/// About one such seed in six shows the bug.
+#[test]
+#[ignore = "needs hashicorp-kv in PATH: see .ci/check"]
+fn a_held_winner_breaks_log_matching_in_hashicorp_raft() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let edits = [("[0, 8, 8]", "[0]"), ("[choices]", "faults = { runs = 'dense', classes = ['pause'] }\n[choices]")];
+    let scenario = crate::servers::edited("../../examples/real-servers/hashicorp-suite.toml", &edits);
+    let is_violation = |seed| {
+        let failure = run_seed(&scenario, seed).expect("the plan is valid").failure;
+        failure.is_some_and(|failure| failure.checker == "log_matching")
+    };
+    let holds =
+        |seed: &u64| scenario.plan(*seed).faults.iter().any(|timed| matches!(timed.fault, Fault::HoldCaller { .. }));
+    assert!((1..200).filter(holds).any(is_violation));
+}
