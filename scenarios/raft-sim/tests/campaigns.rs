@@ -176,13 +176,16 @@ fn a_livelock_fails_soon_and_shows_its_cycle_once() {
 fn repeated_work_only_ends_the_faults_of_servers_that_serve() {
     let Some(project) = project() else { return };
     describe_with_few_requests(&project, "toil-repeat", &format!("storm_after = 2000\n{LIGHT}"));
-    assert_has(&fuzz(&project, "--seeds 0..1 --verbose", 0), "faults_ended_by_repeated_work… 1\n");
+    assert_has(
+        &fuzz(&project, "--seeds 0..1", 0),
+        "advice of runaway, in seed 0x0…faults have ended early…storm_after",
+    );
 }
 
 #[test]
 fn slow_recoveries_and_heartbeats_are_no_livelock() {
     let Some(project) = project() else { return };
-    for habit in ["toil-count-refuse", "wait"] {
+    for habit in ["toil-count-refuse", "toil-count-repeat-refuse", "toil-beat-refuse", "wait"] {
         describe(&project, habit, &format!("storm_after = 300\n{LIGHT}"));
         let text = project.run("./raft-sim replay 0 --cluster chatty.toml", 0);
         assert_has(&text, "Nothing was violated");

@@ -8,7 +8,6 @@ use crate::plan::Plan;
 pub use crate::plan::nemesis::failovers::Failovers;
 use crate::run::Scenario;
 use crate::subject::Subject;
-pub use crate::world::livelock::FAULTS_ENDED_EARLY;
 
 /// For a scenario that draws its plans with another one: a plan of `inner`, whose seed comes from `choice`. Unlike
 /// [`Scenario::plan`], it follows the `--nodes` and `--faults` of the outer scenario.
@@ -54,4 +53,9 @@ pub fn look_for_livelocks(deployment: &mut crate::subject::Deployment, needless_
 /// Called when a real process begins a sync.
 pub fn note_sync() {
     RunContext::with(|context| context.syncs += 1);
+}
+
+/// Called after each step of a machine in which a set-up command, a check or an operation has worked.
+pub fn note_step_of_command() {
+    RunContext::with(|context| context.steps_of_commands += 1);
 }

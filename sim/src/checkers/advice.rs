@@ -40,12 +40,6 @@ impl Adviser {
     }
 
     pub(super) fn found(&self, seed: u64) -> impl Iterator<Item = Advice> {
-        self.found.iter().map(move |finding| Advice {
-            checker: finding.checker().to_owned(),
-            code: finding.code().name().to_owned(),
-            runs: 1,
-            seed,
-            example: finding.text(),
-        })
+        self.found.iter().map(move |finding| Advice::of(finding, seed))
     }
 }

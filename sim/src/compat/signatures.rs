@@ -224,5 +224,5 @@ pub(super) const SIGNATURES: &[(Code, &str)] = &[
     (Diverges, "{difference}"),
     (MeetsLimit, "{node}: {limit}"),
     (Uncontrolled, "{report}"),
-    (SetAside, "the run is set aside, since its plan does not explain its events"),
+    (SetAside, "the run is set aside, since it has far too many events"),
 ];

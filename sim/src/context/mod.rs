@@ -55,6 +55,8 @@ pub(crate) struct RunContext {
     pub(crate) system_calls: u64,
     /// The number of their syncs.
     pub(crate) syncs: u64,
+    /// The number of steps in which the user's commands have worked.
+    pub(crate) steps_of_commands: u64,
     /// The server that leads, by the facts in its log lines.
     pub(crate) stated_leader: Option<NodeId>,
     /// True if blocking work was aborted after it had begun.

@@ -42,6 +42,7 @@ impl Failed {
         match (self.code, self.class()) {
             (Code::ScriptStops, _) => "error".to_owned(),
             (Code::HostPanics, _) => "panic".to_owned(),
+            (Code::SetAside, _) => "no verdict".to_owned(),
             (_, Class::Limit) => "no fault of the server".to_owned(),
             (_, Class::Undecided) => "unknown".to_owned(),
             _ => self.kind.to_string(),

@@ -471,6 +471,7 @@ findings! {
         StuckTimer { node: Host, times: Number, ms: Number }
             "{node} is woken {times} times at {ms} ms, by a timer whose deadline it leaves as it is",
         NoBackoff { node: Host, more: Lines } "{node}: it connects again and again without a pause{more}",
+        RepeatedWork { line: Foreign } "the faults have ended early, since servers kept repeating work, as in `{line}`",
         OwnRunaway { node: Host, problem: Foreign } "{node}: {problem}",
     }
     Liveness "too_long" {
@@ -505,7 +506,7 @@ findings! {
         MeetsLimit { node: Host, limit: Foreign } "{node}: {limit}",
         Uncontrolled { report: Foreign } "{report}",
         SetAside { events: Number, ms: Number, requests: Number, lines: Lines }
-            "the run is set aside, since its plan does not explain its events\nIt has had {events} events and \
+            "the run is set aside, since it has far too many events\nIt has had {events} events and \
              {requests} requests in {ms} ms.{lines}\nIf that is normal for the servers, raise storm_after.",
         Abandoned { node: Host } "{node}: nobody waits for this run",
     }

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::findings::{Code, Finding};
+
 /// One kind of deviation, in one run or in many.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Advice {
@@ -17,6 +19,11 @@ pub(crate) struct Advice {
 }
 
 impl Advice {
+    pub(crate) fn of(finding: &Finding, seed: u64) -> Self {
+        let (checker, code) = (finding.checker().to_owned(), finding.code().name().to_owned());
+        Self { checker, code, runs: 1, seed, example: finding.text() }
+    }
+
     pub(crate) fn add_to(&self, all: &mut Vec<Self>) {
         match all.iter_mut().find(|known| known.code == self.code) {
             Some(known) => known.runs += self.runs,
@@ -31,6 +38,9 @@ impl fmt::Display for Advice {
         let Self { checker, runs, seed, example, .. } = self;
         let others = if *runs > 1 { format!(" and {} more", runs - 1) } else { String::new() };
         write!(f, "advice of {checker}, in seed {seed:#x}{others}: {example}. ")?;
+        if self.code == Code::RepeatedWork.name() {
+            return write!(f, "If that work is normal, raise storm_after");
+        }
         let or_calm = if checker == "calm" { ", or with `CALM` in `CHECKERS`" } else { "" };
         write!(f, "That can cost only time. With `Rules::strict`{or_calm}, it fails the run")
     }

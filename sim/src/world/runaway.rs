@@ -60,9 +60,9 @@ impl Growth {
         }
     }
 
-    /// Called with each line that a server prints.
-    pub(super) fn note_line(&mut self, node: NodeId, text: &str) {
-        self.livelock.iter_mut().for_each(|livelock| livelock.note_line(node, text));
+    /// Called with each line that a server prints, and its time in ns.
+    pub(super) fn note_line(&mut self, place: (NodeId, u64), text: &str, is_fact: bool) {
+        self.livelock.iter_mut().for_each(|livelock| livelock.note_line(place, text, is_fact));
     }
 
     /// Called when a server has stated a higher index than before.

@@ -34,6 +34,7 @@ static void toil(int peer, long rounds) {
     for (long round = 0; round < rounds; round++) {
         ask(peer, 2000), usleep(150);
         if (has("repeat")) dprintf(2, "0.%06ld sends snapshot 7\nentry 8 is rejected\n", round);
+        if (has("-beat") && round % 64 == 0) dprintf(2, "beats\n");
         if (has("count")) dprintf(2, "replays entry %ld\n", round);
     }
     is_busy = 0;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use sim::__private::FAULTS_ENDED_EARLY;
 use sim::count_feature;
 use sim::subject::Deployment;
 use sim::subject::servers::note_goal;
@@ -30,7 +29,6 @@ pub(super) const DEFINITIONS: &[(&str, &str)] = &[
     (CAS_DONE, "a compare-and-set changes a value"),
     (DELETE_TRIED, "a delete of a client ends, with any result"),
     (DELETE_DONE, "a delete succeeds"),
-    (FAULTS_ENDED_EARLY, "servers repeat much work without progress, so the rest of the faults is left out"),
 ];
 
 /// See [`Deployment::expected`].

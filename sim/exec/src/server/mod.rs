@@ -35,7 +35,6 @@ use std::net::Ipv4Addr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use sim::__private::FAULTS_ENDED_EARLY;
 use sim::checkers::About;
 use sim::choices::Choices;
 use sim::linearizability::{Access, Outcome};
@@ -237,7 +236,6 @@ impl Subject for Server {
         coverage::CAS_DONE,
         coverage::DELETE_TRIED,
         coverage::DELETE_DONE,
-        FAULTS_ENDED_EARLY,
     ];
     const OPTIONS: Options = Options::new().defining(coverage::DEFINITIONS);
 

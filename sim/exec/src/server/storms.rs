@@ -91,6 +91,7 @@ impl Host {
         let calls = self.calls_of_commands();
         if std::mem::replace(&mut self.storms.calls, calls) != calls {
             add_demand();
+            sim::__private::note_step_of_command();
         }
     }
 

@@ -12,6 +12,7 @@ use crate::base::FailureKind;
 use crate::base::outputs::Checksums;
 use crate::command_line::output::warn;
 use crate::command_line::progress::Progress;
+use crate::findings::Class;
 use crate::report::nearby::{Search, counts_in_words, is_enough};
 use crate::shrink::claim::keep_shorter;
 use crate::shrink::folder::{
@@ -55,6 +56,7 @@ pub(super) fn write_folders(
     for ((group, way), remaining) in failures.into_iter().zip((1..=count).rev()) {
         let reason = match total.checked_sub(started.elapsed()) {
             _ if !may_shrink() => "interrupted",
+            _ if group.failure.class() == Class::Limit => "the run has no verdict",
             _ if group.failure.kind == FailureKind::Divergence => "two runs of this seed differ",
             None => NO_TIME,
             _ if spent.get() >= budget => "the budget for all failures was used up (--shrink-time)",

@@ -24,6 +24,8 @@ pub(super) struct Lines {
     all: Kinds,
     /// Those since [`forget_cycle`](Self::forget_cycle). Lines that differ only in times are of one kind.
     recent: Kinds,
+    /// When a line has last differed from earlier ones only in a new number, as a report of progress does.
+    pub(super) counted_up_ns: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -38,24 +40,26 @@ struct Kind {
 }
 
 impl Lines {
-    pub(super) fn add(&mut self, node: NodeId, text: &str) {
+    /// A line without `at_ns` never counts up.
+    pub(super) fn add(&mut self, node: NodeId, text: &str, at_ns: Option<u64>) {
         let text = text.chars().take(KEPT_CHARS).map(|one| if one.is_control() { ' ' } else { one });
         let text: String = format!("{node}: ").chars().chain(text).collect();
         self.count += 1;
-        self.all.add(&without_numbers(&text, |_| true), self.count, &text);
-        self.recent.add(&without_numbers(&text, is_time), self.count, &text);
+        let is_known = self.all.add(&without_numbers(&text, |_| true), self.count, &text) > 1;
+        let is_new = self.recent.add(&without_numbers(&text, is_time), self.count, &text) == 1;
+        self.counted_up_ns = at_ns.filter(|_| is_known && is_new).unwrap_or(self.counted_up_ns);
     }
 
     pub(super) fn forget_cycle(&mut self) {
         self.recent.0.clear();
     }
 
-    /// Further lines for a report: once each line that keeps coming, in their order. `None` if there is none. Lines that
-    /// count up differ from each other, so they are no cycle.
-    pub(super) fn cycle(&self) -> Option<String> {
+    /// Once each line that keeps coming, and has come at least `repeats` times, in their order.
+    pub(super) fn cycle(&self, repeats: u64) -> Vec<String> {
         let mut kinds = self.recent.most_frequent(SHOWN_OF_CYCLE);
+        kinds.retain(|kind| kind.count >= repeats);
         sort_by_key(&mut kinds, |kind| kind.number);
-        (!kinds.is_empty()).then(|| kinds.iter().fold(String::new(), |text, kind| text + "\n| " + &kind.text))
+        kinds.iter().map(|kind| kind.text.clone()).collect()
     }
 
     /// Further lines for a report.
@@ -67,7 +71,8 @@ impl Lines {
 }
 
 impl Kinds {
-    fn add(&mut self, key: &str, number: u64, text: &str) {
+    /// Returns the count of its kind.
+    fn add(&mut self, key: &str, number: u64, text: &str) -> u64 {
         if self.0.len() >= MOST_KINDS {
             let mut room = MOST_KINDS / 2;
             self.0.retain(|_, kind| {
@@ -79,6 +84,7 @@ impl Kinds {
         let kind = self.0.entry(Fingerprint::of(key)).or_default();
         (kind.count, kind.number) = (kind.count + 1, number);
         text.clone_into(&mut kind.text);
+        kind.count
     }
 
     /// At most `most` of those that keep coming, the most frequent first.
@@ -90,9 +96,10 @@ impl Kinds {
     }
 }
 
-/// True for a number such as `08:00:01`, `1.25` or `1800000000`.
+/// True for a number such as `08:00:01`, `1.250` or `1800000000`.
 fn is_time(number: &str) -> bool {
-    number.len() >= DIGITS_OF_A_TIME || !number.bytes().all(|byte| byte.is_ascii_digit())
+    let has_milliseconds = number.rsplit_once('.').is_some_and(|(_, fraction)| fraction.len() >= 3);
+    number.len() >= DIGITS_OF_A_TIME || number.contains(':') || has_milliseconds
 }
 
 /// `text` without the numbers that are ignored. A number may have dots, colons and commas between its digits.
@@ -111,32 +118,34 @@ fn without_numbers(mut text: &str, is_ignored: fn(&str) -> bool) -> String {
 mod tests {
     use super::*;
 
+    /// Each round takes a nanosecond.
     fn lines_of(rounds: u64, round: fn(u64) -> Vec<String>) -> Lines {
         let mut lines = Lines::default();
-        (0..rounds).flat_map(round).for_each(|text| lines.add(NodeId(1), &text));
+        (0..rounds).for_each(|at_ns| round(at_ns).iter().for_each(|text| lines.add(NodeId(1), text, Some(at_ns))));
         lines
     }
 
     #[test]
     fn a_cycle_is_shown_once_although_its_times_differ() {
-        let round = |n| vec![format!("08:00:{n:02},5 gets 7-18000000{n:02}"), format!("took {n}.5ms at 7.")];
+        let round = |n| vec![format!("08:00:{n:02},5 gets 7-18000000{n:02}"), format!("took {n}.512ms at 7.")];
         let mut lines = lines_of(50, round);
-        assert_eq!(lines.cycle().as_deref(), Some("\n| n2: 08:00:49,5 gets 7-1800000049\n| n2: took 49.5ms at 7."));
+        assert_eq!(lines.cycle(50), ["n2: 08:00:49,5 gets 7-1800000049", "n2: took 49.512ms at 7."]);
+        assert_eq!((lines.cycle(51).len(), lines.counted_up_ns), (0, 0));
         lines.forget_cycle();
-        assert_eq!(lines.cycle(), None);
+        assert!(lines.cycle(0).is_empty());
     }
 
     #[test]
     fn lines_that_count_up_are_no_cycle_but_may_be_the_most_frequent() {
-        let lines = lines_of(50, |n| vec![format!("replays entry {n}.")]);
-        assert_eq!(lines.cycle(), None);
-        assert!(lines.most_frequent().ends_with("\n| 50 times like n2: replays entry 49."));
+        let lines = lines_of(50, |n| vec![format!("replays entry {n}."), format!("at 3.{n} %, {n},000 bytes")]);
+        assert_eq!((lines.cycle(0).len(), lines.counted_up_ns), (0, 49));
+        assert!(lines.most_frequent().contains("\n| 50 times like n2: replays entry 49."));
     }
 
     #[test]
     fn a_cycle_is_found_among_any_number_of_other_lines() {
         let lines = lines_of(5_000, |n| vec![format!("request {n}"), "again".to_owned()]);
-        assert_eq!(lines.cycle().as_deref(), Some("\n| n2: again"));
+        assert_eq!(lines.cycle(0), ["n2: again"]);
         assert!(lines.recent.0.len() <= MOST_KINDS);
     }
 }

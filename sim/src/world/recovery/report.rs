@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Servers have repeated the lines of `cycle` for `busy_ns`. That fails the run if it is still waiting for something.
-    pub(in crate::world) fn fail_with_livelock(&mut self, busy_ns: u64, cycle: &str) {
+    pub(in crate::world) fn fail_with_livelock(&mut self, busy_ns: u64, cycle: &[String]) {
         let problem = match self.recovery.as_deref() {
             Some(Recovery { is_quiet: true, .. }) => self.find_lagging_server(),
             Some(Recovery { probes: Some(_), .. }) => Some(Finding::RequestsWait {}),
@@ -102,8 +102,9 @@ impl<O: Observer> Simulator<O> {
         };
         let Some(problem) = problem.map(Finding::boxed) else { return };
         let more = format!(
-            "\nFor {} ms, they have kept printing:{cycle}\nIf such work is normal in a recovery, raise storm_after.",
-            busy_ns / 1_000_000
+            "\nFor {} ms, they have kept printing:\n| {}\nIf such work is normal in a recovery, raise storm_after.",
+            busy_ns / 1_000_000,
+            cycle.join("\n| ")
         );
         self.fail_to_recover(Finding::Livelock { problem, more });
     }

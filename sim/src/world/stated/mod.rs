@@ -93,8 +93,8 @@ impl<O: Observer> Simulator<O> {
             let Some(server) = self.stated.as_mut().map(|stated| &mut stated.servers[node]) else { return };
             match heard {
                 Heard::Line { process, text, is_cut } => {
-                    self.growth.note_line(node, &text);
                     let facts: Vec<_> = text.lines().flat_map(|line| server.reader.read(line, is_cut)).collect();
+                    self.growth.note_line((node, self.cluster.now_ns), &text, !facts.is_empty());
                     facts.into_iter().for_each(|(fact, quoted)| self.take_fact(node, process, &fact, quoted));
                 }
                 Heard::End(process) if server.process == Some(process) => self.forget_stated_role(node),
