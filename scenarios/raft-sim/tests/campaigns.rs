@@ -169,7 +169,8 @@ fn a_livelock_fails_soon_and_shows_its_cycle_once() {
     describe(&project, "toil-endless-repeat-refuse", &format!("storm_after = 300\n{faults}"));
     let text = fuzz(&project, "--count 1", 3);
     assert_has(&text, "servers repeat the same work without progress…new requests are not carried out…| n1: 0.");
-    assert_eq!(["sends snapshot 7", "entry 8 is rejected"].map(|line| text.matches(line).count()), [1, 1], "{text}");
+    assert_has(&text, "sends snapshot 7\n    | n1: entry 8 is rejected\n");
+    assert_eq!(text.matches("| n1: ").count(), 2, "{text}");
 }
 
 #[test]
