@@ -160,8 +160,12 @@ impl Leader {
         let votes = |role: Option<MemberRole>| role.is_some_and(|role| role.votes_in(half));
         self.reached.clear();
         self.reached.extend(votes(self.own_role).then_some(own));
-        let voters = self.followers.iter().filter(|follower| votes(follower.role));
-        self.reached.extend(voters.map(|follower| of_follower(&follower.progress)));
+        // This runs for each reply, and a loop takes fewer instructions than `extend` with a filter.
+        for follower in &self.followers {
+            if votes(follower.role) {
+                self.reached.push(of_follower(&follower.progress));
+            }
+        }
         quorum::reached_by_majority(&mut self.reached)
     }
 
