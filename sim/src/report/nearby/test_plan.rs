@@ -15,7 +15,7 @@ use crate::tape::{AnyTape, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
 const FAILURES: u64 = 4;
 /// Each plan may cost so many times the cheap variations, and once more for each of its failures.
 const EFFORT: u64 = 3;
-/// Slow runs have few cheap variations, which may be very short. They count as at least this part of shrinking's budget.
+/// The few cheap variations of slow runs may be very short. They count as at least this part of shrinking's budget.
 const PARTS_OF_SHRINKING: u64 = 8;
 /// The server that is first to send so often mostly leads.
 const SENDS_OF_A_LEADER: u32 = 12;

@@ -93,7 +93,7 @@ impl<O: Observer> Simulator<O> {
         self.fail(Finding::NotConverged { problem: problem.boxed(), more });
     }
 
-    /// Servers have repeated the lines of `cycle` for `busy_ns`. That fails the run if it is still waiting for something.
+    /// Servers have repeated the lines of `cycle` for `busy_ns`. That fails the run if it still waits for something.
     pub(in crate::world) fn fail_with_livelock(&mut self, busy_ns: u64, cycle: &[String]) {
         let problem = match self.recovery.as_deref() {
             Some(Recovery { is_quiet: true, .. }) => self.find_lagging_server(),

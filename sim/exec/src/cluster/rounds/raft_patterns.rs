@@ -57,7 +57,7 @@ impl Rounds<'_> {
         (strike, ends_ns)
     }
 
-    /// One follower falls behind, and returns when another has gone. Of three servers, only the old leader can win then.
+    /// One follower falls behind, and returns when another has gone. Of three, only the old leader can win then.
     pub(super) fn add_comeback(&mut self, at_ns: u64) -> (Strike, u64) {
         let (timeout_ns, one) = (self.cluster.timeout.0, self.draw_server());
         let faults = self.take(takes_out_servers, Some(one));
