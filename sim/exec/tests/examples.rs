@@ -68,7 +68,6 @@ fn every_cluster_file_of_the_examples_starts_acknowledges_writes_and_repeats() {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// About one such seed in six shows the bug.
 #[test]
 #[ignore = "needs hashicorp-kv in PATH: see .ci/check"]
 fn a_held_winner_breaks_log_matching_in_hashicorp_raft() {

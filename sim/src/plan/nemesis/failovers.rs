@@ -92,12 +92,13 @@ impl Failovers {
 /// Changes the load and the threads around the failovers of the first `timeouts`, each way in half of the calls.
 fn vary(faults: &mut Vec<TimedFault>, (timeouts, timeout_ns): (u64, u64), hold: Option<Fault>, choice: &mut Choice) {
     let [has_tails, has_comebacks, has_lulls, has_holds] = [(); 4].map(|()| choice.chance_ppm(500_000));
-    let reigns = (0..timeouts).step_by(REIGN_IN_TIMEOUTS).map(|timeout| timeout * timeout_ns);
-    let first = faults.len() - reigns.clone().count();
-    for (place, at_ns) in (first..).zip(reigns) {
+    for at_ns in (0..timeouts).step_by(REIGN_IN_TIMEOUTS).map(|timeout| timeout * timeout_ns) {
         // A leader whose followers go instead has the longest log, and mostly leads again.
         if has_comebacks && choice.chance_ppm(500_000) {
-            faults[place].trigger.iter_mut().for_each(|trigger| trigger.aim = Aim::Followers);
+            let due = faults.iter_mut().filter(|timed| timed.at_ns == at_ns);
+            if let Some(trigger) = due.filter_map(|timed| timed.trigger.as_mut()).rfind(|it| it.aim == Aim::Leader) {
+                trigger.aim = Aim::Followers;
+            }
         }
         // It takes requests that it cannot commit.
         if has_tails {
