@@ -29,7 +29,7 @@ fn leave_behind(cluster: &mut Cluster, writes: usize, value: &[u8]) -> (u64, u64
 fn assert_catches_up(cluster: &mut Cluster, away: u64) {
     cluster.start_server(away);
     until("it has all keys", || cluster.status(away).is_some_and(|status| status["keys"] == 40));
-    assert!(cluster.log(away).contains("restored from the leader's snapshot"), "{}", cluster.all_logs());
+    until("it has restored a snapshot", || cluster.log(away).contains("restored from the leader's snapshot"));
 }
 
 #[test]
@@ -38,11 +38,13 @@ fn a_flipped_bit_in_the_leaders_snapshot_stops_nobody_and_the_file_is_replaced()
     cluster.start_servers(&[1, 2, 3]);
     let (leader, away) = leave_behind(&mut cluster, 400, &[b'v'; 50_000]);
     for name in files(&cluster, leader, "snapshot-") {
-        let file = File::options().write(true).open(cluster.data(leader).join(name)).expect("a snapshot");
-        file.write_all_at(b"w", file.metadata().expect("its size").len() / 2).expect("a write");
+        // The leader may be removing an older one.
+        let Ok(file) = File::options().write(true).open(cluster.data(leader).join(name)) else { continue };
+        // The first MiB may wait in the queue for the follower already. The rest is read only when that has answered.
+        file.write_all_at(b"w", file.metadata().expect("its size").len() * 99 / 100).expect("a write");
     }
     assert_catches_up(&mut cluster, away);
-    assert!(cluster.log(leader).contains("a snapshot is damaged, and is replaced"), "{}", cluster.log(leader));
+    until("the leader warns", || cluster.log(leader).contains("a snapshot is damaged, and is replaced"));
     cluster.stop(leader);
     cluster.start_server(leader);
     cluster.all_apply_the_same(&[1, 2, 3]);
