@@ -9,7 +9,7 @@ use crate::compat::single_nodes;
 use crate::plan::{
     AimedErrors, Failovers, HostRole, Nemesis, Pace, Plan, RareLoss, TimedFault, add_compound_crashes,
     add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies,
-    hasten, hold_of_next_tasks, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
+    hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
 };
 use crate::program::kind_of_data;
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
@@ -318,7 +318,7 @@ impl RunSource {
         let servers = plan.nodes.saturating_sub(self.subject.client_hosts);
         let Some(failovers) = Failovers::draw(&self.faults, servers, choice) else { return false };
         let may_hold = self.has_fault_points == Some(true) && self.holds_tasks(plan);
-        failovers.add_to(plan, timeout_ns, may_hold.then(|| hold_of_next_tasks(shortest_ns)), choice);
+        failovers.of_service(may_hold, shortest_ns, choice).add_to(plan, timeout_ns, choice);
         true
     }
 

@@ -42,6 +42,7 @@ mod udp;
 
 // ---- Tests from the builder. docs/scripts.md quotes some of them ----
 
+mod failovers;
 mod first_test;
 mod load;
 mod raft_facts;

@@ -332,9 +332,7 @@ impl Cluster {
         let timeouts_ns = (timeout_ns / 2, *timeout_ns);
         let mut plan = nemesis.draw(choice, machines, settings, timeouts_ns);
         if let Some(failovers) = failovers {
-            let (nodes, longest_ns, for_ns) = (NodeSet::all(1), timeout_ns / 4, *timeout_ns);
-            let hold = Fault::HoldThreads { nodes, one_in: 8, longest_ns, for_ns };
-            failovers.add_to(&mut plan, *timeout_ns, classes.contains(&FaultClass::Pause).then_some(hold), choice);
+            failovers.add_to(&mut plan, *timeout_ns, choice);
         }
 
         // Only facts show who leads.

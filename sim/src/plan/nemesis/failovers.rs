@@ -5,16 +5,20 @@
 //! services and real servers make too few runs to wait for it.
 
 use super::cuts::split;
-use crate::base::{Choice, Choices, NodeSet};
+use super::held_tasks::{longest_hold_ns, small};
+use crate::base::{Choice, HostSet, NodeSet};
 use crate::plan::{Fault, Plan, TimedFault, Trigger};
-use crate::schedule::{Aim, FaultClass, Injection, Moment, Shape};
+use crate::schedule::{Aim, Clients, Entry, FaultClass, Injection, Moment, MomentTrigger, Shape};
 
 /// How many of a million plans become such runs.
 const FAILOVER_RUN_PPM: u32 = 500_000;
 /// How many of a million other faults they keep.
 const KEPT_PPM: u32 = 125_000;
-/// How many of a million of them are [varied](vary).
-const VARIED_PPM: u32 = 333_333;
+/// In how many of a million such runs of a service clients give up early, and in how many tasks are held.
+const IMPATIENT_PPM: u32 = 250_000;
+const HELD_PPM: u32 = 500_000;
+/// So many tasks are held when a leader returns.
+const HOLDS: u32 = 16;
 /// In a longer run, the usual faults go on after so many timeouts.
 const MOST_TIMEOUTS: u64 = 200;
 /// A leader that was elected earlier, or has outlasted its fault, is hit after so many timeouts.
@@ -38,7 +42,14 @@ const OUTAGES: [(FaultClass, Outage); 6] = [
 
 /// The ways in which a run deposes its leaders.
 #[derive(Debug)]
-pub struct Failovers(Vec<Outage>);
+pub struct Failovers {
+    outages: Vec<Outage>,
+    /// Client hosts come after them.
+    servers: u8,
+    /// The longest hold of a task, if this run holds any.
+    hold_ns: Option<u64>,
+    has_impatient_clients: bool,
+}
 
 impl Failovers {
     /// `None` for a run of another kind. `classes` are the faults that the scenario allows.
@@ -47,18 +58,18 @@ impl Failovers {
         let is_on = |class| classes.contains(&class) && fixed.as_ref().is_none_or(|fixed| fixed.contains(&class));
         let outages: Vec<Outage> = OUTAGES.iter().filter(|(class, _)| is_on(*class)).map(|(_, make)| *make).collect();
         let is_possible = servers >= 3 && is_on(FaultClass::Ambush) && !outages.is_empty();
-        (is_possible && choice.chance_ppm(FAILOVER_RUN_PPM)).then_some(Self(outages))
+        let failovers = Self { outages, servers, hold_ns: None, has_impatient_clients: false };
+        (is_possible && choice.chance_ppm(FAILOVER_RUN_PPM)).then_some(failovers)
     }
 
-    /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout. `hold` is the fault that holds the
-    /// threads or tasks of a node, if the subject may have one.
-    pub fn add_to<Settings>(
-        &self,
-        plan: &mut Plan<Settings>,
-        timeout_ns: u64,
-        hold: Option<Fault>,
-        choice: &mut Choice,
-    ) {
+    /// Varies the clients, and the tasks if it `may_hold` them. Real servers have dense runs for that.
+    pub(crate) fn of_service(self, may_hold: bool, shortest_timeout_ns: u64, choice: &mut Choice) -> Self {
+        let hold_ns = (choice.chance_ppm(HELD_PPM) && may_hold).then(|| longest_hold_ns(shortest_timeout_ns));
+        Self { hold_ns, has_impatient_clients: choice.chance_ppm(IMPATIENT_PPM), ..self }
+    }
+
+    /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout.
+    pub fn add_to<Settings>(&self, plan: &mut Plan<Settings>, timeout_ns: u64, choice: &mut Choice) {
         let timeouts = (plan.duration_ns / timeout_ns).min(MOST_TIMEOUTS);
         let has_victims = |Injection { effect, .. }| effect.has_hosts() || effect.closes_links();
         plan.faults.retain(|timed| {
@@ -67,12 +78,28 @@ impl Failovers {
         });
 
         let (all, commit_ns) = (NodeSet::all(plan.groups()), 2 * (plan.network.latency_ns.1 + plan.disk.write_ns.1));
+        // A client that waits for its reply gives a leader without a quorum only one entry.
+        if self.has_impatient_clients
+            && let Clients::Closed { timeout_ns: patience_ns, .. } = &mut plan.clients
+        {
+            *patience_ns = (timeout_ns / 8).max(2 * commit_ns).min(*patience_ns);
+        }
+        let clients = HostSet::all(plan.nodes).difference(HostSet::all(self.servers));
         let mut depose = |at_ns, moment, nth, aim| {
             // The leader's first entries have reached nobody, some servers, or all.
             let latest_ns = *choice.pick(&[0, commit_ns, 2 * commit_ns, 4 * commit_ns, timeout_ns]);
-            let trigger = Some(Trigger { moment, nth, after_ns: choice.within((0, latest_ns)), aim });
+            let trigger = Trigger { moment, nth, after_ns: choice.within((0, latest_ns)), aim };
             let for_ns = choice.within((timeout_ns, 5 * timeout_ns / 2));
-            plan.faults.push(TimedFault { at_ns, trigger, fault: choice.pick(&self.0)(NodeSet::all(1), all, for_ns) });
+            let fault = choice.pick(&self.outages)(NodeSet::all(1), all, for_ns);
+            plan.faults.push(sparing(TimedFault { at_ns, trigger: Some(trigger), fault }, clients));
+            // A task that has seen its server lead goes on when that has heard from its successor.
+            if let Some(each_ns) = self.hold_ns {
+                let after_ns = trigger.after_ns + for_ns - choice.within((0, each_ns));
+                // If the first task of each step were always held too, the successor's message could overtake nothing.
+                let (polls, after) = (u64::MAX << choice.below(2), small(choice));
+                let fault = Fault::HoldTasks { nodes: NodeSet::all(1), polls, after, each_ns, times: HOLDS };
+                plan.faults.push(TimedFault { at_ns, trigger: Some(Trigger { after_ns, ..trigger }), fault });
+            }
         };
         for nth in 1..=timeouts as u32 / 2 {
             depose(0, Moment::LeaderElected, nth, Aim::There);
@@ -82,41 +109,15 @@ impl Failovers {
         for (timeout, moment) in (0..timeouts).step_by(REIGN_IN_TIMEOUTS).zip(moments) {
             depose(timeout * timeout_ns, moment, 1, Aim::Leader);
         }
-        let own = &mut Choices::new(choice.clone().below(u64::MAX)).plan();
-        if own.chance_ppm(VARIED_PPM) {
-            vary(&mut plan.faults, (timeouts, timeout_ns), hold, own);
-        }
     }
 }
 
-/// Changes the load and the threads around the failovers of the first `timeouts`, each way in half of the calls.
-fn vary(faults: &mut Vec<TimedFault>, (timeouts, timeout_ns): (u64, u64), hold: Option<Fault>, choice: &mut Choice) {
-    let [has_tails, has_comebacks, has_lulls, has_holds] = [(); 4].map(|()| choice.chance_ppm(500_000));
-    for at_ns in (0..timeouts).step_by(REIGN_IN_TIMEOUTS).map(|timeout| timeout * timeout_ns) {
-        // A leader whose followers go instead has the longest log, and mostly leads again.
-        if has_comebacks && choice.chance_ppm(500_000) {
-            let due = faults.iter_mut().filter(|timed| timed.at_ns == at_ns);
-            if let Some(trigger) = due.filter_map(|timed| timed.trigger.as_mut()).rfind(|it| it.aim == Aim::Leader) {
-                trigger.aim = Aim::Followers;
-            }
+/// Lets the `clients` reach a leader that is isolated, or cut off in one direction, so that its log grows.
+fn sparing(timed: TimedFault, clients: HostSet) -> TimedFault {
+    match (timed.fault, timed.entry_alone()) {
+        (Fault::Cut { .. } | Fault::OneWayPartition { .. }, Some(Entry::OnMoment(trigger, fault))) => {
+            TimedFault::of(timed.at_ns, Entry::OnMoment(MomentTrigger { spared: clients, ..trigger }, fault))
         }
-        // It takes requests that it cannot commit.
-        if has_tails {
-            faults.push(TimedFault::at(at_ns, Fault::Burst { think_ns: timeout_ns / 32, for_ns: timeout_ns }));
-        }
-    }
-    for nth in 1..=timeouts as u32 / 2 {
-        let mut at_win = |after_ns, aim, fault| {
-            let trigger = Some(Trigger { moment: Moment::LeaderElected, nth, after_ns, aim });
-            faults.push(TimedFault { at_ns: 0, trigger, fault });
-        };
-        // The old leader is among the followers, and is about to hear from its successor.
-        if let Some(hold) = hold.filter(|_| has_holds) {
-            at_win(0, *choice.pick(&[Aim::There, Aim::Followers, Aim::Followers]), hold);
-        }
-        // It then catches up without new entries.
-        if has_lulls && choice.chance_ppm(333_333) {
-            at_win(choice.within((0, timeout_ns / 2)), Aim::Named, Fault::Lull { for_ns: 2 * timeout_ns });
-        }
+        _ => timed,
     }
 }

@@ -28,12 +28,6 @@ pub(super) fn longest_hold_ns(shortest_timeout_ns: u64) -> u64 {
     shortest_timeout_ns.min(LONGEST_NS) / 4
 }
 
-/// Holds the next few tasks of the node that a trigger will choose.
-pub(crate) fn hold_of_next_tasks(shortest_timeout_ns: u64) -> Fault {
-    let each_ns = longest_hold_ns(shortest_timeout_ns);
-    Fault::HoldTasks { nodes: NodeSet::all(1), polls: u64::MAX, after: 1, each_ns, times: 4 }
-}
-
 /// Some races need one rare delay and nothing else, others a delay at a rare moment. So the number of holds varies from one in a
 /// run to thousands.
 pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeout_ns: u64, choice: &mut Choice) {

@@ -26,7 +26,7 @@ pub(crate) use aimed_errors::AimedErrors;
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
 pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
-pub(crate) use held_tasks::{add_first_hold, add_held_tasks, hold_of_next_tasks, vary_held_tasks};
+pub(crate) use held_tasks::{add_first_hold, add_held_tasks, vary_held_tasks};
 pub(crate) use holds::add_holds;
 pub(crate) use long_runs::lengthen;
 use operations::{draw_members, draw_operations};
