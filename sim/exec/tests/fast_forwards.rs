@@ -11,9 +11,9 @@ use crate::servers::edited;
 
 const MS: u64 = 1_000_000;
 
-/// A pause of `nodes` and a wait for `milestone` begin at 200 ms, and are planned for a second. Returns for how many
-/// ms the pause lasts. n1 has the data, and n2 redirects to it.
-fn paused_ms(servers: u8, nodes: NodeSet, milestone: Milestone) -> u64 {
+/// A pause of `nodes` and a wait for `milestone` begin at 200 ms, and are planned for a second. The plan ends at
+/// 1,300 ms. n1 has the data, and n2 redirects to it.
+fn run(servers: u8, nodes: NodeSet, milestone: Milestone) -> World<Server> {
     let faults = [
         Fault::Pause { nodes, for_ns: 1_000 * MS },
         Fault::fast_forward(milestone, 1_000 * MS),
@@ -31,6 +31,12 @@ fn paused_ms(servers: u8, nodes: NodeSet, milestone: Milestone) -> u64 {
     let mut world = World::<Server>::recording(plan, 1).expect("the plan is valid");
     finish(&mut world);
     assert_eq!(world.failure(), None);
+    world
+}
+
+/// For how many ms the pause of that [`run`] lasts.
+fn paused_ms(servers: u8, nodes: NodeSet, milestone: Milestone) -> u64 {
+    let world = run(servers, nodes, milestone);
     let end = world.records().iter().find(|record| matches!(record.what, What::FaultEnds { .. })).expect("it ends");
     assert_eq!(world.now_ns(), end.at_ns + 100 * MS, "the rest of the plan keeps its length");
     end.at_ns / MS - 200
@@ -49,4 +55,14 @@ fn a_fault_ends_early_only_if_the_milestone_is_reached() {
     // Clients do not ask n3.
     assert!(paused_ms(3, n3, Milestone::Recovery) < 600);
     assert_eq!(paused_ms(2, n2, Milestone::Recovery), 1_000);
+}
+
+#[test]
+fn the_plan_ends_if_a_required_write_does_not_come() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let [n1, n2] = [1, 2].map(NodeSet);
+    assert!(paused_ms(2, n2, Milestone::RequiredWrite) < 600);
+    assert_eq!(run(2, n1, Milestone::RequiredWrite).now_ns(), 1_200 * MS);
 }

@@ -4,6 +4,9 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use sim::Scenario;
+use sim::faults::{Fault, Milestone, TimedFault};
+use sim::plan::Plan;
+use sim::run::{World, finish};
 use sim_exec::Server;
 
 use crate::servers::{folder, run_command};
@@ -84,6 +87,28 @@ fn a_server_must_catch_up_within_the_bound() {
             checker
         );
     }
+}
+
+/// n1 loops for three seconds. That is longer than the bound of the recovery, and shorter than the plan.
+#[test]
+fn the_rest_of_the_plan_does_not_hide_a_server_that_stays_behind() {
+    const MS: u64 = 1_000_000;
+    if !sim_exec::is_available() {
+        return;
+    }
+    let script = "(for i in $(seq 30); do echo tries again; sleep 0.1; done; echo raft-fact: snapshot index=2 :end) & \
+                  echo raft-fact: applied index={id} :end";
+    let failure = |wait_ns| {
+        let faults = vec![TimedFault::at(100 * MS, Fault::fast_forward(Milestone::CaughtUp, wait_ns))];
+        let plan = cluster("raft.catch_up = true", script).expect("the file is valid").plan(1);
+        let mut world =
+            World::<Server>::recording(Plan { faults, duration_ns: 5_000 * MS, ..plan }, 1).expect("a plan");
+        finish(&mut world);
+        world.failure().map(|failure| failure.detail.clone())
+    };
+    assert_eq!(failure(4_000 * MS), None);
+    let detail = failure(100 * MS).expect("the faults end after the wait");
+    assert!(detail.contains("n1 stays at index 1") && detail.contains("times like n1: tries again"), "{detail}");
 }
 
 #[test]

@@ -136,6 +136,9 @@ impl Injection {
             }
             Effect::FreezeClock => [format!("clocks of {hosts} stopped"), lasting],
             Effect::Reseed { .. } => ["other random numbers from here on".to_owned(), String::new()],
+            Effect::FastForward { at: Milestone::RequiredWrite } => {
+                ["a wait for an acknowledged write, without which the faults end".to_owned(), lasting]
+            }
             Effect::FastForward { at } => [format!("a wait that ends early after {}", at.in_words()), lasting],
             Effect::MeasureGrowth => ["memory and disks must level off".to_owned(), String::new()],
         }
@@ -181,7 +184,7 @@ impl Milestone {
         match self {
             Self::Call => "the awaited call",
             Self::Sync => "a sync",
-            Self::Write => "an acknowledged write",
+            Self::Write | Self::RequiredWrite => "an acknowledged write",
             Self::Compaction => "a compaction",
             Self::Recovery => "a recovery",
             Self::CaughtUp => "all servers have caught up",

@@ -64,7 +64,7 @@ pub(super) fn note(fact: Fact, Machine { cluster, node, .. }: Machine<'_>) {
             };
             match milestone {
                 Milestone::Sync => matches!(fact, Fact::Syncs),
-                Milestone::Write => progress.has_written,
+                Milestone::Write | Milestone::RequiredWrite => progress.has_written,
                 Milestone::Compaction => 2 * progress.tidied.len() >= cluster.nodes.into(),
                 Milestone::Recovery => {
                     progress.has_written && (cluster.workload.served_by == ServedBy::Leader || have_all_served())

@@ -2,6 +2,9 @@
 //! load, and no plan knows how long an election or a recovery takes.
 //!
 //! Only the plan skips: its later faults and bursts, and the ends of those in force, come earlier. No clock changes.
+//!
+//! If a required milestone does not come, the faults end, and the recovery phase decides. The next fault, or the next
+//! entry, often ends a stall that would otherwise last for ever.
 
 use crate::base::in_ms;
 use crate::context::RunContext;
@@ -13,6 +16,8 @@ use crate::world::{Event, Observer, Simulator};
 pub(crate) struct FastForward {
     /// What the latest step of this kind waits for, and until when.
     awaited: Option<(Milestone, u64)>,
+    /// While a required milestone is awaited: how much earlier the faults end without it.
+    withheld_ns: u64,
     /// When the plan has skipped ahead, and how far in all until then.
     pub(crate) skips: Vec<(u64, u64)>,
 }
@@ -27,8 +32,24 @@ impl FastForward {
 impl<O: Observer> Simulator<O> {
     /// `number` is that of the entry.
     pub(super) fn await_milestone(&mut self, number: usize, milestone: Milestone, for_ns: u64) {
-        self.fast_forward.awaited = Some((milestone, self.cluster.now_ns.saturating_add(for_ns)));
+        let until_ns = self.cluster.now_ns.saturating_add(for_ns);
+        self.fast_forward.awaited = Some((milestone, until_ns));
+        self.ends_ns += std::mem::take(&mut self.fast_forward.withheld_ns);
+        let is_required = milestone == Milestone::RequiredWrite
+            || milestone == Milestone::CaughtUp && self.cluster.subject.options.catches_up_when_idle;
+        if is_required && for_ns > 0 {
+            self.fast_forward.withheld_ns = self.ends_ns.saturating_sub(until_ns);
+            self.ends_ns -= self.fast_forward.withheld_ns;
+        }
         RunContext::with(|context| context.milestone = Some((number, milestone)));
+    }
+
+    /// Called in the event that ends the faults.
+    pub(crate) fn note_missed_milestone(&mut self) {
+        if let FastForward { awaited: Some((milestone, _)), withheld_ns: 1.., .. } = self.fast_forward {
+            let why = if milestone == Milestone::CaughtUp { "A SERVER STAYS BEHIND" } else { "NO WRITE SUCCEEDS" };
+            self.trace.turning_point(|| format!("{why}: the faults end early"));
+        }
     }
 
     /// Called after each step of a machine. `has_called` is true if it has made the call that a fault waits for.
@@ -53,6 +74,7 @@ impl<O: Observer> Simulator<O> {
                 matches!(event, FaultStarts { .. } | FaultEnds { .. } | NodeRestarts { .. } | ClientWakes { .. });
             self.queue.push(if is_planned { at_ns.max(until_ns) - by_ns } else { at_ns }, event);
         }
+        self.ends_ns += std::mem::take(&mut self.fast_forward.withheld_ns);
         self.ends_ns = self.ends_ns.max(until_ns + 1) - by_ns;
         self.fast_forward.skips.push((now_ns, self.fast_forward.skipped_ns() + by_ns));
         self.trace.remark(|| format!("the plan skips {}, after {}", in_ms(by_ns), milestone.in_words()));

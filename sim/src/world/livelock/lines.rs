@@ -65,7 +65,7 @@ impl Lines {
     /// Further lines for a report.
     pub(super) fn most_frequent(&self) -> String {
         let kinds = self.all.most_frequent(SHOWN_FREQUENT);
-        let head = if kinds.is_empty() { "\nIts servers repeat no line." } else { "\nIts most frequent lines:" };
+        let head = if kinds.is_empty() { "\nThe servers repeat no line." } else { "\nThe most frequent lines:" };
         kinds.iter().fold(head.to_owned(), |text, kind| format!("{text}\n| {} times like {}", kind.count, kind.text))
     }
 }

@@ -70,6 +70,11 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Further lines for a report of real servers. They show a loop that is too slow to fill the bucket.
+    pub(super) fn most_frequent_lines(&self) -> String {
+        self.growth.livelock.as_ref().map(|livelock| livelock.lines.most_frequent()).unwrap_or_default()
+    }
+
     fn packets_and_syncs(&self) -> u64 {
         self.deliveries + RunContext::with(|context| context.syncs)
     }

@@ -89,7 +89,7 @@ impl<O: Observer> Simulator<O> {
 
     pub(super) fn fail_to_catch_up(&mut self, adapter: &dyn AnyAdapter, problem: Finding) {
         let (bound, tasks) = (self.bound_in_words(), self.tasks_in_words(adapter, HostSet::NONE));
-        let more = format!("\nThat is still so after {bound} without faults.{tasks}");
+        let more = format!("\nThat is still so after {bound} without faults.{}{tasks}", self.most_frequent_lines());
         self.fail(Finding::NotConverged { problem: problem.boxed(), more });
     }
 

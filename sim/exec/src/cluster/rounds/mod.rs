@@ -110,6 +110,7 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
     let mut rounds = Rounds {
         cluster: &cluster,
         skips,
+        ends_ns: plan.duration_ns,
         think_ns,
         request_ns: 4 * latency_ns + write_ns + think_ns / 2 + u64::from(count) * WORK_NS,
         most_requests: (most_requests * requests / REQUESTS).max(2),
@@ -122,10 +123,10 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
         choice,
     };
     let mut at_ns = from_ns;
-    while at_ns < plan.duration_ns && (keeps_length || rounds.requests_left > 0) {
+    while at_ns < rounds.ends_ns && (keeps_length || rounds.requests_left > 0) {
         at_ns = rounds.add(at_ns);
     }
-    let ends_ns = at_ns.min(plan.duration_ns);
+    let ends_ns = at_ns.min(rounds.ends_ns);
     rounds.faults.retain(|timed| timed.at_ns < ends_ns);
     (plan.faults, plan.duration_ns) = (rounds.faults, ends_ns);
 }
@@ -146,6 +147,8 @@ struct Rounds<'a> {
     cluster: &'a Description,
     /// True if waits end at their milestones.
     skips: bool,
+    /// The latest end of the plan.
+    ends_ns: u64,
     /// The longest pause of a client in a burst.
     think_ns: u64,
     /// About how long a request takes with its pause.

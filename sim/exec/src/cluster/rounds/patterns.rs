@@ -80,7 +80,8 @@ impl Rounds<'_> {
         } else if (!self.skips || !self.is_outage(&strike)) && self.choice.below(8) == 0 {
             self.choice.within((strike.aimed_ns, ends_ns))
         } else if self.skips {
-            self.wait_with_requests(Milestone::Recovery, ends_ns + strike.burst_ns, RECOVERY_IN_TIMEOUTS)
+            let at_ns = self.wait_with_requests(Milestone::Recovery, ends_ns + strike.burst_ns, RECOVERY_IN_TIMEOUTS);
+            if self.cluster.raft.is_some() && self.is_outage(&strike) { self.require_write(at_ns) } else { at_ns }
         } else {
             ends_ns + self.choice.within((0, 2 * self.cluster.timeout.0))
         }

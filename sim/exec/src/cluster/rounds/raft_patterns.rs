@@ -9,6 +9,17 @@ use crate::cluster::dense_settings::draw_size;
 
 /// The longest wait for a server that catches up while clients are idle.
 const CATCH_UP_IN_TIMEOUTS: u64 = 16;
+/// A Raft that acknowledges no write for so long after an outage gets no further faults.
+const STALL_IN_TIMEOUTS: u64 = 2 * ELECTION_IN_TIMEOUTS;
+
+impl Rounds<'_> {
+    /// Keeps a stall for the recovery phase. A restart, or another leader, would end most stalls of a Raft.
+    pub(super) fn require_write(&mut self, at_ns: u64) -> u64 {
+        // Nearly all of this wait is skipped, so it takes the place of no round.
+        self.ends_ns += STALL_IN_TIMEOUTS * self.cluster.timeout.0;
+        self.wait_with_requests(Milestone::RequiredWrite, at_ns, STALL_IN_TIMEOUTS)
+    }
+}
 
 /// Each returns its last strike, and when that is over.
 impl Rounds<'_> {
