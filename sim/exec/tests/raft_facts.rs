@@ -107,6 +107,7 @@ fn the_rest_of_the_plan_does_not_hide_a_server_that_stays_behind() {
         world.failure().map(|failure| failure.detail.clone())
     };
     assert_eq!(failure(4_000 * MS), None);
+    assert_eq!(failure(2_500 * MS), None, "it catches up in the recovery phase");
     let detail = failure(100 * MS).expect("the faults end after the wait");
     assert!(detail.contains("n1 stays at index 1") && detail.contains("times like n1: tries again"), "{detail}");
 }

@@ -201,8 +201,9 @@ impl Test {
         self
     }
 
-    /// Adds the host `workload`, which puts and gets values at random: up to four at a time, and in some runs without
-    /// a script up to 64. What it sees must be linearizable, and after the faults its requests must succeed.
+    /// Adds the host `workload`, which puts and gets values at random. It has up to four clients, and in some runs
+    /// without a script up to 64. A client that gives up on a call begins its next one, while the first goes on. What
+    /// clients see must be linearizable, and after the faults their requests must succeed.
     ///
     /// `connect` makes your client, and again after a crash of this host. Keys and values are decimal numbers, and no value is
     /// written twice. Each call must end, so it needs a timeout. An error means that the outcome is unknown. A key without a value is

@@ -449,6 +449,7 @@ findings! {
         RefusesOneKind { more: Lines }
             "the service is stalled after the faults: the nodes refuse one kind of command for good{more}",
         KeepsFailing { more: Lines } "requests keep failing without any fault{more}",
+        StalledBetweenRounds {} "the faults have ended early, since the cluster was slow to recover from one",
         NotConverged { problem: Part, more: Lines } "the cluster does not recover from the faults: {problem}{more}",
         LagsWhenIdle { node: Host, applied: Number, other: Host, index: Index }
             "without new requests, {node} stays at index {applied}, although {other} has applied {index}",

@@ -80,6 +80,7 @@ impl Judged {
         let mut totals = world.totals();
         totals.features.advice = world.observer.advice(seed);
         totals.features.advice.extend(world.advice_on_repeated_work(seed));
+        totals.features.advice.extend(world.advice_on_missed_milestone(seed));
         totals.features.raft_facts.iter_mut().for_each(|counts| counts.name_seed(seed));
         totals.features.evidence.runs_in_part =
             (world.observer.has_missed_entries() && world.failure().is_none()).into();

@@ -41,6 +41,9 @@ impl fmt::Display for Advice {
         if self.code == Code::RepeatedWork.name() {
             return write!(f, "If that work is normal, raise storm_after");
         }
+        if self.code == Code::StalledBetweenRounds.name() {
+            return write!(f, "If that happens in many runs, raise timeout");
+        }
         let or_calm = if checker == "calm" { ", or with `CALM` in `CHECKERS`" } else { "" };
         write!(f, "That can cost only time. With `Rules::strict`{or_calm}, it fails the run")
     }

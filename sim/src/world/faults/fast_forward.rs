@@ -8,7 +8,9 @@
 
 use crate::base::in_ms;
 use crate::context::RunContext;
+use crate::findings::Finding;
 use crate::schedule::Milestone;
+use crate::trace::advice::Advice;
 use crate::world::{Event, Observer, Simulator};
 
 /// Times are in ns since the start of the run.
@@ -18,6 +20,7 @@ pub(crate) struct FastForward {
     awaited: Option<(Milestone, u64)>,
     /// While a required milestone is awaited: how much earlier the faults end without it.
     withheld_ns: u64,
+    has_ended_faults: bool,
     /// When the plan has skipped ahead, and how far in all until then.
     pub(crate) skips: Vec<(u64, u64)>,
 }
@@ -44,9 +47,18 @@ impl<O: Observer> Simulator<O> {
         RunContext::with(|context| context.milestone = Some((number, milestone)));
     }
 
+    /// The warning of a run that has passed with only a part of its faults.
+    pub(crate) fn advice_on_missed_milestone(&self, seed: u64) -> Option<Advice> {
+        let is_due = self.fast_forward.has_ended_faults && self.failure.is_none();
+        is_due.then(|| Advice::of(&Finding::StalledBetweenRounds {}, seed))
+    }
+
     /// Called in the event that ends the faults.
     pub(crate) fn note_missed_milestone(&mut self) {
-        if let FastForward { awaited: Some((milestone, _)), withheld_ns: 1.., .. } = self.fast_forward {
+        if let FastForward { awaited: Some((milestone, until_ns)), withheld_ns: 1.., .. } = self.fast_forward
+            && until_ns <= self.cluster.now_ns
+        {
+            self.fast_forward.has_ended_faults = true;
             let why = if milestone == Milestone::CaughtUp { "A SERVER STAYS BEHIND" } else { "NO WRITE SUCCEEDS" };
             self.trace.turning_point(|| format!("{why}: the faults end early"));
         }
