@@ -10,6 +10,7 @@ use std::sync::Arc;
 use sim::net::{TcpListener, TcpStream};
 use sim::run::run_plan;
 use sim::script::Error;
+use sim::tape::Variations;
 use sim::{Tape, Test};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{Mutex, mpsc};
@@ -57,6 +58,23 @@ fn the_tape_of_a_race_fails_after_further_locks_and_passes_after_the_fix() {
         assert!(catch_unwind(|| booking(times, false).check_tape(&tape)).is_err(), "{times}");
     }
     booking(1, true).check_tape(&tape);
+}
+
+/// Fails for one random number in 64, which comes after so many `unrelated` ones.
+fn gambling(unrelated: u8) -> Test {
+    Test::new().client("app", async move |_| {
+        let numbers: Vec<u32> = (0..=unrelated).map(|_| rand_09::random()).collect();
+        assert!(!numbers[usize::from(unrelated)].is_multiple_of(64), "it loses");
+        Ok(())
+    })
+}
+
+#[test]
+fn the_counts_of_a_tape_do_not_rely_on_its_random_numbers() {
+    let tape = shrunk_tape(|| gambling(0));
+    let Variations { tried, failed, .. } = Variations::read(&tape).expect("a tape").expect("counts");
+    assert!(failed > 0 && 16 * failed < tried, "{failed} of {tried}");
+    assert!(catch_unwind(|| gambling(1).check_tape(&tape)).is_err());
 }
 
 /// A store that acknowledges a write once it is in a queue. Requests and replies are lines.

@@ -69,6 +69,8 @@ pub(crate) struct Results {
     pub(crate) runs: u64,
     events: u64,
     pub(super) work: u64,
+    /// True if a tape will store the counts. They then take a [lucky](Attempt::is_lucky) failure for a clean run.
+    are_evidence: bool,
 }
 
 /// What runs have given their checkers to check.
@@ -118,7 +120,7 @@ impl Search<'_> {
         };
         let wants_more = |so_far: &Results| so_far.counts.failed < ENOUGH_FAILURES && is_affordable(so_far);
         let is_first = |so_far: &Results| wants_more(so_far) && is_cheap(tape, so_far.runs, so_far.events);
-        let own = self.run(tape, None, Results::default(), &is_first);
+        let own = self.run(tape, None, Results { are_evidence: true, ..Results::default() }, &is_first);
         let is_cheap_test = |needed: u64| is_cheap(tape, needed - 1, own.events / own.runs * (needed - 1));
         let has_better = own.runs > 0 && !own.counts.needed().is_some_and(is_cheap_test) && (self.may_go_on)();
         if let Some(test) = has_better.then(|| test_plan::choose(self, tape, offered, &own)).flatten() {
@@ -207,6 +209,9 @@ pub(super) struct Attempt {
     pub(super) passes: u32,
     /// True if the run, or a part of its history, was not checked.
     is_undecided: bool,
+    /// True if the nodes have drawn the random numbers of the tape's own run. An edit that draws one more changes all
+    /// later ones, so a failure here does not show that the test would stay red.
+    is_lucky: bool,
     served: Served,
 }
 
@@ -228,6 +233,7 @@ pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> O
     let failed_ns = failure.as_ref().map_or(u64::MAX, |it| world.take_recording().plan_ns_after(it.virtual_ms));
     let passes = failed_ns.saturating_sub(start).div_ceil(end - start).clamp(1, repeats.into()) as u32;
     let events = world.events() + tape.decisions.values.len() as u64;
+    let is_lucky = variation.has_seed_of(tape) && (tape.subject().platform.is_service || world.has_drawn());
     Some(Attempt {
         variation,
         events,
@@ -235,6 +241,7 @@ pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> O
         failure,
         passes,
         is_undecided,
+        is_lucky,
         served: Served::of(&world, tape),
     })
 }
@@ -242,7 +249,9 @@ pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> O
 impl Results {
     fn add(&mut self, tape: &AnyTape, attempt: Option<Attempt>, is_known: &dyn Fn(&Failure) -> bool) {
         self.runs += 1;
-        let Some(Attempt { variation, events, work, failure, is_undecided, served, .. }) = attempt else { return };
+        let Some(Attempt { variation, events, work, failure, is_undecided, is_lucky, served, .. }) = attempt else {
+            return;
+        };
         self.served.add(served);
         (self.events, self.work) = (self.events + events, self.work + work);
         match failure {
@@ -250,7 +259,7 @@ impl Results {
             None => self.counts.tried += 1,
             Some(failure) if failure.has_signature(&tape.expects) => {
                 self.counts.tried += 1;
-                self.counts.failed += 1;
+                self.counts.failed += u64::from(!(is_lucky && self.are_evidence));
                 self.nearby.get_or_insert(Nearby { failure, variation });
             }
             Some(failure) if is_known(&failure) => self.known += 1,

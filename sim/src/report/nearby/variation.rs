@@ -177,6 +177,10 @@ impl Variation {
         AnyTape { seed: self.seed, plan, decisions, ..original.clone() }
     }
 
+    pub(super) fn has_seed_of(&self, tape: &AnyTape) -> bool {
+        self.seed == tape.seed
+    }
+
     /// True if no message is lost, and no deadline ignored, only because the tape does not name it.
     pub(super) fn withholds_nothing(&self) -> bool {
         self.decisions.otherwise != Otherwise::Nothing || self.leeway.deadlines && self.leeway.kinds == u64::MAX
