@@ -89,6 +89,19 @@ fn a_server_must_catch_up_within_the_bound() {
     }
 }
 
+/// n1 needs three times the bound, but advances within each.
+#[test]
+fn a_server_may_catch_up_slowly() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for (index, checker) in [("$i", ""), ("1", "liveness")] {
+        let slowly = format!("for i in 1 2 3 4 5 20; do sleep 1; echo raft-fact: snapshot index={index} :end; done");
+        let script = format!("({slowly}) & echo raft-fact: applied index=$((20 * {{id}} - 20)) :end");
+        assert_eq!(verdict("raft.catch_up = true", &script), checker);
+    }
+}
+
 /// n1 loops for three seconds. That is longer than the bound of the recovery, and shorter than the plan.
 #[test]
 fn the_rest_of_the_plan_does_not_hide_a_server_that_stays_behind() {

@@ -98,8 +98,7 @@ impl Ledger<'_> {
 fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool, all: &mut Conclusion) {
     const NOT_ASKED: &str =
         "servers state facts of Raft. With raft = \"facts\" in the file, faults aim at their leader";
-    const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested. \
-        A `Test` has that phase with a workload, or with `eventually`";
+    const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested";
     let settings = scenario.plan(0).settings;
     let SubjectInfo { options, platform, .. } = *settings.subject;
     if !options.has_raft_facts {
@@ -112,6 +111,9 @@ fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool
     };
     let how = match platform.has_kernel {
         _ if counts.facts > 0 && is_replay => return all.warnings.push(why.to_owned()),
+        false if counts.why_untested(&patterns).is_none() => {
+            ". A `Test` has that phase with a workload, or with `eventually`"
+        }
         _ if counts.facts > 0 || counts.has_unreadable() => "",
         true => ".\nA server must flush its lines to standard output, standard error or raft.log_file",
         false => ".\nLines must go through `tracing` or `log` above the level trace, to no logger of yours",

@@ -238,6 +238,8 @@ impl<O: Observer> Simulator<O> {
         if *is_quiet {
             if self.find_lagging_server().is_none() {
                 self.ends_ns = self.cluster.now_ns + 1;
+            } else if self.take_advance() {
+                self.restart_bound(0);
             }
             return;
         }

@@ -17,6 +17,8 @@ struct Group {
     reached: LiteMap<NodeId, u64>,
     /// The servers whose index is that of an earlier process.
     restarted: HostSet,
+    /// The highest index that each has reached since the faults ended.
+    highest: LiteMap<NodeId, u64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -24,6 +26,7 @@ pub(super) struct CatchUp {
     groups: LiteMap<Option<String>, Group>,
     /// The servers that must catch up. `None` until the faults end.
     servers: Option<HostSet>,
+    has_advanced: bool,
 }
 
 impl CatchUp {
@@ -42,6 +45,10 @@ impl CatchUp {
             group.restarted = group.restarted.without(node);
             if fact.kind == Kind::Applied && self.servers.is_none() {
                 group.goal = group.goal.max(Some((index, node)));
+            } else if let (Some(_), Some((goal, _))) = (self.servers, group.goal) {
+                let highest = group.highest.entry(node).or_default();
+                self.has_advanced |= *highest < index.min(goal);
+                *highest = index.max(*highest);
             }
         }
     }
@@ -65,6 +72,11 @@ impl<O: Observer> Simulator<O> {
         self.find_lagging_server().is_some()
     }
 
+    /// True if a server has come closer to the goal than ever since the faults ended. It is true once for each advance.
+    pub(in crate::world) fn take_advance(&mut self) -> bool {
+        self.stated.as_mut().is_some_and(|stated| std::mem::take(&mut stated.catch_up.has_advanced))
+    }
+
     /// True if all servers of each group have stated the same index.
     pub(in crate::world) fn have_servers_caught_up(&self) -> bool {
         let is_level = |group: &Group| group.reached.values().min() == group.reached.values().max();
@@ -72,7 +84,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     pub(in crate::world) fn find_lagging_server(&self) -> Option<Finding> {
-        let CatchUp { groups, servers } = &self.stated.as_ref()?.catch_up;
+        let CatchUp { groups, servers, .. } = &self.stated.as_ref()?.catch_up;
         groups.values().find_map(|Group { goal, reached, .. }| {
             let ((index, other), servers) = ((*goal)?, (*servers)?);
             let (&node, &applied) = reached.iter().find(|(node, own)| servers.contains(**node) && **own < index)?;
