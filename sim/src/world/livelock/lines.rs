@@ -8,7 +8,8 @@ use crate::base::{Fingerprint, NodeId, sort_by_key};
 
 /// With so many kinds of lines, the rare ones are forgotten.
 const MOST_KINDS: usize = 1_000;
-const KEPT_CHARS: usize = 200;
+/// Lines are compared whole, and quoted up to here.
+const QUOTED_CHARS: usize = 200;
 /// A line keeps coming if it has come so often.
 const LEAST_REPEATS: u64 = 10;
 /// A report has at most so many lines of a cycle, or so many of the most frequent ones.
@@ -42,8 +43,7 @@ struct Kind {
 impl Lines {
     /// A line without `at_ns` never counts up.
     pub(super) fn add(&mut self, node: NodeId, text: &str, at_ns: Option<u64>) {
-        let text = text.chars().take(KEPT_CHARS).map(|one| if one.is_control() { ' ' } else { one });
-        let text: String = format!("{node}: ").chars().chain(text).collect();
+        let text = format!("{node}: {text}");
         self.count += 1;
         let is_known = self.all.add(&without_numbers(&text, |_| true), self.count, &text) > 1;
         let is_new = self.recent.add(&without_numbers(&text, is_time), self.count, &text) == 1;
@@ -65,7 +65,10 @@ impl Lines {
     /// Further lines for a report.
     pub(super) fn most_frequent(&self) -> String {
         let kinds = self.all.most_frequent(SHOWN_FREQUENT);
-        let head = if kinds.is_empty() { "\nThe servers repeat no line." } else { "\nThe most frequent lines:" };
+        let head = match kinds.is_empty() {
+            true => "\nThe servers repeat no line.",
+            false => "\nThe most frequent lines of all servers together:",
+        };
         kinds.iter().fold(head.to_owned(), |text, kind| format!("{text}\n| {} times like {}", kind.count, kind.text))
     }
 }
@@ -83,7 +86,8 @@ impl Kinds {
         }
         let kind = self.0.entry(Fingerprint::of(key)).or_default();
         (kind.count, kind.number) = (kind.count + 1, number);
-        text.clone_into(&mut kind.text);
+        kind.text.clear();
+        kind.text.extend(text.chars().take(QUOTED_CHARS).map(|one| if one.is_control() { ' ' } else { one }));
         kind.count
     }
 
@@ -99,7 +103,8 @@ impl Kinds {
 /// True for a number such as `08:00:01`, `1.250` or `1800000000`.
 fn is_time(number: &str) -> bool {
     let has_milliseconds = number.rsplit_once('.').is_some_and(|(_, fraction)| fraction.len() >= 3);
-    number.len() >= DIGITS_OF_A_TIME || number.contains(':') || has_milliseconds
+    let is_since_1970 = number.len() >= DIGITS_OF_A_TIME && !number.starts_with('0');
+    is_since_1970 || number.matches(':').count() >= 2 || has_milliseconds
 }
 
 /// `text` without the numbers that are ignored. A number may have dots, colons and commas between its digits.
@@ -140,6 +145,18 @@ mod tests {
         let lines = lines_of(50, |n| vec![format!("replays entry {n}."), format!("at 3.{n} %, {n},000 bytes")]);
         assert_eq!((lines.cycle(0).len(), lines.counted_up_ns), (0, 49));
         assert!(lines.most_frequent().contains("\n| 50 times like n2: replays entry 49."));
+    }
+
+    #[test]
+    fn a_counter_may_be_padded_or_follow_a_colon_or_end_a_long_line() {
+        let rounds: [fn(u64) -> Vec<String>; 3] = [
+            |n| vec![format!("rebuilds {n:010}.log")],
+            |n| vec![format!("is at 1:{n}")],
+            |n| vec![format!("{} {n}", "a".repeat(QUOTED_CHARS))],
+        ];
+        for round in rounds {
+            assert_eq!(lines_of(50, round).counted_up_ns, 49, "{:?}", round(1));
+        }
     }
 
     #[test]
