@@ -56,6 +56,7 @@ fn a_campaign_warns_if_no_server_restarts_or_drops_more_than_a_temporary_file() 
     describe(&project, "plain", LIGHT);
     assert_has(&fuzz(&project, "--count 2", 0), "Warning: no server was restarted…Warning: no server replaced");
     describe(&project, "plain", KILL);
+    assert_has(&fuzz(&project, "--count 2", 0), "  faults…crashes 2");
     let text = fuzz(&project, "--count 2 --json", 0);
     assert_has(&text, "warning: no server replaced…\"server_restart\": 2…\"repeated_runs\": 0");
     assert!(!text.contains("was restarted"), "{text}");

@@ -55,8 +55,13 @@ pub(in crate::command_line) fn family_of(class: FaultClass) -> Option<&'static s
 
 /// How many faults of each family took effect. A family that neither the scenario nor a run has is left out.
 fn families(scenario: &AnyScenario, faults: &FaultCounts) -> String {
+    // The machine of a real server stays up in a kill, so that is not counted as a crash too.
+    let counted_as = |class| match class {
+        FaultClass::ProcessCrash if scenario.subject().platform.has_kernel => FaultClass::Crash,
+        _ => class,
+    };
     let sum = |family| {
-        let classes = || FaultClass::ALL.iter().filter(|class| family_of(**class) == Some(family));
+        let classes = || FaultClass::ALL.iter().filter(|class| family_of(counted_as(**class)) == Some(family));
         let count: u64 = classes().map(|class| faults[*class]).sum();
         let is_named = classes().any(|class| scenario.faults.contains(class));
         (count > 0 || is_named).then(|| format!("{family} {}", grouped(count)).replace(' ', "\u{a0}"))
