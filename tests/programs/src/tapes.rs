@@ -61,6 +61,7 @@ fn the_tape_of_a_race_fails_after_further_locks_and_passes_after_the_fix() {
 }
 
 /// Fails for one random number in 64, which comes after so many `unrelated` ones.
+#[allow(clippy::disallowed_methods, reason = "with `hermetic`, entropy comes from the seed")]
 fn gambling(unrelated: u8) -> Test {
     Test::new().client("app", async move |_| {
         let numbers: Vec<u32> = (0..=unrelated).map(|_| rand_09::random()).collect();
