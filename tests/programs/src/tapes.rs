@@ -60,12 +60,12 @@ fn the_tape_of_a_race_fails_after_further_locks_and_passes_after_the_fix() {
     booking(1, true).check_tape(&tape);
 }
 
-/// Fails for one random number in 64, which comes after so many `unrelated` ones.
+/// Fails for one random number in 32, which comes after so many `unrelated` ones.
 #[allow(clippy::disallowed_methods, reason = "with `hermetic`, entropy comes from the seed")]
 fn gambling(unrelated: u8) -> Test {
     Test::new().client("app", async move |_| {
         let numbers: Vec<u32> = (0..=unrelated).map(|_| rand_09::random()).collect();
-        assert!(!numbers[usize::from(unrelated)].is_multiple_of(64), "it loses");
+        assert!(!numbers[usize::from(unrelated)].is_multiple_of(32), "it loses");
         Ok(())
     })
 }
@@ -74,7 +74,7 @@ fn gambling(unrelated: u8) -> Test {
 fn the_counts_of_a_tape_do_not_rely_on_its_random_numbers() {
     let tape = shrunk_tape(|| gambling(0));
     let Variations { tried, failed, .. } = Variations::read(&tape).expect("a tape").expect("counts");
-    assert!(failed > 0 && 16 * failed < tried, "{failed} of {tried}");
+    assert!(failed > 0 && 8 * failed < tried, "{failed} of {tried}");
     assert!(catch_unwind(|| gambling(1).check_tape(&tape)).is_err());
 }
 
