@@ -109,8 +109,8 @@ fn the_rest_of_the_plan_does_not_hide_a_server_that_stays_behind() {
     if !sim_exec::is_available() {
         return;
     }
-    let script = "(for i in $(seq 30); do echo tries again; sleep 0.1; done; echo raft-fact: snapshot index=2 :end) & \
-                  echo raft-fact: applied index={id} :end";
+    let script = "([ {id} = 1 ] && for i in $(seq 30); do echo tries again; sleep 0.1; done; \
+                  echo raft-fact: snapshot index=2 :end) & echo raft-fact: applied index={id} :end";
     let failure = |wait_ns| {
         let faults = vec![TimedFault::at(100 * MS, Fault::fast_forward(Milestone::CaughtUp, wait_ns))];
         let plan = cluster("raft.catch_up = true", script).expect("the file is valid").plan(1);
