@@ -55,7 +55,7 @@ pub(in crate::command_line) fn family_of(class: FaultClass) -> Option<&'static s
 
 /// How many faults of each family took effect. A family that neither the scenario nor a run has is left out.
 fn families(scenario: &AnyScenario, faults: &FaultCounts) -> String {
-    // The machine of a real server stays up in a kill, so that is not counted as a crash too.
+    // Other subjects count each kill as a crash too. Real servers do not, so their kills are added here.
     let counted_as = |class| match class {
         FaultClass::ProcessCrash if scenario.subject().platform.has_kernel => FaultClass::Crash,
         _ => class,
