@@ -71,6 +71,8 @@ fn a_busy_wait_takes_few_events_and_is_hardly_late() {
         assert!(late_ms <= most_ms && world.events() < 500, "{way}: {late_ms} ms late, {} events", world.events());
     }
     assert_eq!(program.simulate("work", "", 0).output()[0], "0", "work that reads the counter is no busy wait");
+    let polls: u64 = program.simulate("again", "", 0).output()[0].parse().unwrap();
+    assert!(polls < 10_000, "{polls} polls in a loop that blocks now and then");
 }
 
 #[test]

@@ -18,6 +18,9 @@ use crate::host::Registers;
 /// Locks and runtimes spin for a while before they block. A thread is busy only after more polls in a row than those
 /// make.
 const PATIENCE: u32 = 1_000;
+/// Each time that a thread becomes busy halves that number for it, up to so often. A main loop that polls may block now
+/// and then, for a lock.
+const MOST_HALVINGS: u32 = 5;
 
 #[derive(Default)]
 pub(super) struct Polls {
@@ -26,6 +29,8 @@ pub(super) struct Polls {
     since_ns: u64,
     /// True from when it has used up its patience until it blocks.
     is_busy: bool,
+    /// How often it has become busy, up to [`MOST_HALVINGS`].
+    spells: u32,
     /// The polls of its current round.
     round: BTreeSet<[u64; 4]>,
     /// When its last rest has begun, unless it has run since.
@@ -90,9 +95,11 @@ impl Kernel {
             polls.round.clear();
         }
         polls.count = polls.count.saturating_add(1);
-        if polls.count == PATIENCE && !polls.is_busy && longest_ns > 0 {
-            polls.is_busy = true;
-            log::warn!(target: "machine", "thread {id} only polls, so time passes for it in steps (busy_wait_step)");
+        if polls.count == PATIENCE >> polls.spells && !polls.is_busy && longest_ns > 0 {
+            if polls.spells == 0 {
+                log::warn!(target: "machine", "thread {id} only polls, so time passes for it in steps (busy_wait_step)");
+            }
+            (polls.is_busy, polls.spells) = (true, MOST_HALVINGS.min(polls.spells + 1));
         }
         if polls.is_busy && (!polls.round.insert(place) || polls.round.len() > PATIENCE as usize) {
             polls.round = BTreeSet::from([place]);

@@ -11,9 +11,19 @@ static void *act_later(void *unused) {
     return NULL;
 }
 
+// Returns the number of its polls.
+static long poll_and_block(void) {
+    long polls = 0;
+    for (int round = 0; round < 100; round++, nap(2))
+        for (long due_us = clock_us(CLOCK_MONOTONIC) + 10000; clock_us(CLOCK_MONOTONIC) < due_us; polls++)
+            poll(NULL, 0, 0);
+    return polls;
+}
+
 // Prints by how many milliseconds it has missed the end of three seconds.
 int main(int count, char **arguments) {
     pthread_t thread;
+    if (IS("again")) return say("%ld", poll_and_block()), 0;
     pipe2(ends, O_NONBLOCK);
     long due_us = clock_us(CLOCK_MONOTONIC) + 3000000;
     if (IS("counter"))
