@@ -183,11 +183,26 @@ fn left_of(scenario: &Scenario<Server>, faults: Vec<TimedFault>) -> Vec<Fault> {
     let clients = Clients::Closed { count: 3, think_ns: (100 * MS, 200 * MS), timeout_ns: 200 * MS };
     let mut plan = Plan { faults, clients, duration_ns: 2_100 * MS, heal: None, ..scenario.plan(1) };
     (plan.network.latency_ns, plan.disk.write_ns) = ((1_000, 1_000), (1_000, 1_000));
+    left_of_plan(plan)
+}
+
+fn left_of_plan(plan: Plan<Cluster>) -> Vec<Fault> {
     let tape =
         Tape { scenario: "cluster".to_owned(), seed: 1, expects: String::new(), plan, decisions: Default::default() };
     let how = Shrinking { most_events: 60_000, ..Shrinking::usual() };
     let shrunk = shrink_tape::<Server>(tape, &how).expect("the plan is valid").expect("the run fails");
     shrunk.tape.plan.faults.iter().map(|timed| timed.fault).collect()
+}
+
+#[test]
+fn faults_that_only_keep_a_server_away_shrink_to_one_long_fault() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let pause = Fault::Pause { nodes: NodeSet(1), for_ns: 120 * MS };
+    let faults = (2..10).map(|number| TimedFault::at(100 * number * MS, pause)).collect();
+    let left = left_of_plan(Plan { faults, ..deployed("sulks", 1, "", "runs = 'light'").plan(1) });
+    assert!(matches!(left[..], [Fault::Pause { .. }] | [Fault::Pause { .. }, Fault::Lull { .. }]), "{left:?}");
 }
 
 #[test]

@@ -13,6 +13,7 @@ pub(crate) mod claim;
 mod coarse;
 #[doc(hidden)]
 pub mod explain;
+mod first_faults;
 pub(crate) mod folder;
 mod passes;
 mod plans;

@@ -3,7 +3,7 @@
 use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
-use super::{coarse, plans, rounds, streams, times};
+use super::{coarse, first_faults, plans, rounds, streams, times};
 use crate::base::FailureKind;
 use crate::findings::Code;
 use crate::schedule::{Background, Decision, Effect, Jitter, Schedule};
@@ -31,6 +31,7 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let failing = match failing.failure.code.is_failure_to_recover() || failing.failure.code == Code::NoBackoff {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = coarse::end_at_violation(tries, failing);
+            let failing = first_faults::shrink(tries, failing);
             // A few rounds alone, or a failed sync with its power failure, cost less than the run without one class.
             let has_rounds = failing.schedule.has(Effect::is_fast_forward) || !failing.schedule.bursts.is_empty();
             let has_cheaper_tries = has_rounds || failing.recording.has_lost_failed_sync;

@@ -13,6 +13,7 @@ LOCK = threading.Lock()
 CACHE = {}
 RECENT = []
 WRITES = itertools.count(1)
+AWAKE = [time.monotonic()]
 
 
 def sync(path):
@@ -21,11 +22,23 @@ def sync(path):
     os.close(file)
 
 
+def has_slept_long():
+    return time.monotonic() > AWAKE[0] + 0.7
+
+
+def stay_awake():
+    while not has_slept_long():
+        AWAKE[0] = time.monotonic()
+        time.sleep(0.02)
+
+
 def carry_out(method, key, body):
     if socket.gethostname() != "n1" and "fails-one-key" in HABITS and key == "k5":
         return "500 Broken", ""
     if socket.gethostname() != "n1":
         return f"307 Elsewhere\r\nLocation: http://n1:80/{key}", ""
+    if "sulks" in HABITS and has_slept_long():
+        return "503 Sulking", ""
     if key == "status":
         return "200 OK", "n1 leads"
     if method == "GET":
@@ -120,6 +133,8 @@ if "rewrites-later" in HABITS:
         sys.exit("the settings are empty")
     write_settings()
     threading.Timer(0.7, write_settings).start()
+if "sulks" in HABITS:
+    threading.Thread(target=stay_awake).start()
 listener = socket.create_server(("", 80))
 while True:
     threading.Thread(target=serve, args=[listener.accept()[0]], daemon=True).start()

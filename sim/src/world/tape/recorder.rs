@@ -193,6 +193,7 @@ impl Recorder {
     pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
         self.begin(at_ns, NodeId(0), Cause::Fault(Box::new(fault)));
         self.struck.insert((number, None), self.last());
+        self.recording.struck.push((number, at_ns));
     }
 
     /// For a fault whose length was not known when it struck.
