@@ -4,23 +4,29 @@ use std::fs::File;
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-/// A line on standard error that is written anew again and again. Nothing is written where that is no terminal.
+/// A line on standard error that is written anew again and again, if that is a terminal.
 pub(super) struct Progress {
     last_shown: Option<Instant>,
+    last_logged: Instant,
     /// A copy of the stream, since the stream itself is muted while the code of a subject runs.
     terminal: Option<File>,
+    /// The same if it is no terminal.
+    log: Option<File>,
 }
 
 impl Progress {
     /// The shortest time between two updates.
     const INTERVAL: Duration = Duration::from_millis(100);
+    /// The same between two lines in a log.
+    const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
     pub(super) fn new() -> Self {
         #[cfg(unix)]
         let copy = std::os::fd::AsFd::as_fd(&io::stderr()).try_clone_to_owned();
         #[cfg(windows)]
         let copy = std::os::windows::io::AsHandle::as_handle(&io::stderr()).try_clone_to_owned();
-        Self { last_shown: None, terminal: copy.ok().map(File::from).filter(File::is_terminal) }
+        let mut log = copy.ok().map(File::from);
+        Self { last_shown: None, last_logged: Instant::now(), terminal: log.take_if(|it| it.is_terminal()), log }
     }
 
     /// Replaces the line by the one that `line` returns, unless it has just been written.
@@ -30,6 +36,14 @@ impl Progress {
         self.last_shown = Some(Instant::now());
         // A command goes on even if its progress cannot be shown.
         let _ = write!(terminal, "\r\x1b[K{}", line());
+    }
+
+    /// Where there is no terminal, adds the line to the output now and then.
+    pub(super) fn log(&mut self, line: impl FnOnce() -> String) {
+        if let Some(mut log) = self.log.as_ref().filter(|_| self.last_logged.elapsed() >= Self::LOG_INTERVAL) {
+            self.last_logged = Instant::now();
+            let _ = log.write_all((line() + "\n").as_bytes());
+        }
     }
 
     /// Removes the line.

@@ -46,7 +46,9 @@ impl Watch {
     /// Counts a run, and shows the `line` for the number of runs so far.
     pub(super) fn note_run(&self, line: &dyn Fn(u64) -> String) {
         self.runs.set(self.runs.get() + 1);
-        self.progress.borrow_mut().show(|| line(self.runs.get()));
+        let mut progress = self.progress.borrow_mut();
+        progress.show(|| line(self.runs.get()));
+        progress.log(|| line(self.runs.get()));
     }
 
     pub(super) fn note_variation(&self, stage: Stage) {
