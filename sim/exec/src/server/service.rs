@@ -170,6 +170,7 @@ impl Service {
     /// What tells this end of the process from others, in the summary of a campaign.
     fn circumstances(&self, ending: Ending, has_met_bad_disk: bool) -> String {
         let occasion = match self.stopping_since_ns {
+            Some(_) if ending == Ending::Signal(self.signal() as i32) => String::new(),
             Some(_) => format!(" on {}", self.signal()),
             None if has_met_bad_disk => " on a disk error".to_owned(),
             None => String::new(),

@@ -75,9 +75,6 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
         for rule in RULES.iter().filter(|rule| rule.is_active(counts)) {
             add(rule.checker, Some((rule.evidence)(counts)), rule.unit);
         }
-        if counts.catch_ups > 0 {
-            add("liveness", Some(counts.catch_ups), "runs whose servers had to catch up when idle");
-        }
     }
     if subject.shows_decided && !checkers.is_raft {
         add("decided", Some(totals.commits), "decided values");
@@ -98,7 +95,11 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
         add("linearizability", counted(evidence.answers), &format!("replies to clients{open}"));
     }
     if checkers.without_progress.is_none() && !subject.has_scripts {
-        add("liveness", Some(totals.recoveries), "runs that recovered after their faults");
+        let idle = match totals.features.raft_facts.as_ref().map_or(0, |counts| counts.catch_ups) {
+            0 => String::new(),
+            count => format!("; runs that had to catch up when idle: {}", grouped(count)),
+        };
+        add("liveness", Some(totals.recoveries), &format!("runs that recovered after their faults{idle}"));
     }
     rows
 }
