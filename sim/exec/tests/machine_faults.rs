@@ -97,6 +97,15 @@ fn a_pause_holds_up_a_timer() {
 }
 
 #[test]
+fn a_fault_outlasts_an_equal_one_that_began_earlier() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let planned = "{ class = 'pause', at = '1s', for = '3s' }, { class = 'pause', at = '2s', for = '3s' }";
+    assert_eq!(CProgram::compile("simulated/faults.c").simulate("sleep", planned, 0).lines, ["5 s"]);
+}
+
+#[test]
 fn a_disk_fault_that_a_server_has_not_met_does_not_excuse_its_end() {
     if !sim_exec::is_available() {
         return;

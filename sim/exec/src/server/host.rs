@@ -221,7 +221,7 @@ impl Host {
             }
             MachineEvent::EndsOnRole(fault, role) => {
                 let services = self.services_with(role);
-                self.services[services].iter_mut().for_each(|service| service.faults.retain(|other| *other != fault));
+                self.services[services].iter_mut().for_each(|service| end_one(&mut service.faults, fault));
             }
             MachineEvent::Begins(fault) => {
                 self.drive.0.borrow_mut().is_upgraded |= matches!(fault, Fault::Upgrade { .. });
@@ -234,7 +234,7 @@ impl Host {
                 }
             }
             MachineEvent::Ends(fault) => {
-                self.end_faults(&|other| *other == fault);
+                self.faults().for_each(|faults| end_one(faults, fault));
                 if let Fault::ReorderingPause { apart_ns, .. } = fault {
                     self.kernel.end_backlog(apart_ns);
                 }
@@ -244,7 +244,7 @@ impl Host {
                 self.commands = Commands::checks(self.place.machine());
             }
             _ => {
-                self.end_faults(&|_| true);
+                self.faults().for_each(Vec::clear);
                 self.kernel.release_threads();
                 self.kernel.end_backlog(0);
                 self.leader.stop(&mut self.tasks, &mut self.kernel)?;
@@ -266,9 +266,9 @@ impl Host {
         place.map_or(0..self.services.len(), |place| place..place + 1)
     }
 
-    fn end_faults(&mut self, has_ended: &dyn Fn(&Fault) -> bool) {
-        let lists = self.services.iter_mut().map(|service| &mut service.faults).chain([&mut self.disk_faults]);
-        lists.for_each(|faults| faults.retain(|fault| !has_ended(fault)));
+    /// The faults in force: those of each service, and those of the disk.
+    fn faults(&mut self) -> impl Iterator<Item = &mut Vec<Fault>> {
+        self.services.iter_mut().map(|service| &mut service.faults).chain([&mut self.disk_faults])
     }
 
     fn has_failing_writes(&self, wanted: WriteError) -> bool {
@@ -585,5 +585,12 @@ impl Host {
             }
         }
         Ok(true)
+    }
+}
+
+/// An equal fault may have begun later. It goes on.
+fn end_one(faults: &mut Vec<Fault>, ended: Fault) {
+    if let Some(place) = faults.iter().position(|fault| *fault == ended) {
+        faults.remove(place);
     }
 }
