@@ -18,9 +18,12 @@ use crate::host::Registers;
 /// Locks and runtimes spin for a while before they block. A thread is busy only after more polls in a row than those
 /// make.
 const PATIENCE: u32 = 1_000;
-/// Each time that a thread becomes busy halves that number for it, up to so often. A main loop that polls may block now
-/// and then, for a lock.
-const MOST_HALVINGS: u32 = 5;
+/// A main loop that polls may block now and then, for a lock. So for a while, this many polls let it rest again.
+const FEW_POLLS: u32 = 32;
+/// That while is so many times as long as it has polled, and at most so many steps. Rests in it do not prolong it,
+/// since the thread may be doing real work now.
+const MEMORY_FACTOR: u64 = 8;
+const MEMORY_IN_STEPS: u64 = 100;
 
 #[derive(Default)]
 pub(super) struct Polls {
@@ -29,8 +32,8 @@ pub(super) struct Polls {
     since_ns: u64,
     /// True from when it has used up its patience until it blocks.
     is_busy: bool,
-    /// How often it has become busy, up to [`MOST_HALVINGS`].
-    spells: u32,
+    /// Until then, [`FEW_POLLS`] are enough. 0 if it was never busy.
+    remembered_until_ns: u64,
     /// The polls of its current round.
     round: BTreeSet<[u64; 4]>,
     /// When its last rest has begun, unless it has run since.
@@ -95,13 +98,18 @@ impl Kernel {
             polls.round.clear();
         }
         polls.count = polls.count.saturating_add(1);
-        if polls.count == PATIENCE >> polls.spells && !polls.is_busy && longest_ns > 0 {
-            if polls.spells == 0 {
+        if polls.count == PATIENCE && !polls.is_busy && longest_ns > 0 {
+            polls.is_busy = true;
+            if polls.remembered_until_ns == 0 {
                 log::warn!(target: "machine", "thread {id} only polls, so time passes for it in steps (busy_wait_step)");
             }
-            (polls.is_busy, polls.spells) = (true, MOST_HALVINGS.min(polls.spells + 1));
         }
-        if polls.is_busy && (!polls.round.insert(place) || polls.round.len() > PATIENCE as usize) {
+        if polls.is_busy {
+            let memory_ns = (MEMORY_FACTOR * (now_ns - polls.since_ns)).min(MEMORY_IN_STEPS * longest_ns);
+            polls.remembered_until_ns = polls.remembered_until_ns.max(now_ns + memory_ns);
+        }
+        let may_rest = polls.is_busy || polls.count >= FEW_POLLS && now_ns < polls.remembered_until_ns;
+        if may_rest && (!polls.round.insert(place) || polls.round.len() > PATIENCE as usize) {
             polls.round = BTreeSet::from([place]);
             polls.rests_since_ns = Some(now_ns);
             polls.rests_until_ns = now_ns + (now_ns - polls.since_ns).min(longest_ns);

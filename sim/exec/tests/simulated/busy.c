@@ -20,10 +20,22 @@ static long poll_and_block(void) {
     return polls;
 }
 
+// Returns how many milliseconds its last piece of work takes. It never blocks between those pieces.
+static long wait_and_work(void) {
+    long began_us = 0;
+    poll_and_block();
+    for (int piece = 0; piece < 5; piece++, write(1, "", 0)) {
+        began_us = clock_us(CLOCK_MONOTONIC);
+        for (int check = 0; check < 600; check++) poll(NULL, 0, 0);
+    }
+    return (clock_us(CLOCK_MONOTONIC) - began_us) / 1000;
+}
+
 // Prints by how many milliseconds it has missed the end of three seconds.
 int main(int count, char **arguments) {
     pthread_t thread;
     if (IS("again")) return say("%ld", poll_and_block()), 0;
+    if (IS("later")) return say("%ld", wait_and_work()), 0;
     pipe2(ends, O_NONBLOCK);
     long due_us = clock_us(CLOCK_MONOTONIC) + 3000000;
     if (IS("counter"))
