@@ -149,7 +149,8 @@ fn shrink_and_show(
     };
     let seconds = started.elapsed().as_secs();
     if shrunk.is_cut || !watch.may_go_on() {
-        warn(&format!("shrinking {}: a longer --shrink-time may find a shorter run", watch.cause()));
+        let advice = if watch.is_interrupted() { "" } else { ": a longer --shrink-time may find a shorter run" };
+        warn(&format!("shrinking {}{advice}", watch.cause()));
     }
     let (seed, page) = match start {
         Start::Seed { seed, page, .. } => (*seed, page()),
@@ -163,7 +164,7 @@ fn shrink_and_show(
     // The shrunk run is shown even if it cannot be saved.
     let written = write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay, page }, Some(&replay_tape));
     let written = written.and_then(|()| {
-        if tape.subject().platform.is_slow {
+        if tape.subject().platform.is_slow && !watch.is_interrupted() {
             tell(&format!("wrote {file}; counting how often its variations fail (Ctrl-C ends that)"));
         }
         let watch = Watch::new(args.shrink_time);

@@ -54,7 +54,7 @@ impl Watch {
     pub(super) fn note_variation(&self, stage: Stage) {
         self.note_run(&|runs| match stage {
             Stage::Choosing => format!("run {runs}: looking for the variations that fail most often"),
-            Stage::Counting(Variations { tried, failed }) => format!("run {runs}: {failed} of {tried} variations fail"),
+            Stage::Counting(Variations { tried, failed }) => format!("{failed} of {tried} variations fail so far"),
         });
     }
 
