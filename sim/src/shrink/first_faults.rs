@@ -17,7 +17,9 @@ const LULL_IN_TIMEOUTS: u64 = 2;
 
 pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     // Only then is the number of an entry the place of its step. Other plans have rounds.
-    if failing.schedule.entry_count() != failing.schedule.steps.len() {
+    let is_light = failing.schedule.entry_count() == failing.schedule.steps.len();
+    // A test with a script may rely on the length of its faults.
+    if !is_light || !failing.schedule.subject().platform.has_kernel {
         return failing;
     }
     let struck = struck(&failing);
