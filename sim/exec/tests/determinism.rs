@@ -72,8 +72,8 @@ fn a_busy_wait_takes_few_events_and_is_hardly_late() {
     }
     assert_eq!(program.simulate("work", "", 0).output()[0], "0", "work that reads the counter is no busy wait");
     let polls: u64 = program.simulate("again", "", 0).output()[0].parse().unwrap();
-    // Without any memory of the loop, each of its 100 rounds has 1,000.
-    assert!(polls < 25_000, "{polls} polls in a loop that blocks now and then");
+    // Its waits are short, so the memory of one covers three more. Without it, each of the 100 rounds has 1,000 polls.
+    assert!(polls < 25 * 1_010 + 75 * 50, "{polls} polls in a loop that blocks now and then");
     assert_eq!(program.simulate("later", "", 0).output()[0], "1", "later work that polls has its full speed");
 }
 
