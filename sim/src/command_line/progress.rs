@@ -10,14 +10,14 @@ pub(super) struct Progress {
     last_logged: Instant,
     /// A copy of the stream, since the stream itself is muted while the code of a subject runs.
     terminal: Option<File>,
-    /// The same if it is no terminal.
+    /// That copy, if the stream is no terminal.
     log: Option<File>,
 }
 
 impl Progress {
     /// The shortest time between two updates.
     const INTERVAL: Duration = Duration::from_millis(100);
-    /// The same between two lines in a log.
+    /// The shortest time between two lines in a log.
     const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
     pub(super) fn new() -> Self {

@@ -20,9 +20,10 @@ use crate::host::Registers;
 const PATIENCE: u32 = 1_000;
 /// A main loop that polls may block now and then, for a lock. So for a while, this many polls let it rest again.
 const FEW_POLLS: u32 = 32;
-/// That while is so many times as long as it has polled, and at most so many steps. Rests in it do not prolong it,
-/// since the thread may be doing real work now.
+/// A busy wait is remembered for so many times its length. The rests that this memory causes do not prolong it, since
+/// the thread may be doing real work by then.
 const MEMORY_FACTOR: u64 = 8;
+/// The longest memory.
 const MEMORY_IN_STEPS: u64 = 100;
 
 #[derive(Default)]
@@ -101,7 +102,10 @@ impl Kernel {
         if polls.count == PATIENCE && !polls.is_busy && longest_ns > 0 {
             polls.is_busy = true;
             if polls.remembered_until_ns == 0 {
-                log::warn!(target: "machine", "thread {id} only polls, so time passes for it in steps (busy_wait_step)");
+                log::warn!(
+                    target: "machine",
+                    "thread {id} only polls, so time passes for it in steps (busy_wait_step)"
+                );
             }
         }
         if polls.is_busy {
