@@ -192,6 +192,8 @@ impl Kernel {
             stat => self.stat(call, (HERE, a), 0, b),
             lstat => self.stat(call, (HERE, a), LINK_ITSELF, b),
             fstat => self.stat(call, (a, 0), 0, b),
+            // Rust's standard library probes for `statx` with null pointers, and the C library falls back to this call.
+            newfstatat if b == 0 && d as i32 & libc::AT_EMPTY_PATH == 0 => Err(Errno::EFAULT.into()),
             newfstatat => self.stat(call, (a, b), d, c),
             statfs => self.stat_disk(call, (HERE, a)),
             fstatfs => self.stat_disk(call, (a, 0)),

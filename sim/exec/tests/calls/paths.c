@@ -29,6 +29,7 @@ static void links(void) {
     CALL(lstat, "wal/", &status);
     SHOW(S_ISDIR(status.st_mode));
     CALL(newfstatat, QUIET(open, ".", O_RDONLY), "", &status, 0);
+    CALL(newfstatat, QUIET(open, ".", O_RDONLY), NULL, &status, 0);
     CALL(utimensat, AT_FDCWD, "dangling", NULL, AT_SYMLINK_NOFOLLOW);
     CALL(utimensat, AT_FDCWD, "dangling", NULL, 0);
     CALL(fchownat, AT_FDCWD, "dangling", -1, -1, AT_SYMLINK_NOFOLLOW);
