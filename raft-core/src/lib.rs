@@ -133,6 +133,7 @@ mod durability;
 mod effect;
 mod election;
 mod entry;
+mod facts;
 mod fingerprint;
 mod ids;
 mod input;

@@ -1,5 +1,6 @@
 //! One successful run through each feature of the core.
 
+mod facts;
 mod fingerprints;
 mod messages;
 

@@ -1,0 +1,116 @@
+//! Log lines from which raft-sim checks Raft's rules on real processes. `docs/raft-facts.md` has their format.
+//!
+//! No crash can make a fact false:
+//!
+//! - A vote is stated when it is sent, and a server leads only after its own vote is durable.
+//! - So no term has a second leader, or the same one twice. An index and a term therefore name one entry for ever, even
+//!   if its write is lost.
+//! - Applied entries and snapshots are committed.
+
+use alloc::string::String;
+use core::fmt::{Arguments, Write};
+use core::hash::{Hash, Hasher};
+
+use crate::{Effect, Entry, LogIndex, LogPosition, LogWrite, Message, Persist, Raft, RoleName, Term};
+
+impl<P: Hash, R> Raft<P, R> {
+    /// The [facts](Self::facts_of) of a server that has just started. Print them before its first step.
+    #[must_use]
+    pub fn facts_at_start(&self) -> String {
+        let mut lines = Lines::default();
+        self.state_role(self.term(), self.role(), &mut lines);
+        match self.snapshot() {
+            Some(snapshot) => lines.add_snapshot(snapshot.last),
+            None => lines.add(format_args!("applied index=0")),
+        }
+        lines.0
+    }
+
+    /// The lines from which raft-sim checks Raft's rules on a real process, without a final line break. `None` if
+    /// `effect` states no fact. A driver calls this for each effect before the next step, and prints the text at once.
+    ///
+    /// The digest of an entry comes from [`Hash`], so compare only servers of one platform.
+    #[must_use]
+    #[cold]
+    pub fn facts_of(&self, effect: &Effect<P>) -> Option<String> {
+        let mut lines = Lines::default();
+        match effect {
+            Effect::RoleChanged { term, role, .. } => self.state_role(*term, *role, &mut lines),
+            Effect::Send { message: Message::RequestVote(request), .. } => {
+                lines.add(format_args!("voted term={} for={}", request.term.0, self.id().0));
+            }
+            Effect::Send { to, message: Message::RequestVoteReply(reply) } if reply.granted => {
+                lines.add(format_args!("voted term={} for={}", reply.term.0, to.0));
+            }
+            Effect::Persist(Persist { log: Some(write), .. }) => self.state_appended(write, &mut lines),
+            Effect::Apply { first, last } => self.state_applied(*first, *last, &mut lines),
+            Effect::RestoreSnapshot(snapshot) => lines.add_snapshot(snapshot.last),
+            _ => {}
+        }
+        Some(lines.0).filter(|text| !text.is_empty())
+    }
+
+    fn state_role(&self, Term(term): Term, role: RoleName, lines: &mut Lines) {
+        match role {
+            RoleName::Follower => lines.add(format_args!("follower term={term}")),
+            RoleName::PreCandidate => lines.add(format_args!("pre-candidate term={term}")),
+            RoleName::Candidate => lines.add(format_args!("candidate term={term}")),
+            RoleName::Leader => {
+                // The same step has appended its first entry, which would hide a log that was too old to win.
+                let index = self.log().last_index().previous();
+                let Term(last_term) = self.log().term_at(index).unwrap_or(Term(term));
+                lines.add(format_args!("leader term={term} last_index={} last_term={last_term}", index.0));
+            }
+        }
+    }
+
+    fn state_appended(&self, write: &LogWrite<P>, lines: &mut Lines) {
+        let Some(Term(mut previous)) = self.log().term_at(write.first.previous()) else { return };
+        for (index, entry) in (write.first.0..).zip(write.entries.iter()) {
+            let (term, digest) = (entry.term.0, digest(entry));
+            lines.add(format_args!("appended index={index} term={term} previous_term={previous} digest={digest:x}"));
+            previous = term;
+        }
+    }
+
+    fn state_applied(&self, first: LogIndex, last: LogIndex, lines: &mut Lines) {
+        let Some(Term(term)) = self.log().term_at(last) else { return };
+        lines.add(format_args!("committed index={} term={term} in_term={}", last.0, self.term().0));
+        for (index, entry) in (first.0..).zip(self.log().slice(first..=last)) {
+            lines.add(format_args!("applied index={index} term={} digest={:x}", entry.term.0, digest(entry)));
+        }
+    }
+}
+
+#[derive(Default)]
+struct Lines(String);
+
+impl Lines {
+    fn add(&mut self, fact: Arguments<'_>) {
+        let separator = if self.0.is_empty() { "" } else { "\n" };
+        // A string takes all text.
+        let _ = write!(self.0, "{separator}raft-fact: {fact} :end");
+    }
+
+    fn add_snapshot(&mut self, last: LogPosition) {
+        self.add(format_args!("snapshot index={} term={}", last.index.0, last.term.0));
+    }
+}
+
+fn digest<P: Hash>(entry: &Entry<P>) -> u64 {
+    let mut hasher = Fnv1a(0xcbf2_9ce4_8422_2325);
+    entry.payload.hash(&mut hasher);
+    hasher.finish()
+}
+
+struct Fnv1a(u64);
+
+impl Hasher for Fnv1a {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 = bytes.iter().fold(self.0, |sum, byte| (sum ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3));
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
+}
