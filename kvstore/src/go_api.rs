@@ -14,18 +14,24 @@
 //!
 //! `examples/five_in_one_process.rs` does what the program's own test did.
 
+mod mailboxes;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 
 use raft_core::Payload;
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::task::JoinHandle;
 
+use self::mailboxes::{Accepted, Mailboxes, serve_outbox};
 use crate::command::{Command, Operation};
 use crate::machine::StateMachine;
-use crate::replica::{Outcome, Request};
 use crate::server::{Applied, Options, Server};
+
+/// So many items of [`Raft::committed`] are ready for the receiver. They are few, since each may be a whole map.
+const READY_ITEMS: usize = 8;
 
 /// A command: `verb|value` for the key `index`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -90,15 +96,15 @@ pub struct Raft {
     id: u64,
     options: Options,
     running: Option<Running>,
-    delivered: mpsc::Receiver<Delivered>,
-    deliver: mpsc::Sender<Delivered>,
+    mailboxes: Mailboxes,
 }
 
 #[derive(Debug)]
 struct Running {
     runtime: Runtime,
     server: Arc<Server>,
-    outbox: UnboundedSender<(LogEntry, Operation)>,
+    outbox: UnboundedSender<(Accepted, Operation)>,
+    outbox_task: JoinHandle<()>,
 }
 
 impl Raft {
@@ -125,8 +131,7 @@ impl Raft {
         if majority != servers / 2 + 1 {
             return Err(format!("{majority} is not the majority of {servers} servers: {} is", servers / 2 + 1));
         }
-        let (deliver, delivered) = mpsc::channel();
-        Ok(Self { id, options, running: None, delivered, deliver })
+        Ok(Self { id, options, running: None, mailboxes: Mailboxes::new() })
     }
 
     /// Where it keeps its log and snapshots: `kvstore-data-ID` in the current directory, unless said otherwise.
@@ -180,18 +185,22 @@ impl Raft {
             .map_err(|error| format!("cannot start a runtime: {error}"))?;
         let server = Arc::new(runtime.block_on(Server::start(self.options.settings()?))?);
         let (outbox, commands) = unbounded_channel();
-        runtime.spawn(serve_outbox(server.clone(), commands, self.deliver.clone()));
-        self.running = Some(Running { runtime, server, outbox });
+        let outbox_task = runtime.spawn(serve_outbox(server.clone(), commands));
+        self.running = Some(Running { runtime, server, outbox, outbox_task });
         Ok(())
     }
 
-    /// Stops it; it can be started again.
+    /// Stops it; it can be started again. Each accepted command then has its outcome in the [`inbox`](Self::inbox).
+    /// Those that were still open have [failed](Delivered::Failed), and may have taken effect.
     pub fn quit(&mut self) {
         if let Some(running) = self.running.take() {
             running.runtime.block_on(async {
                 running.server.stop().await;
                 // It was asked to.
                 let _ = running.server.ended().await;
+                drop(running.outbox);
+                // A panic has printed its message already.
+                let _ = running.outbox_task.await;
             });
         }
     }
@@ -206,31 +215,39 @@ impl Raft {
     /// Takes a command; what becomes of it comes out of the [`inbox`](Self::inbox). Commands take effect in the order
     /// of the calls. A command that fails does not keep later ones from taking effect.
     ///
+    /// The call waits while the commands without an outcome take 64 MiB. A value counts twice, and a `view` counts as
+    /// 4 MiB, the longest value that it may return.
+    ///
     /// # Errors
-    /// Where the server does not run, or the command is none: `verb|value`.
+    /// If the server does not run, the command is not `verb|value`, or the inbox is full. The command then has no
+    /// effect and no outcome. The inbox is full from 80 MiB of unread outcomes on, and never with up to 64 MiB.
     pub fn outbox(&self, entry: LogEntry) -> Result<(), String> {
         let running = self.running.as_ref().ok_or("the server does not run")?;
         let operation = operation(&entry)?;
-        running.outbox.send((entry, operation)).map_err(|_| "the server does not run".to_owned())
+        let command = self.mailboxes.accept(entry, &operation)?;
+        running.outbox.send((command, operation)).map_err(|_| "the server does not run".to_owned())
     }
 
-    /// What has become of the commands of the [`outbox`](Self::outbox), in their order.
+    /// One outcome for each command that the [`outbox`](Self::outbox) has accepted, in their order.
     pub fn inbox(&self) -> &mpsc::Receiver<Delivered> {
-        &self.delivered
+        &self.mailboxes.inbox
     }
 
     /// The map, and then the commands of all servers' outboxes as this server applies them, whether it leads or
     /// follows. They have the order of the log, and are replicated on a majority. The writes of clients on the network
-    /// may be left out. A slow receiver holds up nothing. The channel closes when the server stops.
+    /// may be left out. The channel closes when the server stops.
+    ///
+    /// A slow receiver holds up nothing. Its next nine items wait for it, and behind them at most one map and about
+    /// 16 MiB of commands. Later commands stay in the log, until a snapshot replaces them or the server stops.
     ///
     /// # Errors
     /// If the server does not run.
     pub fn committed(&self) -> Result<mpsc::Receiver<Committed>, String> {
         let running = self.running.as_ref().ok_or("the server does not run")?;
         let (applied, (sender, receiver)) =
-            (running.runtime.block_on(running.server.subscribe()), mpsc::sync_channel(64));
+            (running.runtime.block_on(running.server.subscribe()), mpsc::sync_channel(READY_ITEMS));
         // To copy a large map would hold up the server's own thread.
-        let convert = move || applied.into_iter().filter_map(committed).try_for_each(|news| sender.send(news));
+        let convert = move || applied.filter_map(committed).try_for_each(|news| sender.send(news));
         std::thread::Builder::new().spawn(convert).map_err(|error| format!("cannot start a thread: {error}"))?;
         Ok(receiver)
     }
@@ -266,38 +283,6 @@ impl Raft {
 impl Drop for Raft {
     fn drop(&mut self) {
         self.quit();
-    }
-}
-
-/// Hands the `commands` to the server one after the other, without waiting for their outcomes.
-async fn serve_outbox(
-    server: Arc<Server>,
-    mut commands: UnboundedReceiver<(LogEntry, Operation)>,
-    deliver: mpsc::Sender<Delivered>,
-) {
-    let (open, mut oldest_first) = unbounded_channel();
-    let hand_in = async {
-        while let Some((entry, operation)) = commands.recv().await {
-            let outcome = server.hand_in(Request::Command { stamp: None, trace: 0, operation }).await;
-            // Its receiver lives as long as this function.
-            let _ = open.send((entry, outcome));
-        }
-    };
-    let hand_out = async {
-        while let Some((entry, outcome)) = oldest_first.recv().await {
-            // The receiver may be gone.
-            let _ = deliver.send(delivered(entry, outcome.await.ok()));
-        }
-    };
-    tokio::join!(hand_in, hand_out);
-}
-
-fn delivered(entry: LogEntry, outcome: Option<Outcome>) -> Delivered {
-    match outcome {
-        Some(Outcome::Done { answer, .. }) => Delivered::Replicated { entry, answer: answer.to_string() },
-        Some(Outcome::NotLeader { leader }) => Delivered::Refused { entry, leader: leader.map(|id| id.0) },
-        Some(Outcome::Again(reason) | Outcome::Refused(reason)) => Delivered::Failed { entry, reason },
-        _ => Delivered::Failed { entry, reason: "whether it took effect is not known".to_owned() },
     }
 }
 

@@ -23,6 +23,9 @@ pub(super) struct Args {
     /// Where clients reach this server, for MOVED and CLUSTER SLOTS [default: where it listens for them]
     #[arg(long, value_name = "HOST[:PORT]")]
     announce: Option<String>,
+    /// Log each vote and each entry, so that raft-sim can check Raft's rules
+    #[arg(long)]
+    raft_facts: bool,
     /// Stop when stdin closes. So the servers of `kvstore local` end with it, even if it is killed
     #[arg(long, hide = true)]
     stop_with_stdin: bool,
@@ -63,7 +66,7 @@ pub(super) fn run(args: &Args, log: &LogOutput) -> Result<(), Problem> {
     let clients = &settings.listen.clients;
     let announced = args.announce.as_ref().map_or_else(|| Ok(clients.clone()), |given| announced(given, clients))?;
     let security = args.security.security().map_err(Problem::Usage)?;
-    start_log(log)?;
+    start_log(log, args.raft_facts)?;
     let reloaded = security.clone();
     runtime.spawn(async move {
         while hangup.recv().await.is_some() {
@@ -91,12 +94,15 @@ pub(super) fn run(args: &Args, log: &LogOutput) -> Result<(), Problem> {
 }
 
 /// Sends all log lines to `log`, and panics too: the standard library's message would block on a full stderr.
-fn start_log(log: &LogOutput) -> Result<(), Problem> {
-    let filter = EnvFilter::builder()
+fn start_log(log: &LogOutput, has_facts: bool) -> Result<(), Problem> {
+    let mut filter = EnvFilter::builder()
         .with_env_var("KVSTORE_LOG")
         .with_default_directive(tracing::Level::INFO.into())
         .from_env()
         .map_err(|error| Problem::Usage(format!("KVSTORE_LOG: {error}")))?;
+    if has_facts {
+        filter = filter.add_directive("raft_facts=trace".parse().expect("a valid directive"));
+    }
     let lines = log.clone();
     tracing_subscriber::fmt()
         .with_env_filter(filter)

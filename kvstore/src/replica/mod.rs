@@ -23,6 +23,7 @@ mod claims;
 #[cfg(test)]
 mod clock_tests;
 mod clocks;
+mod facts;
 mod forwarding;
 mod remembering;
 mod repeating;
@@ -130,6 +131,7 @@ pub struct Replica<F, R> {
     applied_members: Vec<(LogIndex, Arc<Membership>)>,
     /// Where the log has changed since somebody last asked.
     log_changed_from: Option<LogIndex>,
+    fact_printer: Option<fn(&str)>,
     is_stopped: bool,
     effects: Vec<Effect<Bytes>>,
     inputs: VecDeque<CoreInput<Bytes>>,
@@ -202,6 +204,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             reads: BTreeMap::new(),
             applied_members: Vec::new(),
             log_changed_from: None,
+            fact_printer: None,
             is_stopped: false,
             effects: Vec::new(),
             inputs: VecDeque::new(),
@@ -337,6 +340,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
     }
 
     fn carry_out(&mut self, effect: Effect<Bytes>, outputs: &mut Vec<Output>) {
+        self.print_facts_of(&effect);
         match effect {
             Effect::Persist(write) => {
                 self.note_log_change(&write);

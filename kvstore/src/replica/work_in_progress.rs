@@ -47,6 +47,7 @@ impl<F, R> Replica<F, R> {
             log: _,
             files: _,
             policy: _,
+            fact_printer: _,
             applied: _,
             applied_bytes: _,
             snapshot_state_bytes: _,

@@ -8,7 +8,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
-use tracing::{error, info};
+use tracing::{Level, error, event_enabled, info, trace};
 
 use super::admin::Admin;
 use super::book::Book;
@@ -32,7 +32,7 @@ use super::rescue;
 use super::runs::Runs;
 use super::security::Security;
 use super::status::Status;
-use super::subscribers::{Applied, Subscriber};
+use super::subscribers::{Subscriber, Subscription};
 use super::trials::Trials;
 use crate::bytes::Bytes;
 use crate::machine::StateMachine;
@@ -157,6 +157,9 @@ impl Server {
         if !settings.forward {
             replica.forward_only_reads();
         }
+        if event_enabled!(target: "raft_facts", Level::TRACE) {
+            replica.print_facts_with(|facts| trace!(target: "raft_facts", "{facts}"));
+        }
 
         let (leadership, leadership_seen) = watch::channel(Leadership { is_leader: false, leader: None });
         let (disk, disk_done) = Disk::start(store, metrics.clone());
@@ -233,8 +236,8 @@ impl Server {
         outcome
     }
 
-    /// Its state, and then each command that it applies. The channel closes when the server stops.
-    pub(crate) async fn subscribe(&self) -> std::sync::mpsc::Receiver<Applied> {
+    /// Its state, and then each command that it applies.
+    pub(crate) async fn subscribe(&self) -> Subscription {
         let (subscriber, applied) = Subscriber::new();
         // As above.
         let _ = self.events.send(Event::Subscribe(subscriber)).await;

@@ -172,5 +172,16 @@ fn kvstore_log_chooses_what_is_logged() {
             (has_info, has_debug),
             "{filter:?}: {log}"
         );
+        assert!(!log.contains("raft-fact"), "{filter:?}: {log}");
+    }
+}
+
+#[test]
+fn raft_facts_are_logged_on_request() {
+    let mut cluster = Cluster::without_proxies(&[1], Timing::QUICK, &[]);
+    let log = File::create(cluster.directory.join("log-1")).expect("a file");
+    cluster.spawn_server(1, &["--insecure", "--raft-facts"], |command| command.stderr(log).spawn());
+    for fact in ["follower term=0", "leader term=1", "appended index=1", "committed", "applied index=1"] {
+        until(fact, || cluster.log(1).contains(&format!("raft-fact: {fact} ")));
     }
 }

@@ -81,3 +81,32 @@ fn a_receiver_that_a_snapshot_overtakes_gets_the_map_and_then_the_later_commands
     replicate(leader, &[entry(0, "delete|")]);
     assert!(maps > 1 && matches!(next(&committed), Committed::Command { entry, .. } if entry.data == "delete|"));
 }
+
+#[test]
+fn after_quit_each_accepted_command_has_one_outcome() {
+    let cluster = Cluster::without_proxies(&[1, 2, 3], Timing::STEADY, &[]);
+    let (mut servers, leader) = start(&cluster);
+    // Without its followers, it commits none of them.
+    let mut leader = servers.swap_remove(leader);
+    drop(servers);
+    (0..10_000).for_each(|key| leader.outbox(entry(key, "insert|x")).expect("a command"));
+    leader.quit();
+    let key = |outcome| match outcome {
+        Delivered::Failed { entry, .. } | Delivered::Refused { entry, .. } => entry.index,
+        other => panic!("{other:?}"),
+    };
+    assert!(leader.inbox().try_iter().map(key).eq(0..10_000));
+}
+
+#[test]
+fn only_a_bounded_number_of_bytes_waits_for_a_receiver() {
+    let cluster = Cluster::without_proxies(&[1, 2, 3], Timing::STEADY, &[]);
+    let (servers, leader) = start(&cluster);
+    let (leader, large) = (&servers[leader], [entry(1, &format!("update|{}", "v".repeat(500_000)))]);
+    let committed = leader.committed().expect("it runs");
+    assert!(matches!(next(&committed), Committed::Map { .. }));
+    (0..50).for_each(|_| drop(replicate(leader, &large)));
+    drop(servers);
+    // 34 reach 16 MiB.
+    assert!((1..=9 + 34).contains(&committed.iter().count()));
+}
