@@ -1,10 +1,13 @@
 //! Makes writes durable. The file has a copy of the whole `Store`, and then each batch of writes since that copy.
 
+use std::fs::File;
 use std::path::Path;
 
 use raft_core::driver::{Error, Storage};
 use raft_core_kv::{Store, Write};
 use redb::{Database, ReadableTable, TableDefinition};
+
+use crate::durable_file;
 
 const RECORDS: TableDefinition<u64, &[u8]> = TableDefinition::new("records");
 /// The key of the copy. Batches have the numbers from 1 on.
@@ -12,6 +15,7 @@ const COPY: u64 = 0;
 
 pub struct Journal {
     database: Database,
+    _lock: File,
     last_batch: u64,
     copy_bytes: usize,
     batch_bytes: usize,
@@ -20,7 +24,8 @@ pub struct Journal {
 impl Journal {
     /// Opens or creates the file, and returns what it holds.
     pub fn open(file: &Path) -> Result<(Self, Store), Error> {
-        let mut journal = Self { database: Database::create(file)?, last_batch: 0, copy_bytes: 0, batch_bytes: 0 };
+        let (_lock, database) = (durable_file::prepare(file)?, Database::create(file)?);
+        let mut journal = Self { database, _lock, last_batch: 0, copy_bytes: 0, batch_bytes: 0 };
         let (transaction, mut store) = (journal.database.begin_write()?, Store::default());
         for record in transaction.open_table(RECORDS)?.iter()? {
             let (number, bytes) = record?;
@@ -32,7 +37,6 @@ impl Journal {
                 (journal.last_batch, journal.batch_bytes) = (number, journal.batch_bytes + bytes.len());
             }
         }
-        // A killed process may have left its last batch in the page cache only. This commit syncs it.
         transaction.commit()?;
         Ok((journal, store))
     }

@@ -1,7 +1,7 @@
 //! TCP, with a thread for each connection. Peers send frames, and clients send lines. Nobody is authenticated.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{self, SyncSender};
 use std::thread;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use raft_core::{Message, NodeId};
 use raft_core_kv::{Answer, Put};
 
 use crate::SERVERS;
+use crate::addresses::Addresses;
 use crate::serving::Arrival;
 
 /// The `Config` keeps messages far below this.
@@ -19,29 +20,12 @@ const LONGEST_LINE: u64 = 256;
 /// A peer that takes no bytes for so long gets a new connection.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The first of six ports: three for clients, and three for peers.
-#[derive(Clone, Copy)]
-pub struct Ports(u16);
-
-impl Ports {
-    pub fn from(text: &str) -> Result<Self, Error> {
-        let first = text.parse().ok().filter(|port| (1..=65_530).contains(port));
-        Ok(Self(first.ok_or_else(|| format!("the port is '{text}', and must be from 1 to 65530"))?))
-    }
-
-    pub fn for_clients(self, id: NodeId) -> SocketAddr {
-        ([127, 0, 0, 1], self.0 + (id.0 as u16 - 1)).into()
-    }
-
-    fn for_peers(self, id: NodeId) -> SocketAddr {
-        Self(self.0 + 3).for_clients(id)
-    }
-}
-
 /// Passes all that peers and clients send to `inbox`.
-pub fn listen(own: NodeId, ports: Ports, inbox: &SyncSender<Arrival>) -> Result<(), Error> {
-    type Serve = fn(&TcpStream, Ports, &SyncSender<Arrival>) -> Result<(), Error>;
-    for (address, serve) in [(ports.for_peers(own), serve_peer as Serve), (ports.for_clients(own), serve_client)] {
+pub fn listen(own: NodeId, addresses: Addresses, inbox: &SyncSender<Arrival>) -> Result<(), Error> {
+    type Serve = fn(&TcpStream, Addresses, &SyncSender<Arrival>) -> Result<(), Error>;
+    for (address, serve) in
+        [(addresses.for_peers(own), serve_peer as Serve), (addresses.for_clients(own), serve_client)]
+    {
         let listener = TcpListener::bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
         let inbox = inbox.clone();
         thread::spawn(move || {
@@ -49,14 +33,14 @@ pub fn listen(own: NodeId, ports: Ports, inbox: &SyncSender<Arrival>) -> Result<
             for stream in listener.incoming().flat_map(|stream| stream.inspect_err(|_| thread::sleep(PEER_TIMEOUT))) {
                 let inbox = inbox.clone();
                 // An error ends only this connection.
-                thread::spawn(move || serve(&stream, ports, &inbox));
+                thread::spawn(move || serve(&stream, addresses, &inbox));
             }
         });
     }
     Ok(())
 }
 
-fn serve_peer(stream: &TcpStream, _: Ports, inbox: &SyncSender<Arrival>) -> Result<(), Error> {
+fn serve_peer(stream: &TcpStream, _: Addresses, inbox: &SyncSender<Arrival>) -> Result<(), Error> {
     let (mut reader, mut length) = (BufReader::new(stream), [0; 4]);
     while reader.read_exact(&mut length).is_ok() && u32::from_le_bytes(length) <= LONGEST_FRAME {
         let mut frame = vec![0; u32::from_le_bytes(length) as usize];
@@ -71,10 +55,10 @@ fn serve_peer(stream: &TcpStream, _: Ports, inbox: &SyncSender<Arrival>) -> Resu
 
 /// Returns the queue of the messages for `peer`. Raft repeats what is lost, so a message that meets an error is
 /// dropped.
-pub fn connect(own: NodeId, peer: NodeId, ports: Ports) -> SyncSender<Message<Put>> {
+pub fn connect(own: NodeId, peer: NodeId, addresses: Addresses) -> SyncSender<Message<Put>> {
     let (queue, messages) = mpsc::sync_channel(1_024);
     let send_all = move || -> Result<(), Error> {
-        let mut stream = TcpStream::connect_timeout(&ports.for_peers(peer), PEER_TIMEOUT).inspect_err(|_| {
+        let mut stream = TcpStream::connect_timeout(&addresses.for_peers(peer), PEER_TIMEOUT).inspect_err(|_| {
             thread::sleep(PEER_TIMEOUT / 20);
             messages.try_iter().for_each(drop);
         })?;
@@ -88,7 +72,7 @@ pub fn connect(own: NodeId, peer: NodeId, ports: Ports) -> SyncSender<Message<Pu
     queue
 }
 
-fn serve_client(mut stream: &TcpStream, ports: Ports, inbox: &SyncSender<Arrival>) -> Result<(), Error> {
+fn serve_client(mut stream: &TcpStream, addresses: Addresses, inbox: &SyncSender<Arrival>) -> Result<(), Error> {
     let ((caller, replies), mut reader, mut line) = (mpsc::channel(), BufReader::new(stream), Vec::new());
     // A line without its end may be a request that is cut.
     while reader.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
@@ -98,7 +82,9 @@ fn serve_client(mut stream: &TcpStream, ports: Ports, inbox: &SyncSender<Arrival
             None => "error: expected 'put KEY VALUE' or 'get KEY', with numbers from 0 to 2^64 - 1".to_owned(),
             Some(Reply::Done(Answer::Done)) => "ok".to_owned(),
             Some(Reply::Done(Answer::Found(value))) => value.map_or("none".to_owned(), |value| value.to_string()),
-            Some(Reply::NotLeader(Some(id))) if SERVERS.contains(&id) => format!("leader {}", ports.for_clients(id)),
+            Some(Reply::NotLeader(Some(id))) if SERVERS.contains(&id) => {
+                format!("leader {}", addresses.for_clients(id))
+            }
             Some(Reply::NotLeader(_) | Reply::NoEffect) => "retry".to_owned(),
             Some(_) => "unknown".to_owned(),
         };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::mpsc::{self, Sender};
 use std::thread;
@@ -12,8 +13,9 @@ use raft_core::{Config, Input, Message, NodeId, Time};
 use raft_core_kv::{Answer, Put, Server, Store, Write};
 
 use crate::SERVERS;
+use crate::addresses::Addresses;
 use crate::journal::Journal;
-use crate::network::{self, Ports};
+use crate::network;
 
 /// What other threads tell the loop.
 pub enum Arrival {
@@ -24,7 +26,7 @@ pub enum Arrival {
 }
 
 /// Returns only with an error.
-pub fn run(own: NodeId, file: &Path, ports: Ports) -> Result<(), Error> {
+pub fn run(own: NodeId, file: &Path, addresses: Addresses, prints_facts: bool) -> Result<(), Error> {
     let in_file = |error: Error| format!("{}: {error}", file.display());
     let (journal, mut store) = Journal::open(file).map_err(in_file)?;
     let started = Instant::now();
@@ -32,11 +34,15 @@ pub fn run(own: NodeId, file: &Path, ports: Ports) -> Result<(), Error> {
     let election_timeout = Duration::from_millis(500)..Duration::from_secs(1);
     let config = Config { election_timeout, ..Config::new(own, SERVERS.to_vec()) };
     let mut server = Server::start(&config, &store, now(), RandomState::new().hash_one(own)).map_err(in_file)?;
+    if prints_facts {
+        // In one write, since other threads and servers share the output.
+        server.print_facts_with(|facts| _ = io::stderr().write_all((facts + "\n").as_bytes()));
+    }
 
     let (inbox, arrivals) = mpsc::sync_channel(1_024);
-    network::listen(own, ports, &inbox)?;
+    network::listen(own, addresses, &inbox)?;
     let peers = SERVERS.into_iter().filter(|id| *id != own);
-    let peers: BTreeMap<_, _> = peers.map(|id| (id, network::connect(own, id, ports))).collect();
+    let peers: BTreeMap<_, _> = peers.map(|id| (id, network::connect(own, id, addresses))).collect();
     let (disk, batches) = mpsc::channel::<(Journal, Option<Store>, Vec<Write>)>();
     thread::spawn(move || {
         for (mut journal, copy, writes) in batches {

@@ -26,6 +26,7 @@ pub struct Server {
     is_writing_snapshot: bool,
     /// The latest thing that an operator should know.
     warning: Option<String>,
+    fact_printer: Option<fn(String)>,
 }
 
 impl Driver for Server {
@@ -42,7 +43,7 @@ impl Driver for Server {
             None => Map::default(),
         };
         let (reads, reports, inputs) = Default::default();
-        Ok(Self { raft, map, reads, reports, inputs, is_writing_snapshot: false, warning: None })
+        Ok(Self { raft, map, reads, reports, inputs, is_writing_snapshot: false, warning: None, fact_printer: None })
     }
 
     fn handle(&mut self, now: Time, event: Event<Self>, store: &Store, actions: &mut Actions) -> Result<(), Error> {
@@ -76,6 +77,13 @@ impl Server {
     /// The host logs this after each event.
     pub fn take_warning(&mut self) -> Option<String> {
         self.warning.take()
+    }
+
+    /// The host may call this before the first event. `print` then gets the lines from which raft-sim checks Raft's
+    /// rules on real processes.
+    pub fn print_facts_with(&mut self, print: fn(String)) {
+        print(self.raft.facts_at_start());
+        self.fact_printer = Some(print);
     }
 
     fn input(&mut self, event: Event<Self>) -> Option<Input<Put>> {
@@ -125,6 +133,11 @@ impl Server {
     }
 
     fn carry_out(&mut self, effect: Effect<Put>, store: &Store, actions: &mut Actions) -> Result<(), Error> {
+        if let Some(print) = self.fact_printer
+            && let Some(facts) = self.raft.facts_of(&effect)
+        {
+            print(facts);
+        }
         match effect {
             Effect::Persist(persist) => {
                 self.reports.push_back(Input::Persisted { sequence: persist.sequence });

@@ -135,3 +135,23 @@ fn bad_messages_and_requests_stop_no_server() {
         assert_eq!(insist(server..server + 1, "get 1\n"), ["2"]);
     }
 }
+
+#[test]
+fn a_bad_command_line_gets_one_error_that_names_the_mistake() {
+    for (arguments, mistake) in [
+        ("0", "the port is '0'"),
+        ("127.0.0.1:1,127.0.0.1:2", "must have three addresses"),
+        ("127.0.0.1:1,127.0.0.1:2,127.0.0.1", "the address is '127.0.0.1'"),
+        ("127.0.0.1:1,127.0.0.1:2,127.0.0.1:65533", "the address is '127.0.0.1:65533'"),
+        ("127.0.0.1:1,127.0.0.1:2,127.0.0.1:4", "127.0.0.1:4 is used twice"),
+        ("--id 4", "the id is '4'"),
+        ("--id", "--id needs a value"),
+        ("--facts", "unknown option '--facts'"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raft-core-kv"));
+        // No server could start in this folder, which is a file.
+        let output = command.arg("Cargo.toml").args(arguments.split(' ')).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.lines().count() == 1 && error.contains(mistake), "{error}");
+    }
+}

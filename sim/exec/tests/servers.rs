@@ -142,6 +142,18 @@ fn the_real_kvstore_is_clean() {
     }
 }
 
+#[test]
+#[ignore = "needs raft-core-kv in PATH"]
+fn the_example_on_raft_core_survives_a_failed_sync_a_restart_and_a_power_failure() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let faults = "[faults]\nclasses = []\nwarm_up = '0s'\nduration = '4s'\nplanned = [\
+                  { class = 'io_error', at = '1500ms', for = '500ms', nodes = [1, 2, 3] },\
+                  { class = 'crash', at = '3200ms', for = '10ms', nodes = [1, 2, 3] }]\n[workload]";
+    assert_clean(&edited("../../examples/real-servers/raft-core-kv.toml", &[("[workload]", faults)]));
+}
+
 // ---- Planted bugs ----
 
 #[test]
