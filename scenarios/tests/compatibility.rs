@@ -47,6 +47,13 @@ fn every_option_of_every_verb_is_still_known() {
         "explore --scenario swarm --compare-seeds 10 --jobs 1".to_owned(),
         "check history.edn --workload log --promises at-least-once,truncation --json".to_owned(),
         "score --out score.json".to_owned(),
+        // Commit 00a1839e also has these.
+        "fuzz --verbose --nodes 3 --faults crash,partition".to_owned(),
+        "replay 42 --nodes 3 --faults crash".to_owned(),
+        "explain 42 --jobs 1 --time 9s".to_owned(),
+        "regress tape.json --known FILE --time 9s --record".to_owned(),
+        "check n1.log n2.log --raft etcd --pattern leader=REGEX".to_owned(),
+        "score --profile light".to_owned(),
     ];
     for line in lines {
         let output = raft_sim(&format!("{line} --help"));
