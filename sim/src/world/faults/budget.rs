@@ -20,10 +20,13 @@ impl DamageBudget {
     }
 
     /// True if the cluster can lose `nodes` too: without them, the remaining nodes are still a quorum of each of
-    /// `memberships`.
+    /// `memberships`. Lost learners count as voters, since a reply that is still in flight may get one promoted.
     pub(crate) fn spares(&self, nodes: NodeSet, all: NodeSet, memberships: &[Membership]) -> bool {
         let left = all.difference(self.gone).difference(nodes);
-        memberships.iter().all(|membership| membership.is_quorum(left))
+        memberships.iter().all(|membership| {
+            let voters = membership.voters.union(membership.learners.difference(left));
+            Membership { voters, ..*membership }.is_quorum(left)
+        })
     }
 
     /// Notes that the disks of `nodes` are destroyed.
@@ -69,6 +72,18 @@ mod tests {
         let joint = Membership { voters: NodeSet(0b11100), outgoing: five.voters, learners: NodeSet::default() };
         assert!(damage_budget.spares(NodeSet::default(), all, &[joint]));
         assert!(!damage_budget.spares(NodeSet(0b00100), all, &[five, joint]));
+    }
+
+    #[test]
+    fn a_quorum_remains_even_if_a_lost_learner_is_promoted() {
+        let (all, learner) = (NodeSet::all(4), NodeSet(0b1000));
+        let beside = |voters| [Membership { learners: learner, ..Membership::of_all(voters) }];
+        let mut damage_budget = DamageBudget::default();
+        assert!(!damage_budget.spares(learner, all, &beside(1)));
+        assert!(damage_budget.spares(learner, all, &beside(2)));
+        assert!(damage_budget.spares(NodeSet(0b0001), all, &beside(3)));
+        damage_budget.lose(learner);
+        assert!(!damage_budget.spares(NodeSet(0b0001), all, &beside(3)));
     }
 
     #[test]
