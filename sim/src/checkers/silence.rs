@@ -5,7 +5,7 @@
 //! This is judged by the messages that were delivered to the voter and by those that it sends, whatever the voter
 //! itself remembers. A leader counts only if it was heard before the candidate's request, since the answer may have
 //! waited for a write. A vote for a candidate that the leader has asked to campaign is allowed. So is one after the
-//! voter has learned of a later term, unless leases rely on it.
+//! voter has learned of a later term, unless leases rely on it. A restarted server may repeat the vote on its disk.
 
 use super::About;
 pub use super::promised::silence::*;

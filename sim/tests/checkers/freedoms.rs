@@ -5,7 +5,7 @@ use sim::LeadershipMessage::{Campaigns, Leads, WouldCampaign};
 use sim::{Candidacy, Failure, Membership, NodeId, NodeSet, Promise};
 
 use crate::checkers::puppets::Act::{
-    Both, Follows, HandsOver, IsToLead, Promises, Says, Shows, ShowsWhenWritten, Stores, Votes, WouldVote,
+    Both, Crashes, Follows, HandsOver, IsToLead, Promises, Says, Shows, ShowsWhenWritten, Stores, Votes, WouldVote,
 };
 use crate::checkers::puppets::{ACT_NS, Act, Manners, play, play_from, play_with, play_with_duties, shows};
 use crate::checkers::verdicts::{N1, N2, N3};
@@ -150,6 +150,23 @@ fn a_pre_vote_that_was_granted_before_a_leader_was_heard_may_leave_after_that() 
     assert_eq!(play_with(STICKY, vec![REQUEST, REQUEST, HEARTBEAT, REQUEST, GRANT, GRANT]), None);
     assert_eq!(checker(play_with(STICKY, vec![HEARTBEAT, REQUEST, GRANT])), "silence");
     assert_eq!(checker(play_with(STICKY, vec![REQUEST, GRANT, HEARTBEAT, REQUEST, GRANT])), "silence");
+}
+
+#[test]
+fn a_restarted_server_may_repeat_its_vote_while_it_ignores_candidates() {
+    let votes_after_a_restart_with = |stored: Act| {
+        let asks = (N3, Says(Campaigns(Candidacy { term: 3, last: (0, 0) }), N2));
+        let votes = [
+            (N2, Votes(3, Some(N3))),
+            (N2, Shows(shows(3).voted_for(N3))),
+            (N2, Promises(Promise::Vote { term: 3, candidate: N3 })),
+        ];
+        let acts = then(vec![HEARTBEAT, (N2, stored), (N2, Crashes), asks], votes);
+        play_with(Manners { has_leases: true, ..STICKY }, acts)
+    };
+    assert_eq!(votes_after_a_restart_with(Votes(3, Some(N3))), None);
+    assert_eq!(checker(votes_after_a_restart_with(Votes(3, None))), "silence");
+    assert_eq!(checker(votes_after_a_restart_with(Votes(2, Some(N3)))), "silence");
 }
 
 #[test]

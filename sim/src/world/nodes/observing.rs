@@ -31,6 +31,10 @@ impl<O: Observer> Simulator<O> {
             self.cluster.rules[node].stickiness.is_some_and(|stickiness| stickiness.outlives_restart);
         let found_term = found.map_or(0, |found| found.term_and_vote.term);
         self.cluster.view.leader_contacts.restarted(node, outlives_restart.then_some(found_term));
+        if found.is_some_and(|found| found.term_and_vote.voted_for.is_some()) {
+            // The node may repeat that vote. It gave it under its earlier settings, perhaps with a shorter timeout.
+            self.cluster.view.leader_contacts.release(node, found_term);
+        }
         self.observer.started(&self.cluster, &Start { node, found, disk: adapter.disk(node) })
     }
 

@@ -7,9 +7,9 @@ use crate::base::{MAX_NODES, NodeId};
 pub struct LeaderContacts {
     /// By node: the term of the leader that it last heard from, and when that was on its own clock.
     heard: [Option<(u64, u64)>; MAX_NODES],
-    /// Voters, each with a later term in which a candidate has told it that a leader asked for the election. All such terms
-    /// are kept, since a vote request of one term may arrive after one of the next term.
-    handed_over: Vec<(NodeId, u64)>,
+    /// Voters, each with a later term in which it need not ignore candidates. All such terms are kept, since a vote
+    /// request of one term may arrive after one of the next term.
+    released: Vec<(NodeId, u64)>,
 }
 
 impl LeaderContacts {
@@ -34,10 +34,15 @@ impl LeaderContacts {
 
     /// A candidate asks `node` for its vote in `term`, and says that a leader has asked it to campaign.
     pub fn asked_on_behalf(&mut self, node: NodeId, term: u64) {
+        self.release(node, term);
+    }
+
+    /// `node` may vote in `term`, however recently it has heard from a leader.
+    pub(crate) fn release(&mut self, node: NodeId, term: u64) {
         if let Some(heard) = self.heard.get(node.index()) {
             let led = heard.map_or(0, |(led, _)| led);
-            self.handed_over.retain(|(voter, earlier)| *voter != node || *earlier > led);
-            self.handed_over.push((node, term));
+            self.released.retain(|(voter, earlier)| *voter != node || *earlier > led);
+            self.released.push((node, term));
         }
     }
 
@@ -59,7 +64,7 @@ impl LeaderContacts {
         let (led, heard_ns) = (*self.heard.get(voter.index())?)?;
         // If the voter has heard from the leader of the candidate's own term, that election is over, and the candidate
         // deposes nobody.
-        let is_deposing = led < term && !self.handed_over.contains(&(voter, term));
+        let is_deposing = led < term && !self.released.contains(&(voter, term));
         (is_deposing && local_ns < heard_ns.saturating_add(stickiness_ns)).then_some(led)
     }
 
