@@ -2,8 +2,9 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::{Commands, Kvstore, KvstoreServer, ServerSettings, WrongClocks};
+use scenarios::subjects::raft_core_subject::Settings;
 use sim::tape::{CLEAN, Decisions};
-use sim::{Fault, Scenario, Tape, run_plan, run_seed};
+use sim::{Clients, DiskPlan, Fault, Network, Scenario, Tape, TimedFault, run_plan, run_seed};
 
 fn swarm() -> Scenario<KvstoreServer> {
     catalogue::find(catalogue::DEFAULT, None).expect("every subject takes part")
@@ -72,4 +73,20 @@ fn the_answers_that_sessions_keep_level_off_in_a_long_run() {
     let cluster = &plan.settings.cluster;
     assert!(cluster.snapshots.is_some() && !cluster.sessions, "clients must send unconfirmed commands");
     assert_eq!(run_seed(&swarm, seed).expect("a plan").failure, None);
+}
+
+/// The clients outnumber the sessions, and many of their requests arrive late.
+#[test]
+fn a_retry_stays_in_its_session_after_that_is_evicted() {
+    const MS: u64 = 1_000_000;
+    let mut plan = tape_with(Commands::KeyValue).plan;
+    plan.settings.cluster = Settings { sessions: true, lease_clock_drift_ppm: None, ..Settings::default() };
+    plan.clients = Clients::Closed { count: 14, think_ns: (10 * MS, 40 * MS), timeout_ns: 50 * MS };
+    plan.network = Network { latency_ns: (MS, 2 * MS), stale_ppm: 300_000, stale_ns: 800 * MS, ..Network::default() };
+    plan.faults = vec![TimedFault::at(0, Fault::SmallKnobs { groups: u64::MAX })];
+    (plan.duration_ns, plan.disk, plan.heal) = (8_000 * MS, DiskPlan::default(), None);
+    (plan.links, plan.operations) = (Vec::new(), Vec::new());
+    let report = run_plan::<KvstoreServer>(&plan, 1).expect("a plan");
+    assert_eq!(report.failure, None);
+    assert!(report.totals.commits > 100, "{} commits", report.totals.commits);
 }

@@ -2,7 +2,7 @@
 
 pub use crate::base::logs::{Heard, MachineFact};
 pub use crate::base::outputs::{Reason, named_file, new_folder};
-use crate::base::{Choice, NodeId};
+use crate::base::{Choice, NodeId, RequestId};
 use crate::context::RunContext;
 use crate::plan::Plan;
 pub use crate::plan::nemesis::failovers::Failovers;
@@ -43,6 +43,16 @@ pub fn ask_for_raft_facts(
 #[must_use]
 pub fn stated_leader() -> Option<NodeId> {
     RunContext::with(|context| context.stated_leader)
+}
+
+/// For a subject whose nodes choose sessions on behalf of clients: the first session that any node has `offered` for
+/// `request` in the current run. A real client remembers it, and sends each retry in the same session.
+#[must_use]
+pub fn session_of_request(request: RequestId, offered: Option<u64>) -> Option<u64> {
+    RunContext::with(|context| match offered {
+        Some(session) => Some(*context.sessions.entry(request).or_insert(session)),
+        None => context.sessions.get(&request).copied(),
+    })
 }
 
 /// Runs of `deployment` look for a livelock, once so many packets and syncs are not explained.

@@ -12,7 +12,7 @@ mod remarks;
 
 use std::any::Any;
 use std::cell::RefCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub use self::fault_points::{buggify, knob};
 pub(crate) use self::orders::{LinkSetting, Order};
 pub(crate) use self::processes::{ProcessFaults, Signal, TaskHold};
 pub(crate) use self::remarks::{Remark, RemarkKind};
-use crate::base::NodeId;
+use crate::base::{NodeId, RequestId};
 use crate::schedule::Milestone;
 
 /// A `World` holds these, and must stay `UnwindSafe`.
@@ -65,6 +65,8 @@ pub(crate) struct RunContext {
     pub(crate) crash_sites: Vec<String>,
     /// The values that real servers have returned in this step and that no client can have written, with their texts.
     pub(crate) foreign_values: Vec<(crate::linearizability::Value, String)>,
+    /// See [`session_of_request`](crate::__private::session_of_request).
+    pub(crate) sessions: BTreeMap<RequestId, u64>,
 }
 
 /// What the tasks of a stalled run wait for. Empty unless the run is recorded.

@@ -13,7 +13,7 @@ use super::request::ClientRequest;
 use super::script::{self, Next};
 use super::session_audit::SessionAudit;
 use super::threads::Begun;
-use super::{FORWARDED, Feature, KvstoreServer, OPERATION, checkers, is_snapshot, script_time};
+use super::{FORWARDED, Feature, KvstoreServer, OPERATION, checkers, is_snapshot, limits, script_time};
 use crate::subjects::raft_core_subject::{changes_between, core_id, membership, read_mode, sim_id};
 
 /// The number of answers that a client confirms together.
@@ -234,7 +234,11 @@ impl KvstoreServer {
                 let never_confirms = is_followed && place == Place::IfOpen;
                 // Unconfirmed answers would pile up too.
                 let is_outside = place == Place::Outside || never_confirms && sequence > EARLY_REQUESTS;
-                let session = (!is_outside).then(|| self.replica.machine().session_of(name)).flatten();
+                let mut session = (!is_outside).then(|| self.replica.machine().session_of(name)).flatten();
+                // Only this limit ends a lasting session. In the client's next one, a retry would take effect again.
+                if place == Place::Inside && limits::is_small("limit_of_sessions") {
+                    session = sim::__private::session_of_request(asked.request, session);
+                }
                 match session {
                     Some(_) => out.exercised(Feature::SessionUsed as u8),
                     None if place == Place::Inside && self.replica.raft().role() == raft_core::RoleName::Leader => {
