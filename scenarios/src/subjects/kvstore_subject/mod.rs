@@ -384,7 +384,8 @@ impl Subject for KvstoreServer {
         self.audit_time(right_ms, out);
         self.follow_cluster(out);
         let raft = self.replica.raft();
-        if let Err(problem) = self.session_audit.follow(raft.log(), raft.last_applied().0, self.replica.machine()) {
+        let log = |index| raft.log().entry(LogIndex(index)).map(|entry| &entry.payload);
+        if let Err(problem) = self.session_audit.follow(&log, raft.last_applied().0, self.replica.machine()) {
             out.violate(checkers::SESSIONS.name, problem);
         }
     }

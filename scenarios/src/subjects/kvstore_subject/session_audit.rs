@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use kvstore::transaction::Transaction;
 use kvstore::{Answer, Bytes, Command, Operation, Stamp, StateMachine};
-use raft_core::{Log, LogIndex, Payload};
+use raft_core::Payload;
 
 use super::limits::is_small;
 use super::session_trials::TrialSession;
@@ -54,18 +54,26 @@ struct Session {
 }
 
 impl SessionAudit {
-    /// Called after each step, with the last index that `machine` has applied.
+    /// Called after each step, with the last index that `machine` has applied. `log` returns the entry at an index,
+    /// unless a snapshot has replaced it.
     ///
     /// # Errors
     /// If a session has ended too early, is open for too long, or would carry out a command again.
-    pub(super) fn follow(&mut self, log: &Log<Bytes>, applied: u64, machine: &StateMachine) -> Result<(), String> {
+    pub(super) fn follow<'a>(
+        &mut self,
+        log: &dyn Fn(u64) -> Option<&'a Payload<Bytes>>,
+        applied: u64,
+        machine: &StateMachine,
+    ) -> Result<(), String> {
         let followed = self.followed.replace(applied);
         // Most steps apply nothing.
         if followed == Some(applied) && self.open == machine.open_sessions() {
             return Ok(());
         }
+        // A follower may apply entries and replace its log by a snapshot in one step. It restores that only later.
+        let followed = followed.filter(|followed| *followed == applied || log(followed + 1).is_some());
         let entries: Vec<_> =
-            (followed.unwrap_or(applied) + 1..=applied).filter_map(|index| read(log, index)).collect();
+            (followed.unwrap_or(applied) + 1..=applied).filter_map(|index| read(log(index)?, index)).collect();
         // Beyond the limit, a new session ends another one.
         let may_be_full = self.open + entries.len() > SMALL_LIMIT && is_small("limit_of_sessions");
         if followed.is_none() || may_be_full || self.moves_time(entries.iter().map(|(_, time_ms, _)| *time_ms)) {
@@ -176,8 +184,8 @@ impl Session {
 }
 
 /// The index, the time and the command of an entry that has a time.
-fn read(log: &Log<Bytes>, index: u64) -> Option<(u64, u64, Option<Command>)> {
-    let Payload::Command(bytes) = &log.entry(LogIndex(index))?.payload else { return None };
+fn read(payload: &Payload<Bytes>, index: u64) -> Option<(u64, u64, Option<Command>)> {
+    let Payload::Command(bytes) = payload else { return None };
     match Command::decode(bytes) {
         Ok(command) => Some((index, command.time_ms, Some(command))),
         Err(_) if bytes.first() == Some(&CORRECTION) => Some((index, CORRECTED, None)),
@@ -199,4 +207,27 @@ fn probe(copy: &mut StateMachine, session: u64, time_ms: u64) -> bool {
 fn apply(copy: &mut StateMachine, stamp: Stamp, time_ms: u64, operation: Operation) -> Answer {
     let command = Command { stamp: Some(stamp), time_ms, ..Command::new(operation) };
     copy.apply(u64::MAX, Some(&command.encode()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Entry 1 opens a session for 100 ms, and entry 2 ends it by its time. The audit finds `second` in its place.
+    fn audit_expiry(second: Option<&Payload<Bytes>>) -> Result<(), String> {
+        let (mut audit, mut machine) = (SessionAudit::default(), StateMachine::default());
+        audit.follow(&|_| None, 0, &machine)?;
+        let open = Command::new(Operation::OpenSession { client: 1, expires_after_ms: 100 }).encode();
+        machine.apply(1, Some(&open));
+        let first = Payload::Command(open);
+        audit.follow(&|_| Some(&first), 1, &machine)?;
+        machine.apply(2, Some(&Transaction::default().encode(101, 0)));
+        audit.follow(&|_| second, 2, &machine)
+    }
+
+    #[test]
+    fn an_entry_that_a_snapshot_has_replaced_may_have_ended_a_session() {
+        assert_eq!(audit_expiry(None), Ok(()));
+        assert!(audit_expiry(Some(&Payload::Noop)).is_err_and(|problem| problem.contains("session 1 has ended")));
+    }
 }
