@@ -112,6 +112,9 @@ impl StateMachine {
 
     fn set_time(&mut self, to_ms: u64) {
         let from_ms = self.now_ms();
+        if to_ms < from_ms {
+            self.time_epoch = self.history;
+        }
         let moved =
             |ms: u64| (i128::from(ms) + i128::from(to_ms) - i128::from(from_ms)).clamp(0, i64::MAX.into()) as u64;
         self.keys.move_times(moved);

@@ -81,7 +81,17 @@ impl StateMachine {
             (0..count).map(|_| Ok((reader.integer()?, reader.bytes()?))).collect::<Result<_, Malformed>>()?;
         let keys = Keyspace::decode(&mut reader, now_ms, version >= WITHOUT_SCRIPTS)?;
         let (setback, has_scripts) = (Setback::decode(reader.rest())?, version == VERSION);
-        Ok(Self { keys, sessions, setback, cluster, addresses, history, has_scripts, ..Self::default() })
+        Ok(Self {
+            keys,
+            sessions,
+            setback,
+            cluster,
+            addresses,
+            history,
+            has_scripts,
+            time_epoch: history,
+            ..Self::default()
+        })
     }
 }
 

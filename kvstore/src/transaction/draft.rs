@@ -40,6 +40,8 @@ pub struct Draft {
     /// The microseconds for further scripts, and that of the current one once it has asked.
     microseconds: Range<u64>,
     microsecond: Option<u64>,
+    /// See [`Listing::time_epoch`].
+    time_epoch: u64,
 }
 
 /// The state of a draft, for [`Draft::undo`] and [`Draft::forget`].
@@ -126,6 +128,7 @@ impl Draft {
             is_from_log,
             microseconds: copy.microseconds,
             microsecond: None,
+            time_epoch: copy.time_epoch,
         })
     }
 
@@ -321,7 +324,7 @@ impl Draft {
     /// Whether the copy of `later` has all that commands have found in this one.
     pub(super) fn holds_in(&self, later: &Self) -> bool {
         self.guard.holds_for(&later.original)
-            && (self.absolute_ms.is_empty() || later.keys.now_ms() >= self.keys.now_ms())
+            && (self.absolute_ms.is_empty() || later.time_epoch == self.time_epoch)
             && !self.guarded_writes(0).watches.iter().any(|watch| watch.has_changed(&later.original))
     }
 

@@ -26,6 +26,8 @@ pub struct Listing {
     pub(super) clock_ms: u64,
     /// The microseconds after that time which scripts on this copy may see.
     pub(super) microseconds: Range<u64>,
+    /// Equal in two copies that the log has made for scripts, if its time was not set back between them.
+    pub(crate) time_epoch: u64,
     pattern: Bytes,
     /// For `SCAN`, the cursor and how many keys to look at.
     page: Option<(u64, usize)>,
@@ -66,6 +68,7 @@ fn listing(on: &mut Context<'_>, pattern: Bytes, page: Option<(u64, usize)>) -> 
         keys: on.keys.clone(),
         clock_ms: on.clock_ms,
         microseconds: 0..US_PER_MS,
+        time_epoch: 0,
         pattern,
         page,
     })))

@@ -3,6 +3,7 @@
 use super::*;
 use crate::limit_kind::LimitKind;
 use crate::machine::Applied;
+use crate::machine::correction::Correction;
 use crate::{Command, Operation, StateMachine};
 
 fn calls(script: &str) -> Vec<Call> {
@@ -172,4 +173,28 @@ fn append_and_setrange_copy_at_most_4_gib_in_a_transaction() {
     let replies: Vec<Reply> = calls.iter().map(|call| context.run(call)).collect();
     let error = Reply::over(LimitKind::TransactionWork, "ERR the transaction appends too often to large values");
     assert_eq!(replies, [Reply::Integer(2), Reply::Integer(3), error.clone(), error, Reply::bulk("abc")]);
+}
+
+#[test]
+fn a_setback_explains_a_failed_commit_even_if_the_time_has_caught_up() {
+    let is_unexplained = |script: &str, to_ms: u64, restores: bool| {
+        let copy = |machine: &mut StateMachine, time_ms| {
+            let entry = Draft::read_through_log(1, 1).encode(time_ms, 0);
+            let Applied::Replies(replies) = machine.apply_entry(1, Some(&entry)) else { panic!("no transaction") };
+            Draft::from_replies(replies, true).expect("a copy")
+        };
+        let (mut machine, mut attempts) = (after(""), Attempts::new(1));
+        let mut draft = copy(&mut machine, 90_000);
+        draft.run(calls(script).remove(0), &|_| true).expect("a reply");
+        attempts.note_conflict(draft);
+        machine.apply(2, Some(&Correction { from_ms: 90_000, to_ms }.encode()));
+        if restores {
+            machine = StateMachine::restore(&machine.snapshot()).expect("a snapshot");
+        }
+        attempts.has_lost_without_cause(&copy(&mut machine, 92_000))
+    };
+    assert!(!is_unexplained("SET k 1 PXAT 99000", 1_000, false));
+    assert!(!is_unexplained("SET k 1 PXAT 99000", 1_000, true));
+    assert!(is_unexplained("SET k 1 PXAT 99000", 91_000, false));
+    assert!(is_unexplained("SET k 1 PX 9000", 1_000, false));
 }
