@@ -1,4 +1,4 @@
-# Runs .ci/run for every change, and .ci/semver and .ci/newest once a week.
+# Runs .ci/run for every change, .ci/soak each night, and .ci/semver and .ci/newest once a week.
 name: CI
 
 on:
@@ -6,7 +6,9 @@ on:
     branches: [main]
   pull_request:
   schedule:
+    # The conditions of the jobs repeat these texts.
     - cron: "17 3 * * 1"
+    - cron: "43 1 * * *"
   workflow_dispatch:
 
 permissions:
@@ -18,6 +20,7 @@ concurrency:
 
 jobs:
   checks:
+    if: github.event.schedule != '43 1 * * *'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
@@ -46,7 +49,7 @@ jobs:
       - run: .ci/run
 
   semver:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    if: github.event.schedule == '17 3 * * 1' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container: rust:1.95-bookworm
@@ -58,7 +61,7 @@ jobs:
       - run: .ci/semver
 
   newest:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    if: github.event.schedule == '17 3 * * 1' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     # The newest stable Rust, since the feature `hermetic` relies on internals of the standard library.
@@ -67,3 +70,17 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/newest
+
+  soak:
+    if: github.event.schedule == '43 1 * * *' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/soak
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak-tapes
+          path: target/soak
