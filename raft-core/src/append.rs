@@ -162,7 +162,13 @@ impl<P: Command, R: Rng> Raft<P, R> {
         if self.durability.term_and_vote().term == Term(0) { Round(0) } else { round }
     }
 
-    fn send_append_reply(&self, to: NodeId, round: Round, outcome: AppendOutcome, effects: &mut Vec<Effect<P>>) {
+    pub(crate) fn send_append_reply(
+        &self,
+        to: NodeId,
+        round: Round,
+        outcome: AppendOutcome,
+        effects: &mut Vec<Effect<P>>,
+    ) {
         let reply = AppendEntriesReply { term: self.term, round: self.round_to_say(round), outcome };
         effects.push(Effect::Send { to, message: Message::AppendEntriesReply(reply) });
     }

@@ -36,6 +36,27 @@ use crate::snapshot::Snapshot;
 /// - No leader is kept in office by a follower whose disk hangs. Such a follower still answers, so it counts for
 ///   `check_quorum`. If the leader reaches no quorum without it, nothing is committed until the disk or a link
 ///   recovers, or an operator stops one of the two.
+/// - The links between its nodes have enough [bandwidth](Config#bandwidth).
+///
+/// # Bandwidth
+///
+/// On a link that keeps the order of messages, as TCP does, heartbeats wait behind entries and parts of snapshots. Each
+/// of these counts as a heartbeat once it has arrived. So the link must carry the largest message within
+/// `election_timeout.start` minus `heartbeat_interval`. With the defaults, that is 100 ms:
+///
+/// | Message | Its limit | The link needs |
+/// |---|---|---|
+/// | a part of a snapshot | `snapshot_chunk_bytes`, 256 KiB | 21 Mbit/s |
+/// | an append | `max_bytes_per_append`, 1 MiB | 84 Mbit/s |
+/// | a larger command, which goes alone | none | 80 Mbit/s for each MB |
+///
+/// For a slower link, lower the two limits, raise the timeouts, or call
+/// [`Raft::note_incoming_data`](crate::Raft::note_incoming_data) while a message arrives. Otherwise the follower
+/// campaigns, and a leader that needs it steps down. With `pre_vote`, a snapshot then still gets through as long as the
+/// same server is elected again: each term resumes it.
+///
+/// In any case, a follower catches up only if its link is faster than the writes. A read that needs its reply waits
+/// behind the bytes in flight.
 ///
 /// # Changing a running cluster
 ///
@@ -98,7 +119,7 @@ pub struct Config {
 
     /// How many entries stay in the log when it is compacted, so that a follower that is a little behind needs no
     /// snapshot. A leader keeps earlier ones too for a follower that is catching up by a snapshot, as long as these
-    /// have no more bytes than its new snapshot.
+    /// have no more bytes than its new snapshot. Within that bound, the follower resumes after an outage of any length.
     pub trailing_entries: u64,
     /// The most bytes of a snapshot one message carries. At least 1.
     pub snapshot_chunk_bytes: u64,

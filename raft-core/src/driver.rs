@@ -172,9 +172,14 @@ impl<P, R> Raft<P, R> {
         self.snapshot().map_or(LogIndex(0), |snapshot| snapshot.last.index)
     }
 
-    /// Snapshots that end before this index may be deleted: none of them is [in use](Self::snapshots_in_use).
+    /// Snapshots that end before this index may be deleted. This suits a storage that can only delete its oldest ones.
+    ///
+    /// Such a storage also keeps every snapshot after one that is being sent. So a transfer no longer counts once the
+    /// leader has taken four snapshots without its progress. If the storage then deletes its snapshot, it starts again
+    /// with the latest one. With [`snapshots_in_use`](Self::snapshots_in_use), transfers survive longer outages.
     #[must_use]
     pub fn oldest_needed_snapshot(&self) -> LogIndex {
-        self.snapshots_in_use().map(|snapshot| snapshot.last.index).fold(self.snapshot_index(), Ord::min)
+        let sent = self.kept_transfers().filter(|transfer| !transfer.is_idle()).map(|transfer| transfer.snapshot.id());
+        sent.chain(self.snapshots_for_restart()).map(|id| id.last.index).fold(self.snapshot_index(), Ord::min)
     }
 }

@@ -36,6 +36,7 @@ impl<P: Hash, R> Raft<P, R> {
             reads,
             snapshot,
             is_snapshot_unreadable,
+            snapshot_sent_in,
             // The driver may keep them, or not.
             replaced_snapshots: _,
             installing,
@@ -46,7 +47,7 @@ impl<P: Hash, R> Raft<P, R> {
         let is_in_touch = |heard: &Time| *now < heard.after(config.shortest_election_timeout);
         // Leases need it too.
         let has_heard = config.check_quorum && heard_leader_at.as_ref().is_some_and(is_in_touch);
-        (self.next_deadline().is_some(), has_heard, term_step).hash(hasher);
+        (self.next_deadline().is_some(), has_heard, term_step, snapshot_sent_in).hash(hasher);
         if let Role::Leader(leader) = role {
             let left = |deadline: Time| deadline.0.saturating_sub(now.0);
             left(leader.heartbeat_deadline).hash(hasher);

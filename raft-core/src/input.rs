@@ -89,7 +89,8 @@ pub enum Input<P> {
         /// The bytes asked for; `None` where the snapshot is gone or cannot be read.
         data: Option<Arc<[u8]>>,
     },
-    /// The driver could not reach `peer`: what was sent to it lately is probably lost. A hint, never needed.
+    /// The driver could not reach `peer`: what was sent to it lately is probably lost. A hint, never needed. The
+    /// leader sends those entries again, so do not give it for a link that is only slow.
     PeerUnreachable {
         /// Which server.
         peer: NodeId,

@@ -59,7 +59,7 @@
 //! The application decides when to take one. It writes the bytes, and says so with [`Input::SnapshotTaken`]; the
 //! [`Persist`] that follows drops what the log needs no more ([`SnapshotWrite::Taken`]). A follower that lacks what was
 //! dropped is sent the bytes in parts, which it stages with [`SnapshotWrite::Chunk`]. Keep [`Raft::snapshot`], and
-//! those that [`Raft::snapshots_in_use`] names.
+//! those that [`Raft::snapshots_in_use`] names. For a slow link, see [`Config`](Config#bandwidth).
 //!
 //! The core never sees whether the bytes are right. Two methods keep a damaged snapshot from stopping a server:
 //!
@@ -128,6 +128,7 @@ mod append;
 mod command;
 mod commit;
 mod config;
+mod contact;
 pub mod driver;
 mod durability;
 mod effect;

@@ -1,12 +1,10 @@
 //! What a leader knows of one follower (Figure 2: `nextIndex`, `matchIndex`), and how it sends to it.
 
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
 
 use crate::ids::{LogIndex, Round};
 use crate::memory::Trim;
 use crate::settings::Settings;
-use crate::snapshot::Snapshot;
 use crate::snapshot_transfer::SnapshotTransfer;
 use crate::time::Time;
 
@@ -223,8 +221,11 @@ impl Progress {
         }
     }
 
-    pub(crate) fn begin_snapshot(&mut self, snapshot: Arc<Snapshot>, budget: u64, now: Time) {
-        self.flow = Flow::Snapshot(SnapshotTransfer::new(snapshot, budget, now));
+    pub(crate) fn begin_snapshot(&mut self, mut transfer: SnapshotTransfer) {
+        if let Flow::Snapshot(earlier) = &self.flow {
+            transfer.keep_refusals_of(earlier);
+        }
+        self.flow = Flow::Snapshot(transfer);
         self.is_catching_up = true;
     }
 
@@ -237,13 +238,16 @@ impl Progress {
         }
     }
 
-    /// True if the follower has been silent for long, or its snapshot has not advanced. Nothing is kept for it then.
-    pub(crate) fn is_stalled(&self, settings: &Settings, now: Time) -> bool {
-        let since = match &self.flow {
-            Flow::Snapshot(transfer) => self.heard_at.min(transfer.advanced_at),
-            _ => self.heard_at,
-        };
-        since.after(settings.long_wait()) <= now
+    /// True if the follower has answered within the longest election timeout.
+    pub(crate) fn is_reachable(&self, settings: &Settings, now: Time) -> bool {
+        self.has_answered && now < self.heard_at.after(settings.longest_election_timeout)
+    }
+
+    /// The position from which a follower that catches up by a snapshot will go on, after any outage. `None` for other
+    /// followers, and for one that is unreachable and has no byte of its snapshot: a later one costs it nothing.
+    pub(crate) fn resumes_from(&self, settings: &Settings, now: Time) -> Option<LogIndex> {
+        let has_nothing = matches!(&self.flow, Flow::Snapshot(transfer) if transfer.acknowledged_bytes() == 0);
+        self.position().filter(|_| self.is_catching_up && (!has_nothing || self.is_reachable(settings, now)))
     }
 
     pub(crate) fn give_up(&mut self) {

@@ -65,6 +65,8 @@ pub struct Raft<P, R = ChaCha8Rng> {
     pub(crate) snapshot: Option<Arc<Snapshot>>,
     /// True once the driver has failed to load a part of it.
     pub(crate) is_snapshot_unreadable: bool,
+    /// The term in which this node first sent it to a follower.
+    pub(crate) snapshot_sent_in: Option<Term>,
     /// Earlier snapshots, each with the write that replaces it. Until that is durable, a restart may need the snapshot.
     pub(crate) replaced_snapshots: Vec<(Sequence, SnapshotId)>,
     /// A snapshot that is installed and not durable yet, so that the state machine does not have it.
@@ -188,6 +190,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
             proposals: OpenProposals::default(),
             reads: PendingReads::default(),
             is_snapshot_unreadable: false,
+            snapshot_sent_in: None,
             replaced_snapshots: Vec::new(),
             installing: None,
             staged: staged.map(|(snapshot, received)| Staged::restored(snapshot, received)),

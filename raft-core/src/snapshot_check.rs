@@ -47,7 +47,8 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// Keeps the log and the state machine, and drops the staged bytes. Within a few heartbeats, the leader begins
-    /// again. Does nothing unless `id` is still the [snapshot to check](Self::snapshot_to_check).
+    /// again. From the second refusal on, it pauses first: twice as long each time, up to ten longest election
+    /// timeouts. Does nothing unless `id` is still the [snapshot to check](Self::snapshot_to_check).
     pub fn refuse_snapshot(&mut self, id: SnapshotId) {
         if self.snapshot_to_check().is_some_and(|snapshot| snapshot.id() == id) {
             // The leader probes with the last byte, and the reply tells it that nothing is here.

@@ -46,6 +46,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let completed = self.durability.last_completed();
         self.replaced_snapshots.retain(|(write, _)| *write > completed);
         self.is_snapshot_unreadable = false;
+        self.snapshot_sent_in = None;
         let earlier = self.snapshot.replace(snapshot);
         self.replaced_snapshots.extend(earlier.map(|earlier| (self.durability.next_sequence(), earlier.id())));
     }
@@ -68,16 +69,17 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// Moves the `usual` base back to what followers need after their snapshots. Otherwise each would get one snapshot
-    /// after the other. The bound is the `size` of a snapshot: if more is written while one crosses a link, that link
-    /// cannot keep up with the log either.
+    /// after the other. The bound is the `size` of the new snapshot: it is cheaper to send than a longer log.
     fn base_for_catching_up(&mut self, usual: LogIndex, size: u64) -> LogIndex {
         let Role::Leader(leader) = &mut self.role else { return usual };
         let mut base = usual;
         for progress in leader.followers.iter_mut().map(|follower| &mut follower.progress) {
             progress.is_catching_up &= progress.match_index() < usual;
-            if progress.is_catching_up
-                && !progress.is_stalled(&self.config, self.now)
-                && let Some(position) = progress.position().filter(|at| (self.log.base().index..base).contains(at))
+            if let Some(transfer) = progress.snapshot_transfer() {
+                transfer.note_later_snapshot();
+            }
+            if let Some(position) = progress.resumes_from(&self.config, self.now)
+                && (self.log.base().index..base).contains(&position)
                 && Entry::total_bytes(self.log.slice(position.next()..=usual)) <= size
             {
                 base = position;
@@ -91,8 +93,12 @@ impl<P: Command, R: Rng> Raft<P, R> {
     pub(crate) fn send_snapshot_to(&mut self, place: usize, effects: &mut Vec<Effect<P>>) {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(snapshot) = &self.snapshot else { return };
-        let budget = self.config.snapshot_bytes_per_heartbeat;
-        leader.followers[place].progress.begin_snapshot(snapshot.clone(), budget, self.now);
+        let mut transfer = SnapshotTransfer::new(snapshot.clone(), self.config.snapshot_bytes_per_heartbeat, self.now);
+        // On a slow link, one window of parts can cost a term. So the next term must not send the same one.
+        if *self.snapshot_sent_in.get_or_insert(self.term) < self.term {
+            transfer.begin_with_probe();
+        }
+        leader.followers[place].progress.begin_snapshot(transfer);
         self.load_chunks_for(place, effects);
     }
 
@@ -164,7 +170,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let Role::Leader(leader) = &mut self.role else { return };
         let is_current = |transfer: &&mut SnapshotTransfer| transfer.snapshot.id() == reply.snapshot;
         if let Some(transfer) = leader.followers[place].progress.snapshot_transfer().filter(is_current) {
-            transfer.acknowledged(reply.received);
+            transfer.acknowledged(reply.received, &self.config, self.now);
             // The follower may have refused these bytes, and loses nothing by a later snapshot.
             if transfer.must_start_over() && self.snapshot.as_ref().is_some_and(|latest| latest.id() != reply.snapshot)
             {
@@ -189,16 +195,28 @@ impl<P, R> Raft<P, R> {
     /// twice.
     ///
     /// - A snapshot that is being sent to a follower. Without it, the transfer must start again with the latest one.
-    ///   It is not named while the follower has made no progress for ten longest election timeouts. The time of an
-    ///   open load does not count.
+    ///   Once the follower has a part of it, it is named through any outage, as long as the log
+    ///   [reaches back to it](crate::Config::trailing_entries). Otherwise the follower must be reachable. A snapshot
+    ///   before the start of the log is also dropped when the leader has taken four more without its progress.
     /// - A snapshot whose replacement is not [reported durable](crate::Input::Persisted) yet. A restart may need it.
     pub fn snapshots_in_use(&self) -> impl Iterator<Item = SnapshotId> {
-        let sent = self.progress().filter_map(|(_, progress)| match progress.flow() {
-            Flow::Snapshot(transfer) if !progress.is_stalled(&self.config, self.now) => Some(transfer.snapshot.id()),
-            _ => None,
-        });
+        self.kept_transfers().map(|transfer| transfer.snapshot.id()).chain(self.snapshots_for_restart())
+    }
+
+    /// The transfers that are worth the file of their snapshot.
+    pub(crate) fn kept_transfers(&self) -> impl Iterator<Item = &SnapshotTransfer> {
+        self.progress().filter_map(|(_, progress)| {
+            let Flow::Snapshot(transfer) = progress.flow() else { return None };
+            let can_resume = progress.resumes_from(&self.config, self.now) >= Some(self.log.base().index);
+            // If the log grows faster than any snapshot arrives, the follower must still install one now and then.
+            let advances = progress.is_reachable(&self.config, self.now) && !transfer.is_idle();
+            (can_resume || advances).then_some(transfer)
+        })
+    }
+
+    pub(crate) fn snapshots_for_restart(&self) -> impl Iterator<Item = SnapshotId> {
         let on_disk = self.replaced_snapshots.iter().filter(|(write, _)| *write > self.durability.last_completed());
-        sent.chain(on_disk.map(|(_, snapshot)| *snapshot))
+        on_disk.map(|(_, snapshot)| *snapshot)
     }
 
     /// For each follower that has answered this leader within the longest election timeout: the last entry that it is
@@ -207,9 +225,13 @@ impl<P, R> Raft<P, R> {
     /// If the log is compacted beyond that entry, the follower needs another snapshot. An application that limits the log in
     /// bytes can raise the [limit](Self::limit_trailing_bytes) for a follower that is catching up.
     pub fn positions_of_reachable_followers(&self) -> impl Iterator<Item = LogIndex> {
-        let patience = self.config.longest_election_timeout;
-        let answered = self.progress().filter(|(_, progress)| progress.has_answered);
-        let reachable = answered.filter(move |(_, progress)| self.now < progress.heard_at.after(patience));
+        let reachable = self.progress().filter(|(_, progress)| progress.is_reachable(&self.config, self.now));
         reachable.filter_map(|(_, progress)| progress.position())
+    }
+
+    /// The same [positions](Self::positions_of_reachable_followers) for the followers that have begun to catch up by a
+    /// snapshot, reachable or not. If the log stays from there on, they resume after an outage.
+    pub fn positions_of_catching_up_followers(&self) -> impl Iterator<Item = LogIndex> {
+        self.progress().filter_map(|(_, progress)| progress.resumes_from(&self.config, self.now))
     }
 }

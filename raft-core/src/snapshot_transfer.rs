@@ -8,11 +8,13 @@ use alloc::sync::Arc;
 
 use crate::settings::Settings;
 use crate::snapshot::Snapshot;
-use crate::time::Time;
+use crate::time::{Span, Time};
 
 /// After so many heartbeats without progress, the leader probes: it sends only the next byte, once in each heartbeat.
 /// The follower may be dead or slow, or parts may be lost. Its answer tells which.
 const SILENCE_TO_PROBE: u32 = 2;
+/// A transfer is idle once the leader has taken so many snapshots while it probes.
+const SNAPSHOTS_TO_IDLE: u32 = 4;
 
 /// A snapshot on its way to a follower.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -35,8 +37,11 @@ pub struct SnapshotTransfer {
     /// How many bytes were sent before the last probe. On a slow link, the probe arrives behind them. Its reply then
     /// repeats an acknowledgement although nothing is lost (as with `recover` of RFC 6582).
     probed_after: Option<u64>,
-    /// The last heartbeat that found progress or an open load. Until then, when the transfer began.
-    pub(crate) advanced_at: Time,
+    /// The snapshots that the leader has taken since it began to probe, up to [`SNAPSHOTS_TO_IDLE`].
+    later_snapshots: u32,
+    refusals: u32,
+    /// After a refusal, nothing is loaded before this time.
+    paused_until: Option<Time>,
 }
 
 /// Whether one part of a snapshot is to be sent again ahead of its turn.
@@ -60,8 +65,29 @@ impl SnapshotTransfer {
             silent_heartbeats: 0,
             fallen_back_to: None,
             probed_after: None,
-            advanced_at: now,
+            later_snapshots: 0,
+            refusals: 0,
+            paused_until: None,
         }
+    }
+
+    /// Sends one byte first. The reply says how much the follower has already.
+    pub(crate) fn begin_with_probe(&mut self) {
+        self.silent_heartbeats = SILENCE_TO_PROBE;
+    }
+
+    /// This transfer replaces an `earlier` one to the same follower. Frequent snapshots must not end its pauses.
+    pub(crate) fn keep_refusals_of(&mut self, earlier: &Self) {
+        (self.refusals, self.paused_until) = (earlier.refusals, earlier.paused_until);
+    }
+
+    /// Called when the leader takes a snapshot.
+    pub(crate) fn note_later_snapshot(&mut self) {
+        self.later_snapshots = SNAPSHOTS_TO_IDLE.min(self.later_snapshots + u32::from(self.is_probing()));
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.later_snapshots == SNAPSHOTS_TO_IDLE
     }
 
     fn is_probing(&self) -> bool {
@@ -78,7 +104,7 @@ impl SnapshotTransfer {
         let window = if self.is_probing() { 1 } else { settings.snapshot_bytes_in_flight };
         let in_flight = self.sent - self.acknowledged;
         let most = settings.snapshot_chunk_bytes.min(window).min(self.budget);
-        let (offset, length) = if most == 0 {
+        let (offset, length) = if most == 0 || self.paused_until.is_some() {
             return None;
         } else if self.snapshot.size == 0 && self.open_loads.is_empty() {
             // An empty snapshot is one empty part: its budget tells that it has gone.
@@ -109,7 +135,7 @@ impl SnapshotTransfer {
     /// The same said twice means that a part arrived which does not come next: the one that does is late or lost. It is
     /// sent again, but only once. Less than before is a late answer, or that of a follower which was restarted.
     #[inline]
-    pub(crate) fn acknowledged(&mut self, received: u64) {
+    pub(crate) fn acknowledged(&mut self, received: u64, settings: &Settings, now: Time) {
         // That all of it is there is said by another message. Until then, a byte is left to probe with.
         let received = received.min(self.snapshot.size.saturating_sub(1));
         if received > self.acknowledged {
@@ -117,6 +143,9 @@ impl SnapshotTransfer {
             let is_only_probe = self.is_probing() && received == self.acknowledged + 1;
             self.go_on_from(received, if is_only_probe { received } else { self.sent.max(received) });
         } else if received < self.acknowledged && self.is_probing() {
+            if received == 0 && self.sent == self.snapshot.size && !self.must_start_over() {
+                self.refused(settings, now);
+            }
             self.fallen_back_to = Some(received);
         } else if received == self.acknowledged
             && self.repeat == Repeat::NotNeeded
@@ -126,8 +155,15 @@ impl SnapshotTransfer {
         }
     }
 
+    /// The first refusal may be an accident. Each further one doubles the pause before the next attempt.
+    fn refused(&mut self, settings: &Settings, now: Time) {
+        let pause = Span(settings.heartbeat_interval.0.saturating_mul(2_u64.saturating_pow(self.refusals)));
+        self.paused_until = (self.refusals > 0).then(|| now.after(pause.min(settings.long_wait())));
+        self.refusals = self.refusals.saturating_add(1);
+    }
+
     fn go_on_from(&mut self, acknowledged: u64, sent: u64) {
-        (self.acknowledged, self.sent) = (acknowledged, sent);
+        (self.acknowledged, self.sent, self.later_snapshots) = (acknowledged, sent, 0);
         (self.repeat, self.silent_heartbeats, self.fallen_back_to) = (Repeat::NotNeeded, 0, None);
         self.probed_after = self.probed_after.min(Some(sent));
     }
@@ -139,13 +175,11 @@ impl SnapshotTransfer {
 
     /// Time has passed: after a heartbeat interval more may be sent, and a silent follower is probed.
     pub(crate) fn time_passed(&mut self, settings: &Settings, now: Time) {
-        if now < self.refilled_at.after(settings.heartbeat_interval) {
+        self.paused_until.take_if(|until| *until <= now);
+        if self.paused_until.is_some() || now < self.refilled_at.after(settings.heartbeat_interval) {
             return;
         }
         self.refilled_at = now;
-        if self.silent_heartbeats == 0 {
-            self.advanced_at = now;
-        }
         // What is being loaded may be sent in this interval too.
         self.budget = settings.snapshot_bytes_per_heartbeat.saturating_sub(self.open_loads.values().sum());
         if !self.open_loads.is_empty() && !self.is_probing() {
@@ -163,6 +197,13 @@ impl SnapshotTransfer {
     #[must_use]
     pub fn acknowledged_bytes(&self) -> u64 {
         self.acknowledged
+    }
+
+    /// How many times in a row the follower has dropped a snapshot of which all bytes were sent. It has
+    /// [refused](crate::Raft::refuse_snapshot) them, or lost them in a restart.
+    #[must_use]
+    pub fn refusals(&self) -> u32 {
+        self.refusals
     }
 
     /// Which snapshot.

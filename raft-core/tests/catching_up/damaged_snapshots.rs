@@ -133,6 +133,34 @@ fn a_leader_begins_again_with_its_latest_snapshot_for_a_follower_that_has_refuse
 }
 
 #[test]
+fn pauses_after_refusals_double_up_to_ten_election_timeouts_also_with_new_snapshots() {
+    for takes_others in [false, true] {
+        let (mut leader, mut loads) = sender();
+        let pauses = [(); 8].map(|()| {
+            let id = loads.loads()[0].1;
+            leader.load(&loads);
+            leader.receive(2, snapshot_received(2, id, 8));
+            if takes_others {
+                leader.propose(0);
+                leader.persist();
+                leader.receive(3, accepted(2, leader.last()));
+                leader.snapshot_taken(leader.last(), 8);
+                leader.persist();
+            }
+            let probe = leader.run_for_ms(2 * HEARTBEAT_MS);
+            leader.load(&probe);
+            loads = leader.receive(2, snapshot_received(2, id, 0));
+            let mut heartbeats = 0;
+            while loads.loads().is_empty() && heartbeats < 100 {
+                (loads, heartbeats) = (leader.run_for_ms(HEARTBEAT_MS), heartbeats + 1);
+            }
+            heartbeats
+        });
+        assert_eq!(pauses, [0, 2, 4, 8, 16, 32, 60, 60]);
+    }
+}
+
+#[test]
 fn only_a_snapshot_that_cannot_be_read_may_be_replaced_at_the_same_entry() {
     let (mut leader, _) = sender();
     let again = Input::SnapshotTaken { last_index: LogIndex(3), size: 5, checksum: 5 };

@@ -83,15 +83,44 @@ fn a_transfer_that_advances_keeps_its_snapshot_and_the_log_however_long_it_takes
 }
 
 #[test]
-fn a_transfer_that_stalls_keeps_nothing_after_ten_election_timeouts() {
+fn a_transfer_that_has_begun_resumes_after_any_outage_or_check() {
     let silence: fn(&mut LoneNode, u64) = |_, _| {};
     for reply in [silence, |leader, _| _ = leader.receive(2, heard(2))] {
         let mut leader = sender();
-        pass(&mut leader, LONG_WAIT_MS - HEARTBEAT_MS, reply);
-        assert_eq!((compact(&mut leader, SIZE), keeps_ten(&leader)), (10, true));
-        pass(&mut leader, 2 * HEARTBEAT_MS, reply);
-        assert_eq!((compact(&mut leader, SIZE), keeps_ten(&leader)), (13, false));
+        leader.receive(2, snapshot_received(2, ten(), 100));
+        for _ in 0..6 {
+            pass(&mut leader, LONG_WAIT_MS, reply);
+            assert_eq!((compact(&mut leader, SIZE), keeps_ten(&leader)), (10, true));
+        }
+        assert_eq!(leader.receive(2, snapshot_received(2, ten(), 101)).loads(), [(2, ten(), 101, SIZE - 101)]);
     }
+}
+
+#[test]
+fn a_dead_follower_keeps_nothing_if_it_has_nothing_or_the_log_outgrows_the_snapshot() {
+    for (received, size) in [(0, SIZE), (100, 1)] {
+        let mut leader = sender();
+        leader.receive(2, snapshot_received(2, ten(), received));
+        pass(&mut leader, LONG_WAIT_MS / 10, |_, _| {});
+        assert_eq!((compact(&mut leader, size), keeps_ten(&leader)), (12, false));
+    }
+}
+
+#[test]
+fn a_follower_with_a_hung_disk_keeps_a_snapshot_before_the_log_until_the_fourth_later_one() {
+    let mut leader = sender();
+    pass(&mut leader, LONG_WAIT_MS, |leader, _| _ = leader.receive(2, heard(2)));
+    let kept = [(); 4].map(|()| (compact(&mut leader, 1), keeps_ten(&leader)));
+    assert_eq!(kept, [(12, true), (13, true), (14, true), (15, false)]);
+}
+
+#[test]
+fn a_storage_that_deletes_only_its_oldest_snapshots_keeps_four_for_a_dead_follower() {
+    let mut leader = sender();
+    leader.receive(2, snapshot_received(2, ten(), 100));
+    pass(&mut leader, LONG_WAIT_MS, |_, _| {});
+    let oldest = [(); 4].map(|()| (compact(&mut leader, SIZE), leader.raft.oldest_needed_snapshot().0));
+    assert_eq!(oldest, [(10, 10), (10, 10), (10, 10), (10, 15)]);
 }
 
 // On a slow link, the probe arrives behind the parts, and is a duplicate.

@@ -12,6 +12,7 @@ mod open_loads;
 mod receiving;
 mod replaced_snapshots;
 mod sending;
+mod slow_links;
 mod slow_transfers;
 mod stored;
 mod together;
