@@ -19,6 +19,7 @@
 
 mod answering;
 mod boundary;
+mod checking;
 mod claims;
 #[cfg(test)]
 mod clock_tests;
@@ -37,7 +38,7 @@ mod space_tests;
 mod storing;
 mod task;
 #[cfg(test)]
-mod test_cluster;
+pub(crate) mod test_cluster;
 mod ticking;
 mod timekeeping;
 mod transfers;
@@ -54,6 +55,9 @@ use rand_chacha::rand_core::Rng;
 
 use self::answering::Results;
 pub use self::boundary::{Clock, Input, Output};
+use self::checking::Checking;
+#[doc(hidden)]
+pub use self::checking::check_snapshot;
 use self::claims::Claims;
 use self::forwarding::{Inbox, Outbox};
 use self::remembering::UnderWay;
@@ -101,6 +105,7 @@ pub struct Replica<F, R> {
     /// A snapshot was due, and had to wait.
     owes_snapshot: bool,
     transfers: Transfers,
+    checking: Checking,
     /// The last entry that the state machine was given. A step of the core may be further already.
     applied: LogIndex,
     /// How many bytes of commands were applied since the last snapshot was begun.
@@ -187,6 +192,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             writing: None,
             owes_snapshot: false,
             transfers: Transfers::default(),
+            checking: Checking::default(),
             applied,
             applied_bytes: 0,
             written_at_snapshot: 0,
@@ -224,6 +230,14 @@ impl<F: Files, R: Rng> Replica<F, R> {
         if let Some(input) = self.core_input(input, outputs) {
             self.step_all(clock.now, input, outputs);
         }
+    }
+
+    /// Takes the news that a long message of a peer is arriving: see [`Raft::note_incoming_data`].
+    #[cfg(feature = "server")]
+    pub(crate) fn note_incoming_data(&mut self, now: Time, from: raft_core::NodeId, outputs: &mut Vec<Output>) {
+        let mut effects = Vec::new();
+        self.raft.note_incoming_data(now, from, &mut effects);
+        effects.into_iter().for_each(|effect| self.carry_out(effect, outputs));
     }
 
     /// Steps the core with `input`, and then with the inputs that its effects cause.
@@ -318,7 +332,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
             }
             Input::Written => CoreInput::Persisted { sequence: self.writing.take()? },
             Input::SnapshotStored { last, size, checksum } => return self.snapshot_stored(last, size, checksum),
-            Input::PeerUnreachable { peer } => CoreInput::PeerUnreachable { peer },
+            Input::PeerUnreachable { peer } => {
+                self.outbox.iter_mut().for_each(|outbox| outbox.note_unreachable(self.clock.now, peer));
+                CoreInput::PeerUnreachable { peer }
+            }
             Input::DeadlineReached => CoreInput::DeadlineReached,
         })
     }
@@ -344,6 +361,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         match effect {
             Effect::Persist(write) => {
                 self.note_log_change(&write);
+                self.checking.is_outdated |= matches!(write.snapshot.as_deref(), Some(SnapshotWrite::Chunk { .. }));
                 self.waiting.push(write);
             }
             Effect::Send { to, message } => outputs.push(Output::Send { to, message }),

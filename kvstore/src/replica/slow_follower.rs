@@ -180,3 +180,35 @@ fn up_to_16_mib_of_log_stay_for_a_follower_that_then_gets_a_snapshot() {
     cluster.pass_ms(1_000);
     assert_eq!((cluster.applied(slow), cluster.servers[slow].snapshots_received), (cluster.applied(leader), 1));
 }
+
+#[test]
+fn a_follower_that_is_cut_off_in_the_middle_of_a_snapshot_goes_on_with_that_one() {
+    let mut cluster = Cluster::start();
+    let leader = cluster.leader().expect("a leader");
+    let slow = (leader + 1) % 3;
+    let away = Some(NodeId(slow as u64 + 1));
+    let write_and_compact = |cluster: &mut Cluster, keys: std::ops::Range<u64>| {
+        for id in keys {
+            let request = Request::Command { stamp: None, trace: 0, operation: put(id, MIB) };
+            cluster.step(leader, Input::Request { id, request });
+            cluster.settle();
+        }
+        cluster.step(leader, Input::TakeSnapshot);
+        cluster.pass_ms(500);
+    };
+    let snapshot_of = |cluster: &Cluster, place: usize| cluster.servers[place].replica.raft().snapshot_index();
+    cluster.cut_off = away;
+    cluster.pass_ms(500);
+    write_and_compact(&mut cluster, 1..6);
+    let begun = snapshot_of(&cluster, leader);
+    (cluster.cut_off, cluster.servers[slow].disk_ms) = (None, 100);
+    cluster.pass_ms(400);
+    cluster.cut_off = away;
+    cluster.pass_ms(4_000);
+    // More than stays for a follower that has not begun.
+    write_and_compact(&mut cluster, 6..9);
+    assert_eq!(cluster.servers[slow].snapshots_received, 0);
+    (cluster.cut_off, cluster.servers[slow].disk_ms) = (None, 0);
+    cluster.pass_ms(1_000);
+    assert_eq!((snapshot_of(&cluster, slow), cluster.applied(slow)), (begun, cluster.applied(leader)));
+}

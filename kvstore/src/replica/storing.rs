@@ -127,14 +127,14 @@ impl<F: Files, R: Rng> Replica<F, R> {
     /// Returns the core's input for a snapshot that is durable in its file; `None` if the leader has sent a later one meanwhile.
     pub(super) fn snapshot_stored(&mut self, last: LogPosition, size: u64, sum: u64) -> Option<CoreInput<Bytes>> {
         self.log.set_beside(None);
-        let catching_up = self.catching_up_bytes(last.index);
+        let catching_up = self.catching_up_bytes(last.index, size);
         // A follower without room for the entries may still have room for the snapshot.
         self.raft.limit_trailing_bytes(match self.shortest_room() {
             Some(room) => catching_up.min(room.max(LEAST_TRAILING_BYTES.get() / 4)),
             None => catching_up.max(LEAST_TRAILING_BYTES.get()).max(size / TRAILING_FRACTION),
         });
         let id = SnapshotId { last, size, checksum: sum };
-        self.log.note_snapshot(id);
+        self.log.note_own_snapshot(id);
         // One that the leader sent may have come in between.
         let is_new = self.is_new_snapshot(last.index);
         self.transfers.note_stored(id);
@@ -149,21 +149,23 @@ impl<F: Files, R: Rng> Replica<F, R> {
     }
 
     /// How many bytes of entries up to `last` the followers still need that are catching up. A follower that needs more than the
-    /// limit does not count: it gets a snapshot.
-    fn catching_up_bytes(&self, last: LogIndex) -> u64 {
+    /// limit, and more than the new snapshot has, does not count: it gets that snapshot.
+    fn catching_up_bytes(&self, last: LogIndex, snapshot_size: u64) -> u64 {
         let log = self.raft.log();
+        let fits = |bytes: &u64| !MOST_CATCHING_UP_BYTES.is_exceeded_by(*bytes) || *bytes <= snapshot_size;
         let bytes_after = |position: LogIndex| {
             let mut sizes = log.slice(position.next()..=last).iter().map(Entry::size_bytes);
-            sizes.try_fold(0, |sum, size| Some(sum + size).filter(|sum| !MOST_CATCHING_UP_BYTES.is_exceeded_by(*sum)))
+            sizes.try_fold(0, |sum, size| Some(sum + size).filter(fits))
         };
-        let positions = self.raft.positions_of_reachable_followers().filter(|position| *position >= log.base().index);
-        positions.filter_map(bytes_after).max().unwrap_or(0)
+        let positions =
+            self.raft.positions_of_reachable_followers().chain(self.raft.positions_of_catching_up_followers());
+        positions.filter(|position| *position >= log.base().index).filter_map(bytes_after).max().unwrap_or(0)
     }
 
     /// The state machine of the snapshot that the leader sent takes the place of this node's own.
     pub(super) fn restore(&mut self, snapshot: &Snapshot, outputs: &mut Vec<Output>) {
         // Only an empty snapshot is installed without a check, and no state has one.
-        let Some(machine) = self.transfers.accepted.take() else {
+        let Some(machine) = self.checking.accepted.take() else {
             return self.stop(format!("the snapshot of {} is empty", snapshot.last.index), outputs);
         };
         self.machine = machine;

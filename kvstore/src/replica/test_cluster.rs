@@ -13,29 +13,29 @@ use crate::checksum;
 use crate::storage::{FileName, FileOperation, MemoryFiles, recover};
 use crate::transaction::{Call, Reply, Transaction};
 
-pub(super) const MIB: u64 = 1 << 20;
+pub(crate) const MIB: u64 = 1 << 20;
 const STEP_MS: u64 = 50;
 
-pub(super) struct Server {
-    pub(super) replica: Replica<MemoryFiles, ChaCha8Rng>,
+pub(crate) struct Server {
+    pub(crate) replica: Replica<MemoryFiles, ChaCha8Rng>,
     /// How far its wall clock is ahead.
-    pub(super) error_ms: i64,
+    pub(crate) error_ms: i64,
     /// A write beyond this size fails the test.
-    pub(super) disk_bytes: Option<u64>,
-    pub(super) is_up: bool,
+    pub(crate) disk_bytes: Option<u64>,
+    pub(crate) is_up: bool,
     /// Like a server of the version before: it takes its clock as it is, and knows no reports.
     is_old: bool,
     started_ms: u64,
 }
 
-pub(super) struct Cluster {
-    pub(super) servers: Vec<Server>,
+pub(crate) struct Cluster {
+    pub(crate) servers: Vec<Server>,
     /// The right time, since 1970.
-    pub(super) now_ms: u64,
+    pub(crate) now_ms: u64,
     /// So many further first parts of snapshots arrive with a flipped bit.
-    pub(super) damaged_parts: u64,
+    pub(crate) damaged_parts: u64,
     /// The reasons for which servers have refused something.
-    pub(super) refusals: Vec<String>,
+    pub(crate) refusals: Vec<String>,
     inputs: VecDeque<(usize, Input)>,
     next_request: u64,
     answer: Option<String>,
@@ -58,7 +58,7 @@ fn replica(place: usize, count: usize, files: MemoryFiles, is_old: bool) -> Repl
 }
 
 impl Server {
-    pub(super) fn used_bytes(&self) -> u64 {
+    pub(crate) fn used_bytes(&self) -> u64 {
         self.replica.files.iter().map(|(_, bytes)| bytes.len() as u64).sum()
     }
 
@@ -70,7 +70,7 @@ impl Server {
 
 impl Cluster {
     /// A server for each error of a clock. Returns when one leads.
-    pub(super) fn start(errors_ms: &[i64], is_old: bool) -> Self {
+    pub(crate) fn start(errors_ms: &[i64], is_old: bool) -> Self {
         let now_ms = 1_700_000_000_000;
         let server = |(place, error_ms): (usize, &i64)| {
             let replica = replica(place, errors_ms.len(), MemoryFiles::default(), is_old);
@@ -84,21 +84,21 @@ impl Cluster {
     }
 
     /// Starts a server again, in the current version.
-    pub(super) fn restart(&mut self, place: usize) {
+    pub(crate) fn restart(&mut self, place: usize) {
         let (count, server) = (self.servers.len(), &mut self.servers[place]);
         server.replica = replica(place, count, server.replica.files.clone(), false);
         (server.is_up, server.is_old, server.started_ms) = (true, false, self.now_ms);
     }
 
     /// Stops all servers, and starts them again after this time.
-    pub(super) fn restart_all(&mut self, after_ms: u64) {
+    pub(crate) fn restart_all(&mut self, after_ms: u64) {
         self.now_ms += after_ms;
         (0..self.servers.len()).for_each(|place| self.restart(place));
         self.leader();
     }
 
     /// Waits for a leader.
-    pub(super) fn leader(&mut self) -> usize {
+    pub(crate) fn leader(&mut self) -> usize {
         for _ in 0..1_000 {
             let leads = |server: &Server| server.is_up && server.replica.raft.role() == RoleName::Leader;
             if let Some(leader) = self.servers.iter().position(leads) {
@@ -109,24 +109,24 @@ impl Cluster {
         panic!("nobody leads");
     }
 
-    pub(super) fn begin_transfer(&mut self, place: usize) {
+    pub(crate) fn begin_transfer(&mut self, place: usize) {
         let leader = self.leader();
         self.inputs.push_back((leader, Input::TransferLeadership { to: id(place) }));
         self.pass_ms(STEP_MS);
     }
 
-    pub(super) fn give(&mut self, place: usize, input: Input) {
+    pub(crate) fn give(&mut self, place: usize, input: Input) {
         self.inputs.push_back((place, input));
         self.settle();
     }
 
-    pub(super) fn make_leader(&mut self, place: usize) {
+    pub(crate) fn make_leader(&mut self, place: usize) {
         self.pass_ms(1_000);
         self.begin_transfer(place);
         assert_eq!(self.leader(), place);
     }
 
-    pub(super) fn pass_ms(&mut self, ms: u64) {
+    pub(crate) fn pass_ms(&mut self, ms: u64) {
         for _ in 0..ms / STEP_MS {
             self.now_ms += STEP_MS;
             if self.now_ms.is_multiple_of(250) {
@@ -139,7 +139,7 @@ impl Cluster {
     }
 
     /// Sends a command to the leader, and returns its reply.
-    pub(super) fn ask(&mut self, line: &str) -> String {
+    pub(crate) fn ask(&mut self, line: &str) -> String {
         let mut words = line.split(' ');
         let call = Call::new(words.next().expect("a name").as_bytes(), words.map(Bytes::from).collect());
         let task = Task::Transaction(Transaction::new(Vec::new(), vec![call.expect("a command")]).into());
@@ -239,4 +239,16 @@ impl Cluster {
             _ => {}
         }
     }
+}
+
+/// A leader with a snapshot of three parts, and a follower that is down and needs it.
+pub(crate) fn behind() -> (Cluster, usize, usize) {
+    let mut cluster = Cluster::start(&[0; 3], false);
+    let leader = cluster.leader();
+    let away = (leader + 1) % 3;
+    cluster.servers[away].is_up = false;
+    cluster.pass_ms(1_000);
+    (0..15).for_each(|key| _ = cluster.ask(&format!("SET k{} {}", key % 3, "v".repeat(200_000))));
+    cluster.give(leader, Input::TakeSnapshot);
+    (cluster, leader, away)
 }

@@ -1,26 +1,22 @@
-//! Checks the snapshots that cross the network, on both sides. A damaged one must stop no server.
+//! A leader reads its snapshots for followers, and replaces one that is damaged.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use raft_core::{NodeId, SnapshotId, Time};
+use raft_core::{NodeId, SnapshotId};
 use rand_chacha::rand_core::Rng;
 
-use super::{Output, Replica};
-use crate::checksum;
-use crate::machine::StateMachine;
+use super::Replica;
 use crate::storage::{FileName, Files, Running, read_up_to};
 
-/// The error of a disk that cannot read a sector. Others, such as too many open files, say nothing about the file.
+/// The error of a disk that cannot read a sector.
 const EIO: i32 = 5;
-const WRONG_CHECKSUM: &str = "its checksum is wrong";
+pub(super) const WRONG_CHECKSUM: &str = "its checksum is wrong";
 
-/// What a server knows of the snapshots that it sends or receives.
+/// What a server knows of the snapshots that it sends.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transfers {
-    /// The state in the snapshot that this follower has accepted, until that is durable.
-    pub(super) accepted: Option<StateMachine>,
     /// For each follower: its snapshot, how many of its first bytes have been read, and their checksum. To read a whole
     /// file before it is sent would hold up the leader.
     checks: BTreeMap<NodeId, (SnapshotId, u64, Running)>,
@@ -28,6 +24,7 @@ pub(super) struct Transfers {
     pub(super) damaged: Option<SnapshotId>,
     /// Its file and what is wrong with it, until the operator is told.
     news: Option<(FileName, String)>,
+    read_error: Option<String>,
 }
 
 impl Transfers {
@@ -59,16 +56,22 @@ impl<F: Files, R: Rng> Replica<F, R> {
             return None;
         }
         let file = FileName::of_snapshot(id);
-        let problem = match read_up_to(&self.files, file, offset, length as usize) {
+        let is_latest = self.raft.snapshot().is_some_and(|latest| latest.id() == id);
+        let read = read_up_to(&self.files, file, offset, length as usize);
+        self.transfers.read_error = read.as_ref().err().filter(|_| is_latest).map(|error| format!("{file}: {error}"));
+        let problem = match read {
             Ok(bytes) if (bytes.len() as u64) < length => io::ErrorKind::UnexpectedEof.to_string(),
             Ok(bytes) if self.transfers.add(to, id, offset, &bytes) => return Some(bytes.into()),
             Ok(_) => WRONG_CHECKSUM.to_owned(),
-            Err(error) if error.raw_os_error() == Some(EIO) => error.to_string(),
+            Err(error) if error.raw_os_error() == Some(EIO) || error.kind() == io::ErrorKind::PermissionDenied => {
+                error.to_string()
+            }
+            // Other errors, such as too many open files, would hit a new file too.
             Err(_) => return None,
         };
         self.transfers.news = Some((file, problem));
         // The core gives up an earlier snapshot by itself.
-        if self.raft.snapshot().is_some_and(|latest| latest.id() == id) {
+        if is_latest {
             (self.transfers.damaged, self.owes_snapshot) = (Some(id), true);
         }
         None
@@ -80,52 +83,18 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.transfers.news.take()
     }
 
-    /// Called after each step of the core. Accepts or refuses the leader's snapshot once all of it is durable.
-    pub(super) fn check_received_snapshot(&mut self, now: Time, outputs: &mut Vec<Output>) {
-        let Some(id) = self.raft.snapshot_to_check().map(|snapshot| snapshot.id()) else { return };
-        match self.read_state(id) {
-            Ok(machine) => {
-                let mut effects = Vec::new();
-                self.transfers.accepted = Some(machine);
-                self.raft.accept_snapshot(now, id, &mut effects);
-                effects.into_iter().for_each(|effect| self.carry_out(effect, outputs));
-            }
-            Err(problem) => {
-                self.raft.refuse_snapshot(id);
-                let reason = format!("the snapshot of entry {} is fetched again: {problem}", id.last.index);
-                outputs.push(Output::Refused { from: self.raft.leader(), reason });
-            }
-        }
-    }
-
-    fn read_state(&self, id: SnapshotId) -> Result<StateMachine, String> {
-        let file = FileName::of_snapshot(id);
-        let bytes = read_up_to(&self.files, file, 0, id.size as usize).map_err(|error| error.to_string())?;
-        if checksum(&bytes) != id.checksum {
-            return Err(WRONG_CHECKSUM.to_owned());
-        }
-        StateMachine::restore(&bytes).map_err(|error| error.to_string())
+    /// Why the last read of the latest snapshot has failed, if it has.
+    #[cfg(feature = "server")]
+    pub(crate) fn snapshot_read_error(&self) -> Option<&str> {
+        self.transfers.read_error.as_deref()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::Input;
-    use super::super::test_cluster::Cluster;
+    use super::super::test_cluster::{Cluster, behind};
     use super::*;
     use crate::storage::FileOperation;
-
-    /// A leader with a snapshot of three parts, and a follower that is down and needs it.
-    fn behind() -> (Cluster, usize, usize) {
-        let mut cluster = Cluster::start(&[0; 3], false);
-        let leader = cluster.leader();
-        let away = (leader + 1) % 3;
-        cluster.servers[away].is_up = false;
-        cluster.pass_ms(1_000);
-        (0..15).for_each(|key| _ = cluster.ask(&format!("SET k{} {}", key % 3, "v".repeat(200_000))));
-        cluster.give(leader, Input::TakeSnapshot);
-        (cluster, leader, away)
-    }
 
     fn snapshot_file(cluster: &Cluster, leader: usize) -> FileName {
         FileName::of_snapshot(cluster.servers[leader].replica.raft.snapshot().expect("a snapshot").id())

@@ -36,6 +36,7 @@ impl<F, R> Replica<F, R> {
             repeat: _,
             owes_snapshot: _,
             transfers: _,
+            checking: _,
             // Each step or the driver empties these.
             effects: _,
             inputs: _,

@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use raft_core::LogPosition;
+use raft_core::{LogPosition, SnapshotId};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tracing::{debug, error, info, warn};
 
@@ -16,6 +16,7 @@ use super::node::now;
 use super::reserve::{Reserve, is_full};
 use crate::checksum;
 use crate::machine::StateMachine;
+use crate::replica::check_snapshot;
 use crate::storage::{Batch, Directory, DirectoryReader, FileName, Recovered, is_temporary};
 
 /// How often the thread checks that all files are still there, and measures the free space.
@@ -44,6 +45,8 @@ pub(super) enum Done {
     },
     /// The snapshot did not fit on the disk.
     SnapshotAbandoned,
+    /// The state in the leader's snapshot, or what is wrong with that.
+    SnapshotChecked(Box<Result<StateMachine, String>>),
     Failed(io::Error),
     /// Somebody has deleted or changed a file. [`Disk::find_loss`] says which.
     FilesLost,
@@ -97,6 +100,14 @@ impl Disk {
     pub(super) fn note_new_files(&self) {
         // The next regular check reports a loss.
         let _ = self.orders.send(Order::Check(mpsc::channel().0));
+    }
+
+    /// Checks the leader's snapshot, on a thread of its own.
+    #[expect(clippy::disallowed_methods, reason = "a real disk")]
+    pub(super) fn check_snapshot(&self, id: SnapshotId) {
+        let (reader, done) = (self.reader.clone(), self.done.clone());
+        // The server may have stopped meanwhile.
+        std::thread::spawn(move || drop(done.send(Done::SnapshotChecked(Box::new(check_snapshot(&reader, id))))));
     }
 
     /// Stores a snapshot beside the log, on a thread of its own.

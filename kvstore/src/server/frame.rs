@@ -22,7 +22,7 @@ pub const HEADER: usize = 4 + 1 + 1;
 const TAG: usize = 16;
 
 /// The kinds of frames. [`Content`] has the first two; the others came with later versions of the handshake.
-const RAFT: u8 = 0;
+pub(super) const RAFT: u8 = 0;
 const INTRODUCTION: u8 = 1;
 /// The sender's identity.
 pub(super) const GREETING: u8 = 2;

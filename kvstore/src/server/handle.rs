@@ -102,7 +102,9 @@ impl Server {
         let meet_peers = |port, book: &Book| {
             let Dialer { own, secret, security, trials, longest_silence, .. } = dialer.clone();
             let (book, events, metrics, runs) = (book.clone(), events.clone(), metrics.clone(), runs.clone());
-            let peers = Peers { own, secret, book, events, metrics, runs, security, trials, longest_silence };
+            let heartbeat = Duration::from_millis(settings.timeouts.heartbeat_ms);
+            let peers =
+                Peers { own, secret, book, events, metrics, runs, security, trials, longest_silence, heartbeat };
             Task::spawn(peers.listen(port, shares.peers))
         };
         // Probes are answered while the server reads its data.

@@ -9,6 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use tracing::{info, warn};
 
 use super::handshake::WITH_SCRIPTS;
+use super::lagging::Lagging;
 use super::link::{Links, Outgoing};
 use super::metrics::Metrics;
 use super::node::now;
@@ -31,6 +32,7 @@ const FULL_BYTES: u64 = 256 << 10;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Warning {
     Clock(NodeId),
+    Behind(NodeId),
     SlowDisk,
     FullDisk,
     Paused,
@@ -49,6 +51,7 @@ pub(super) struct Health {
     warned: BTreeMap<Warning, Instant>,
     /// The state machine's count at the last check.
     dropped_sessions: u64,
+    lagging: Lagging,
 }
 
 impl Health {
@@ -62,6 +65,7 @@ impl Health {
             last_slow_write: None,
             warned: BTreeMap::new(),
             dropped_sessions: 0,
+            lagging: Lagging::default(),
         }
     }
 
@@ -124,6 +128,11 @@ impl Health {
         self.check_speed(&links.metrics);
         self.check_room(replica, &links.metrics);
         self.check_passwords(links);
+        for (peer, reason) in self.lagging.check(replica, now(), clock().now) {
+            if self.may_warn(Warning::Behind(peer)) {
+                warn!(peer = peer.0, reason, "a follower stays behind");
+            }
+        }
         let before = std::mem::replace(&mut self.dropped_sessions, replica.machine().dropped_sessions());
         let (limits, dropped) = (&links.metrics.limits, self.dropped_sessions.saturating_sub(before));
         limits.note_times(LimitKind::Sessions, "a session is closed, since too many are open", dropped);

@@ -38,8 +38,6 @@ const QUEUE_BYTES: usize = 16 << 20;
 /// So many bytes go out in one write, or one message more.
 const WRITE: usize = 1 << 20;
 const HANDSHAKE: Duration = Duration::from_secs(3);
-/// A write that takes longer is a dead peer's.
-const STALLED: Duration = Duration::from_secs(5);
 /// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone (`node.rs`).
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 /// A trial that has failed is repeated after this time. An older peer does not tell of its reloads.
@@ -430,7 +428,7 @@ impl Link {
         let mut bytes = Vec::new();
         seal.write_frame(GREETING, &mut bytes, |out| self.book.greeting(None).encode(version, out));
         send(stream, &bytes).await?;
-        read_frame(stream, &mut bytes).await?;
+        read_frame(stream, &mut bytes, || ()).await?;
         let answer = match answers.open(&bytes)? {
             (GREETING, content) => Greeting::decode(version, content).map_err(Refusal::Content)?,
             _ => return Err(Refusal::Stranger.into()),
@@ -506,7 +504,8 @@ impl Link {
                     seal.write_frame(ALIVE, &mut out, |out| self.dialer.trials.tell(self.to, out));
                 }
             }
-            timeout(STALLED, send(&mut output, &out)).await.map_err(|_| Closed::Slow)??;
+            // On a slow link this may take any time. `keepalive.rs` notices a dead peer meanwhile.
+            send(&mut output, &out).await?;
             self.metrics.messages_sent.add(count);
             out.clear();
             out.shrink_to(WRITE);
@@ -518,7 +517,7 @@ impl Link {
 async fn hear(mut input: impl AsyncRead + Unpin, mut answers: Option<Seal>) -> Result<(), Failure> {
     let mut frame = Vec::new();
     loop {
-        read_frame(&mut input, &mut frame).await?;
+        read_frame(&mut input, &mut frame, || ()).await?;
         answers.as_mut().ok_or(Refusal::Stranger)?.open(&frame)?;
     }
 }

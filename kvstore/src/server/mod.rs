@@ -25,6 +25,7 @@ mod health;
 mod http;
 mod inline;
 mod keepalive;
+mod lagging;
 mod leaderless;
 mod link;
 mod log_output;

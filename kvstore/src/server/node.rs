@@ -45,6 +45,8 @@ pub(super) enum Event {
         message: Bytes,
     },
     Unreachable(NodeId),
+    /// More bytes of a long message of this peer have arrived.
+    IncomingData(NodeId),
     Submitted {
         task: Task,
         answer: oneshot::Sender<Completion>,
@@ -242,7 +244,7 @@ impl Node {
                 () = tokio::time::sleep_until(deadline.into()) => {}
             }
             while let Some(said) = finished.take() {
-                if let Some(input) = self.disk_input(said)? {
+                if let Some(input) = self.disk_input(said, &mut outputs)? {
                     self.replica.step(clock(self.origin), input, &mut outputs);
                 }
                 finished = done.try_recv().ok();
@@ -266,6 +268,9 @@ impl Node {
                     Notice::Replied { id, replies } => self.answer(id, Completion::Replied(replies)),
                     Notice::Send { to, message } => self.links.send(to, Outgoing::Forwarded(message)),
                 }
+            }
+            if let Some(id) = self.replica.begin_snapshot_check() {
+                self.disk.check_snapshot(id);
             }
             self.follow_log();
             self.subscribers.retain_mut(|it| it.feed(self.replica.raft(), self.replica.machine()));
@@ -312,7 +317,7 @@ impl Node {
         [of_replica, of_end, of_refusal].into_iter().flatten().fold(self.health.due, Instant::min)
     }
 
-    fn disk_input(&mut self, said: Done) -> Result<Option<Input>, String> {
+    fn disk_input(&mut self, said: Done, outputs: &mut Vec<Output>) -> Result<Option<Input>, String> {
         match said {
             Done::Free(bytes) => {
                 self.replica.note_free_bytes(bytes);
@@ -339,6 +344,10 @@ impl Node {
                 self.disk.note_new_files();
                 Ok(Some(Input::SnapshotStored { last, size, checksum }))
             }
+            Done::SnapshotChecked(state) => {
+                self.replica.end_snapshot_check(clock(self.origin), *state, outputs);
+                Ok(None)
+            }
             Done::FilesLost => Err("files of the data directory were deleted or changed".to_owned()),
             // Nobody knows what is on the disk now: an fsync that failed once must not be believed later.
             Done::Failed(error) => Err(format!("the disk fails: {error}")),
@@ -355,6 +364,7 @@ impl Node {
             }
             Event::Received { from, message } => Input::Receive { from, message },
             Event::Unreachable(peer) => Input::PeerUnreachable { peer },
+            Event::IncomingData(from) => return self.replica.note_incoming_data(clock(self.origin).now, from, outputs),
             Event::Asked { request, answer } => {
                 Input::Request { id: self.register(Caller::OfRequest(answer)), request }
             }

@@ -8,11 +8,11 @@ use raft_core::NodeId;
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 use super::book::Book;
-use super::frame::{self, ALIVE, Content, FORWARDED, GREETING, HEADER, OPERATORS, Refusal, Seal, VERDICT};
+use super::frame::{self, ALIVE, Content, FORWARDED, GREETING, HEADER, OPERATORS, RAFT, Refusal, Seal, VERDICT};
 use super::greeting::{self, Greeting};
 use super::handshake::{self, HELLO, PROOF, Secret, WITH_IDENTITY, WITH_KEEPALIVE};
 use super::keepalive;
@@ -35,8 +35,9 @@ const GRACE: Duration = Duration::from_millis(100);
 const HANDSHAKE: Duration = Duration::from_secs(3);
 /// The longest time for an answer to a greeting, which may have to wait for an earlier run of the same peer (`runs.rs`).
 pub(super) const SLOWEST_GREETING: Duration = Duration::from_secs(5);
-/// A frame that was begun is complete within this time.
-const SLOWEST_FRAME: Duration = Duration::from_secs(30);
+/// A longer frame can hold up heartbeats, so its bytes count as contact. The reports and pre-votes of a former leader
+/// are shorter. They must not keep its followers waiting.
+const SHORT_FRAME: usize = 128;
 /// A frame grows as it comes, by no more than this at once.
 const PIECE: usize = 64 << 10;
 /// What a peer gets in place of a welcome if only one side uses TLS.
@@ -53,6 +54,7 @@ pub(super) struct Peers {
     pub(super) security: Security,
     pub(super) trials: Trials,
     pub(super) longest_silence: Duration,
+    pub(super) heartbeat: Duration,
 }
 
 pub(super) enum Closed {
@@ -163,8 +165,16 @@ impl Peers {
         mut seal: Seal,
     ) -> Result<(), Closed> {
         let mut bytes = Vec::new();
+        let mut noted_at = Instant::now();
+        let mut note_data = || {
+            if noted_at.elapsed() >= self.heartbeat / 2 {
+                noted_at = Instant::now();
+                // A hint, which may be lost when the queue is full.
+                let _ = self.events.try_send(Event::IncomingData(from));
+            }
+        };
         loop {
-            read_frame(&mut stream, &mut bytes).await?;
+            read_frame(&mut stream, &mut bytes, &mut note_data).await?;
             let (kind, content) = seal.open(&bytes)?;
             match (kind, &identity) {
                 (ALIVE, Some(_)) => {
@@ -249,7 +259,7 @@ impl Peers {
         answers: &mut Seal,
     ) -> Result<(Identity, OpenRun), Closed> {
         let mut bytes = Vec::new();
-        timeout(HANDSHAKE, read_frame(stream, &mut bytes)).await.map_err(|_| Closed::Slow)??;
+        timeout(HANDSHAKE, read_frame(stream, &mut bytes, || ())).await.map_err(|_| Closed::Slow)??;
         let greeting = match seal.open(&bytes)? {
             (GREETING, content) => Greeting::decode(version, content).map_err(Refusal::Content)?,
             _ => return Err(Refusal::Stranger.into()),
@@ -318,23 +328,30 @@ struct Shaken {
     lacks_password: bool,
 }
 
-/// Reads one frame, header and all, into `bytes`.
-pub(super) async fn read_frame(stream: &mut (impl AsyncRead + Unpin), bytes: &mut Vec<u8>) -> Result<(), Closed> {
+/// Reads one frame, header and all, into `bytes`. Calls `note_data` whenever bytes of a long message arrive.
+///
+/// On a slow link this may take any time. `keepalive.rs` limits the wait for the next byte.
+pub(super) async fn read_frame(
+    stream: &mut (impl AsyncRead + Unpin),
+    bytes: &mut Vec<u8>,
+    mut note_data: impl FnMut(),
+) -> Result<(), Closed> {
     let mut header = [0; HEADER];
-    // `keepalive.rs` limits the silence between frames.
-    stream.read_exact(&mut header[..1]).await?;
-    let rest = async {
-        stream.read_exact(&mut header[1..]).await?;
-        let mut left = frame::rest_of_frame(header)?;
-        bytes.clear();
-        bytes.extend(header);
-        while left > 0 {
-            let (start, count) = (bytes.len(), left.min(PIECE));
-            bytes.resize(start + count, 0);
-            stream.read_exact(&mut bytes[start..]).await?;
-            left -= count;
+    stream.read_exact(&mut header).await?;
+    let length = HEADER + frame::rest_of_frame(header)?;
+    let is_long_message = length > SHORT_FRAME && matches!(header, [.., RAFT | FORWARDED]);
+    bytes.clear();
+    bytes.extend(header);
+    let mut filled = HEADER;
+    while filled < length {
+        bytes.resize(length.min(filled + PIECE), 0);
+        match stream.read(&mut bytes[filled..]).await? {
+            0 => return Err(Closed::Io(io::ErrorKind::UnexpectedEof.into())),
+            count => filled += count,
         }
-        Ok::<(), Closed>(())
-    };
-    timeout(SLOWEST_FRAME, rest).await.map_err(|_| Closed::Slow)?
+        if is_long_message {
+            note_data();
+        }
+    }
+    Ok(())
 }

@@ -419,3 +419,22 @@ fn terms_and_indexes_on_both_sides_of_every_power_of_two_are_recovered() {
         }
     }
 }
+
+#[test]
+fn a_staged_snapshot_is_removed_when_another_replaces_it_or_the_log_overtakes_it() {
+    let mut bench = Bench::new();
+    let on_disk = |bench: &Bench| -> Vec<u64> {
+        bench.files.iter().filter_map(|(file, _)| Some(file.snapshot()?.last.index.0)).collect()
+    };
+    for index in [1, 2] {
+        let (snapshot, bytes) = snapshot_of(&some_state(), index);
+        let part = SnapshotWrite::Chunk { snapshot, offset: 0, data: bytes[..9].into(), is_complete: false };
+        bench.write(&[snapshot_write(part)]);
+        assert_eq!(on_disk(&bench), [index]);
+    }
+    let (snapshot, data) = snapshot_of(&some_state(), 3);
+    bench.files.carry_out(&FileOperation::Write { file: FileName::of_snapshot(snapshot.id()), offset: 0, data });
+    bench.write(&[append(1, &["a", "b", "c"]), snapshot_write(SnapshotWrite::Taken { base: snapshot.last, snapshot })]);
+    assert_eq!(on_disk(&bench), [3]);
+    assert!(!recover(&bench.files, SERVER, SEGMENT).expect("whole").report.dropped_staged);
+}

@@ -250,6 +250,11 @@ impl Cluster {
         self.proxies.values().for_each(Proxy::silence_open_connections);
     }
 
+    /// Each connection between servers carries only so many bytes a second.
+    pub(crate) fn limit_bandwidth(&self, bytes: u32) {
+        self.proxies.values().for_each(|proxy| proxy.limit_bandwidth(bytes));
+    }
+
     pub(crate) fn heal(&self) {
         self.proxies.values().for_each(Proxy::heal);
     }

@@ -34,6 +34,7 @@ mod retries;
 mod rounds;
 mod same_as_redis;
 mod scripts;
+mod slow_links;
 mod snapshots;
 mod stored_data;
 mod tls;

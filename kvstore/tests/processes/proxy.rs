@@ -1,10 +1,11 @@
-//! A way that can be cut.
+//! A way that can be cut, or slowed down.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::Duration;
 
 pub(crate) struct Proxy {
     port: u16,
@@ -12,6 +13,8 @@ pub(crate) struct Proxy {
     open: Arc<Mutex<Vec<TcpStream>>>,
     /// Connections of earlier generations are silent.
     generation: Arc<AtomicU32>,
+    /// Bytes a second. 0: no limit.
+    bandwidth: Arc<AtomicU32>,
 }
 
 impl Proxy {
@@ -20,8 +23,14 @@ impl Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let port = listener.local_addr().expect("bound").port();
         let (is_cut, open) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(Vec::new())));
-        let generation = Arc::new(AtomicU32::new(0));
-        let proxy = Self { port, is_cut: is_cut.clone(), open: open.clone(), generation: generation.clone() };
+        let (generation, bandwidth) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicU32::new(0)));
+        let proxy = Self {
+            port,
+            is_cut: is_cut.clone(),
+            open: open.clone(),
+            generation: generation.clone(),
+            bandwidth: bandwidth.clone(),
+        };
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 if is_cut.load(Ordering::SeqCst) {
@@ -34,8 +43,8 @@ impl Proxy {
                 open.extend([stream.try_clone(), onwards.try_clone()].into_iter().flatten());
                 let own = generation.load(Ordering::SeqCst);
                 for (from, to) in [(stream, onwards), (forth, back)] {
-                    let generation = generation.clone();
-                    thread::spawn(move || pump(from, to, || generation.load(Ordering::SeqCst) != own));
+                    let (generation, bandwidth) = (generation.clone(), bandwidth.clone());
+                    thread::spawn(move || pump(from, to, &bandwidth, || generation.load(Ordering::SeqCst) != own));
                 }
             }
         });
@@ -57,14 +66,21 @@ impl Proxy {
         self.generation.fetch_add(1, Ordering::SeqCst);
     }
 
+    pub(crate) fn limit_bandwidth(&self, bytes: u32) {
+        self.bandwidth.store(bytes, Ordering::SeqCst);
+    }
+
     pub(crate) fn heal(&self) {
         self.is_cut.store(false, Ordering::SeqCst);
     }
 }
 
-fn pump(mut from: TcpStream, mut to: TcpStream, is_silent: impl Fn() -> bool) {
+fn pump(mut from: TcpStream, mut to: TcpStream, bandwidth: &AtomicU32, is_silent: impl Fn() -> bool) {
     let mut bytes = [0; 16 << 10];
     while let Ok(count @ 1..) = from.read(&mut bytes) {
+        thread::sleep(
+            Duration::from_secs(count as u64).checked_div(bandwidth.load(Ordering::SeqCst)).unwrap_or_default(),
+        );
         if !is_silent() && to.write_all(&bytes[..count]).is_err() {
             break;
         }

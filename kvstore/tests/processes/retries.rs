@@ -52,8 +52,8 @@ fn with_mock<'a, T>(mut answer: impl FnMut(String) -> Option<&'a str> + Send, as
     })
 }
 
-/// Calls `Client::raw` on a mock server, and also returns how often the command arrived. The server answers the first attempt
-/// with `first`, or hangs up if that is `None`. Later attempts succeed.
+/// Calls `Client::raw` on a mock server, and also returns how often the command arrived. The server answers the first
+/// attempt with `first`, or hangs up if that is `None`. Later attempts succeed.
 fn raw_after(first: Option<&str>) -> (Result<String, Failure>, usize) {
     let mut attempts = 0;
     let answer = |request: String| {

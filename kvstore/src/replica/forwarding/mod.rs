@@ -26,8 +26,8 @@ use crate::storage::Files;
 impl<F: Files, R: Rng> Replica<F, R> {
     /// Has this server forward [submitted](Self::submit) tasks while it follows.
     ///
-    /// `run` is a random number, another one at each start. A task without a result is sent again after `resend`, and ends with
-    /// [`Outcome::Unknown`] after `timeout`.
+    /// `run` is a random number, another one at each start. A task without a result is sent again after `resend`, or
+    /// later if it is large. It ends with [`Outcome::Unknown`] after `timeout`.
     pub fn forward_tasks(&mut self, run: u64, resend: Duration, timeout: Duration) {
         self.outbox = Some(Outbox::new(run, resend.as_nanos() as u64, timeout.as_nanos() as u64));
     }

@@ -15,6 +15,9 @@ use crate::transaction::Call;
 const WINDOW_BYTES: Limit = Limit::new("limit_of_forwarded_bytes", 4 << 20, 1);
 /// A task counts with at least this many bytes, because that queue also limits the number of messages.
 const LEAST_BYTES: usize = 4 << 10;
+/// Tasks are sent again after one pause, and one more for each of these bytes on their way. On a slow link, copies of a
+/// large task would otherwise hold up all other messages.
+const BYTES_PER_PAUSE: usize = 128 << 10;
 
 #[derive(Clone, Debug)]
 pub(in crate::replica) struct Outbox {
@@ -108,6 +111,13 @@ impl Outbox {
         (self.unsent, self.sent_bytes, self.resend_at) = (self.first_of_term, 0, None);
     }
 
+    /// The connection to `peer` has broken. If it leads, the tasks on their way are lost, and not just slow.
+    pub(in crate::replica) fn note_unreachable(&mut self, now: Time, peer: NodeId) {
+        if self.leadership.is_some_and(|(leader, _)| leader == peer) {
+            self.resend_at = self.resend_at.min(Some(Time(now.0.saturating_add(self.resend_ns))));
+        }
+    }
+
     /// Whether [`flush`](Self::flush) has nothing to do.
     pub(super) fn is_idle(&self) -> bool {
         self.open.is_empty() && self.ended.is_empty() && self.resend_at.is_none()
@@ -131,7 +141,8 @@ impl Outbox {
                     Message::Task { ticket: Ticket { run: self.run, number }, term, oldest_open, entry: &open.entry };
                 notices.extend(task.encode().map(|message| Notice::Send { to, message }));
             }
-            self.resend_at.get_or_insert(Time(now.0.saturating_add(self.resend_ns)));
+            let pause_ns = self.resend_ns.saturating_mul(1 + (self.sent_bytes / BYTES_PER_PAUSE) as u64);
+            self.resend_at.get_or_insert(Time(now.0.saturating_add(pause_ns)));
         }
         std::mem::take(&mut self.ended)
     }
@@ -182,5 +193,24 @@ impl Outbox {
     /// A snapshot has replaced entries that this server has not seen. Any task may be among them.
     pub(in crate::replica) fn note_restored(&mut self) {
         self.end_oldest_while(|_| true, &Outcome::Unknown);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replica::storing::tests::put;
+
+    #[test]
+    fn a_large_task_is_sent_again_later_than_a_small_one_unless_the_connection_breaks() {
+        for (bytes, resend_at) in [(1, 10), (1 << 20, 90)] {
+            let mut outbox = Outbox::new(0, 10, 1_000);
+            outbox.push(Time(0), (NodeId(1), Term(1)), 1, 0, Task::Command(None, put(1, bytes)));
+            outbox.flush(Time(0), &mut Vec::new());
+            outbox.note_unreachable(Time(0), NodeId(2));
+            assert_eq!(outbox.next_deadline(), Some(Time(resend_at)));
+            outbox.note_unreachable(Time(0), NodeId(1));
+            assert_eq!(outbox.next_deadline(), Some(Time(10)));
+        }
     }
 }
