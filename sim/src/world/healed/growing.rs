@@ -89,6 +89,7 @@ impl<O: Observer> Simulator<O> {
         let pause_ns = network.latency_ns.0.max(election_timeout_ns / MOST_WRITES).max(1);
         self.queue.push(self.cluster.now_ns + pause_ns, Event::ClientWakes { client });
         if self.most_lacking(leader) <= MOST_LACKING {
+            self.healed_phase.iter_mut().for_each(|phase| phase.backlog += 1);
             self.send_write(adapter, client, leader);
         }
     }

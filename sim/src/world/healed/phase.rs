@@ -68,7 +68,8 @@ pub(crate) struct HealedPhase {
     pub(crate) has_asked_again: bool,
     /// The leader of the healed set and its term, at the time when the healed set settled. `None` until then.
     pub(crate) settled_under: Option<(NodeId, u64)>,
-    /// How many uncommitted entries that leader had when the time in which nothing may change began.
+    /// How many uncommitted entries that leader had when the time in which nothing may change began. During a
+    /// promotion, the number of busy writes: a leader may hold them back, and append them all after the load.
     pub(crate) backlog: u64,
     /// The requests that the nodes of the healed set got after it had settled. They must answer them.
     pub(crate) final_requests: Vec<FinalRequest>,

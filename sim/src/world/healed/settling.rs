@@ -172,14 +172,13 @@ impl<O: Observer> Simulator<O> {
         true
     }
 
-    /// The last requests may queue behind entries from the time of the faults. As long as such a backlog shrinks, the settled
-    /// set gets its time again. Returns true if it does.
+    /// Requests may queue behind entries from the time of the faults, or from the load of a promotion. As long as such
+    /// a backlog shrinks, the healed set gets more time. Returns true if it does.
     fn wait_for_backlog(&mut self) -> bool {
-        let Some(HealedPhase { settled_under: Some((leader, _)), backlog, election_timeout_ns, .. }) =
-            self.healed_phase
-        else {
+        let Some(HealedPhase { healed, newcomer: None, backlog, election_timeout_ns, .. }) = self.healed_phase else {
             return false;
         };
+        let Ok((leader, _)) = self.leader_of(healed) else { return false };
         let left = self.backlog_of(leader);
         if backlog <= MOST_UNCOMMITTED || left >= backlog {
             return false;
@@ -398,7 +397,7 @@ impl<O: Observer> Simulator<O> {
 impl HealedPhase {
     /// The healed set must settle anew, and for that answer another write.
     pub(super) fn unsettle(&mut self) {
-        (self.settled_under, self.write_index) = (None, None);
+        (self.settled_under, self.write_index, self.backlog) = (None, None, 0);
         (self.serving, self.leftovers) = (None, None);
         self.final_requests.clear();
     }
