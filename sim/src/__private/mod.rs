@@ -3,7 +3,7 @@
 pub use crate::base::logs::{Heard, MachineFact};
 pub use crate::base::outputs::{Reason, named_file, new_folder};
 use crate::base::{Choice, NodeId, RequestId};
-use crate::context::RunContext;
+use crate::context::{RunContext, buggify};
 use crate::plan::Plan;
 pub use crate::plan::nemesis::failovers::Failovers;
 use crate::run::Scenario;
@@ -43,6 +43,25 @@ pub fn ask_for_raft_facts(
 #[must_use]
 pub fn stated_leader() -> Option<NodeId> {
     RunContext::with(|context| context.stated_leader)
+}
+
+/// A node of a subject with lasting faults calls this when it starts. With a chance of `ppm` in a million, a follower
+/// must then catch up after the faults despite a slow link, and outages, a slow check or a slow install.
+pub fn ask_for_obstacles(ppm: u32) {
+    RunContext::with(|context| context.obstacles_ppm = context.obstacles_ppm.max(ppm));
+}
+
+/// True while a follower must catch up over such a link.
+#[must_use]
+pub fn has_slow_link() -> bool {
+    RunContext::with(|context| context.has_slow_link)
+}
+
+/// A subject [with obstacles](ask_for_obstacles) asks this at each step while it checks a received snapshot. The check
+/// goes on as long as this is true.
+#[must_use]
+pub fn is_snapshot_check_slow() -> bool {
+    RunContext::with(|context| context.holds_snapshot_checks) || buggify("the check of a snapshot goes on")
 }
 
 /// For a subject whose nodes choose sessions on behalf of clients: the first session that any node has `offered` for

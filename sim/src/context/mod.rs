@@ -59,6 +59,12 @@ pub(crate) struct RunContext {
     pub(crate) steps_of_commands: u64,
     /// The server that leads, by the facts in its log lines.
     pub(crate) stated_leader: Option<NodeId>,
+    /// See [`ask_for_obstacles`](crate::__private::ask_for_obstacles).
+    pub(crate) obstacles_ppm: u32,
+    /// True while a follower meets obstacles.
+    pub(crate) has_slow_link: bool,
+    /// True while no check of a received snapshot may end.
+    pub(crate) holds_snapshot_checks: bool,
     /// True if blocking work was aborted after it had begun.
     pub(crate) has_aborted_thread: bool,
     /// The words that name the functions and files in which real processes have crashed.

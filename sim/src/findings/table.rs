@@ -427,6 +427,9 @@ findings! {
         SnapshotAfterSnapshot { node: Host, count: Number }
             "{node} has got {count} snapshots in a row, each much larger than what was written meanwhile. It may never \
              catch up",
+        BehindOnSlowLink { node: Host, index: Index, bytes: Number }
+            "{node} does not catch up over a slow link. It has not committed entry {index}, although it was sent \
+             {bytes} bytes since the last write",
         SpeaksToRemovedServer { leader: Host, node: Host }
             "{leader} keeps sending messages to {node}, which has long been no member",
         RemovedServerSpeaks { node: Host, leader: Host }

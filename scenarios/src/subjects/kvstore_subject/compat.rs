@@ -140,6 +140,10 @@ impl Subject for Kvstore {
         Server::upgraded(&with_mode(settings), node, choice).map(|upgraded| upgraded.cluster)
     }
 
+    fn asks_first(settings: &Settings, node: NodeId) -> bool {
+        Server::asks_first(&with_mode(settings), node)
+    }
+
     fn patience_ns(settings: &Settings, node: NodeId) -> Option<u64> {
         Server::patience_ns(&with_mode(settings), node)
     }

@@ -177,6 +177,16 @@ impl KvstoreServer {
         }
     }
 
+    /// Called in each step. A real server checks on another thread, so the result may come many steps later.
+    pub(super) fn check_received_snapshot(&mut self, clock: Clock) {
+        if let Some(id) = self.replica.begin_snapshot_check() {
+            self.checked = Some(Box::new(kvstore::replica::check_snapshot(self.replica.files_mut(), id)));
+        }
+        if let Some(state) = self.checked.take_if(|_| !sim::__private::is_snapshot_check_slow()) {
+            self.replica.end_snapshot_check(clock, *state, &mut self.outputs);
+        }
+    }
+
     /// Flushes the replica and carries out what it asks for, until no script goes on any more.
     pub(super) fn flush(&mut self, clock: Clock, out: &mut impl Outputs<Self>) {
         loop {

@@ -66,8 +66,8 @@ use self::threads::Threads;
 use self::time_audit::{Moment, TimeAudit};
 use self::wall_clock::WallClock;
 use crate::subjects::raft_core_subject::{
-    Settings, WORK_IN_PROGRESS, binding_term, claim_in, describe_message, membership, sim_id, sim_role, term_and_vote,
-    work_in_progress,
+    Settings, WORK_IN_PROGRESS, binding_term, claim_in, describe_message, membership, message_bytes, sim_id, sim_role,
+    term_and_vote, work_in_progress,
 };
 
 /// The size of a log segment. It holds a few dozen batches, so runs often begin and drop segments.
@@ -194,6 +194,8 @@ pub struct KvstoreServer {
     /// The clocks at the current step, and whether the wall clock is far off.
     clock: Clock,
     is_clock_wrong: bool,
+    /// The result of the check of a received snapshot, until the replica is told.
+    checked: Option<Box<Result<StateMachine, String>>>,
     time_audit: TimeAudit,
     session_audit: SessionAudit,
     /// Empty between steps. Kept so that its memory is used again.
@@ -228,6 +230,7 @@ impl Subject for KvstoreServer {
         mode.check()?;
         super::check_timeouts(cluster.election_timeout_ms, cluster.heartbeat_ms)?;
         limits::install();
+        sim::__private::ask_for_obstacles(100_000);
         let Setup { node, nodes, members, now_ns, .. } = setup;
         let jitter = setup.jitter.clone();
         let config = cluster.config(&Setup { node, nodes, members, now_ns, settings: cluster, jitter });
@@ -275,6 +278,7 @@ impl Subject for KvstoreServer {
             wall_clock,
             clock: Clock { now: Time(setup.now_ns), wall_ms: 0 },
             is_clock_wrong: false,
+            checked: None,
             time_audit: TimeAudit::default(),
             session_audit: SessionAudit::default(),
             membership: membership(replica.raft().membership()),
@@ -303,6 +307,10 @@ impl Subject for KvstoreServer {
         let mut cluster = settings.cluster.upgraded(node, choice);
         cluster.snapshot_bytes = settings.cluster.snapshot_bytes;
         Some(ServerSettings { cluster, mode: settings.mode })
+    }
+
+    fn asks_first(settings: &ServerSettings, node: NodeId) -> bool {
+        settings.cluster.pre_vote.contains(node)
     }
 
     fn patience_ns(settings: &ServerSettings, node: NodeId) -> Option<u64> {
@@ -371,6 +379,7 @@ impl Subject for KvstoreServer {
             term.filter(|_| !self.replica.may_have_dropped()).inspect(|term| out.hears_term(*term));
             self.name_cluster();
         }
+        self.check_received_snapshot(clock);
         self.flush(clock, out);
         if self.threads.races_with_removal() {
             self.store_snapshot(out);
@@ -399,7 +408,8 @@ impl Subject for KvstoreServer {
     }
 
     fn message_bytes(message: &Self::Message) -> u64 {
-        message.len() as u64
+        // Without headers. With those, `calm` would take a small snapshot in many parts for larger than the log.
+        decode_message(Envelope::open(message).message).map_or(0, |message| message_bytes(&message))
     }
 
     fn draw_command(settings: &ServerSettings, client: u16, number: u32, choice: &mut Choice) -> ClientRequest {
@@ -460,7 +470,7 @@ impl Subject for KvstoreServer {
     fn claim(from: NodeId, to: NodeId, message: &Self::Message) -> Option<Claim> {
         // Other messages bind their sender to nothing, and need not be decoded.
         match Self::MESSAGE_KINDS.get(usize::from(Self::message_kind(message))) {
-            Some(&("RequestVote" | "RequestVoteReply" | "AppendEntriesReply")) => {}
+            Some(&("PreVoteReply" | "TimeoutNow" | "RequestVote" | "RequestVoteReply" | "AppendEntriesReply")) => {}
             _ => return None,
         }
         claim_in(from, to, &decode_message(Envelope::open(message).message).ok()?)

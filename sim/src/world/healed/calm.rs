@@ -67,7 +67,8 @@ pub(crate) struct Calm {
 impl<O: Observer> Simulator<O> {
     pub(super) fn draw_calm(&self) -> bool {
         self.cluster.subject.options.has_lasting_faults
-            && self.choices.of_node(Kind::HealIdle, NodeId(Part::Calm as u8)).chance_ppm(CALM_PPM)
+            && (self.choices.of_node(Kind::HealIdle, NodeId(Part::Calm as u8)).chance_ppm(CALM_PPM)
+                || self.draw_obstacles())
     }
 
     fn calm(&mut self) -> Option<&mut Calm> {
@@ -142,16 +143,24 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the pause before a round is over, or the time of a round.
     pub(super) fn continue_calm(&mut self, adapter: &mut dyn AnyAdapter) {
-        let now_ns = self.cluster.now_ns;
+        if self.obstacles().is_some() {
+            return self.in_own_event(|this| this.continue_obstacles(adapter));
+        }
+        let (now_ns, has_obstacles) = (self.cluster.now_ns, self.draw_obstacles());
         let Some(calm) = self.calm() else { return };
         let (leader, returns) = (calm.leader, calm.returns_ns.take_if(|at_ns| *at_ns <= now_ns).is_some());
         let late = calm.open.first().map(|&(id, node, _)| Finding::LateInCalm { node, id, round_trips: ROUND_TRIPS });
         let (straggler, is_over) = (calm.straggler.filter(|_| calm.returns_ns.is_none()), calm.ends_ns <= now_ns);
+        let obstacles = (returns && has_obstacles).then(|| calm.choice.clone());
         let has_caught_up = |node| self.cluster.seen(node).last_index >= self.cluster.seen(leader).commit_index;
         let is_over = is_over || !returns && straggler.is_some_and(has_caught_up);
         self.in_own_event(|this| {
             if late.is_some() || is_over {
                 return this.end_calm(adapter, late);
+            }
+            if let Some((node, choice)) = straggler.zip(obstacles) {
+                this.begin_obstacles(leader, node, choice);
+                return this.recover(adapter, node);
             }
             this.send_round(adapter);
             straggler.filter(|_| returns).map_or(Ok(()), |node| this.let_straggler_return(adapter, node))
@@ -224,6 +233,9 @@ impl<O: Observer> Simulator<O> {
 
     /// Called after each event of the calm time.
     pub(super) fn check_calm(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+        if self.obstacles().is_some() {
+            return self.check_obstacles(adapter);
+        }
         let Some(calm) = self.calm() else { return Ok(()) };
         let (leader, term, membership, problem) = (calm.leader, calm.term, calm.membership, calm.problem.take());
         if self.cluster.membership_of(leader) != membership {
@@ -236,7 +248,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Ends the load and the fault of the follower. The healed set must then settle once more.
-    fn end_calm(&mut self, adapter: &mut dyn AnyAdapter, problem: Option<Finding>) -> Checked {
+    pub(super) fn end_calm(&mut self, adapter: &mut dyn AnyAdapter, problem: Option<Finding>) -> Checked {
         if let Some(problem) = problem {
             self.fail(problem);
         }

@@ -39,7 +39,7 @@ impl<O: Observer> Simulator<O> {
             looks += before.looks;
         }
         let Some(&(node, name, size)) = sizes.first() else { return false };
-        // With lasting faults, work for a broken member counts too. A leader gives that up only after a long time.
+        // With lasting faults, work for a broken member counts too. A leader may give that up only after a long time.
         if looks < STABLE_FOR * (1 + u64::from(self.cluster.subject.options.has_lasting_faults)) {
             phase.leftovers = Some(Leftovers { sizes, looks });
             return true;

@@ -43,6 +43,7 @@ pub(super) enum Part {
     Quiet,
     Calm,
     CalmLoad,
+    Obstacles,
 }
 
 impl<O: Observer> Simulator<O> {

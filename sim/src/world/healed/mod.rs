@@ -10,6 +10,7 @@
 //! | A new voter while clients write | `growing.rs` |
 //! | Catching up and transfers while clients write | `load.rs` |
 //! | A long time under load while faults last | `calm.rs`, and `traffic.rs` for its messages |
+//! | Catching up despite a slow link, outages, slow checks and slow installs | `obstacles.rs` |
 //! | Who asks the healed set | `probe.rs` until it has settled, `final_requests.rs` afterwards |
 //! | Checkers that a subject must ask for | `serving.rs`, `changes.rs`, `leftovers.rs` and `split_votes.rs` |
 
@@ -22,6 +23,7 @@ mod leftovers;
 mod livelock;
 mod load;
 mod members;
+mod obstacles;
 mod phase;
 mod probe;
 mod quiet;

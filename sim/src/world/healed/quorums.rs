@@ -34,7 +34,8 @@ impl<O: Observer> Simulator<O> {
     ) -> Checked<NodeSet> {
         let candidates = self.draw_candidates(adapter);
         // In a quiet start, a follower that is stuck must stay with its leader.
-        let (mut healed, takes_all) = (NodeSet::default(), heal.outside.is_empty() || self.draw_quiet());
+        let takes_all = heal.outside.is_empty() || self.draw_quiet() || self.draw_obstacles();
+        let mut healed = NodeSet::default();
         // A node that restarts may use another configuration than before. So each one recovers before the next one is
         // judged.
         for Candidate { has_no_vote, joins_if_not_needed, node, .. } in &candidates {

@@ -1,5 +1,6 @@
 //! The messages of the [calm time](super::calm): a link with limited bandwidth, and the rules about who gets how much.
 
+use super::obstacles::Obstacles;
 use crate::base::{Choice, MAX_NODES, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
 use crate::subject::Observation;
@@ -9,7 +10,7 @@ use crate::world::Arrivals;
 /// receiver would be right to campaign (§5.6).
 const MESSAGES_IN_TIMEOUT: u64 = 8;
 /// The possible numbers of bytes that the link carries in that time.
-const SPEEDS: [u64; 3] = [256, 4_096, 32_768];
+pub(super) const SPEEDS: [u64; 3] = [256, 4_096, 32_768];
 /// A link can easily carry the log if a snapshot has so many times its bytes.
 const SNAPSHOT_TO_LOG: u64 = 8;
 /// A follower may get so many such snapshots in a row. One may be old, and one may have stalled.
@@ -31,17 +32,41 @@ pub(crate) struct Traffic {
     /// The bytes that the leader has sent each member since the last snapshot crossed the slow link.
     bytes: PerNode<u64>,
     slow: Option<SlowLink>,
+    /// They take the place of that link, and of all rules.
+    pub(super) obstacles: Option<Obstacles>,
 }
 
-/// The link from the leader to a follower that catches up. Messages wait in its queue.
+/// The messages that wait for a link with limited bandwidth.
 #[derive(Clone, Debug)]
-struct SlowLink {
-    to: NodeId,
-    /// It carries `bytes` in `longest_ns`, and no message takes longer.
+pub(super) struct Queue {
+    /// The link carries `bytes` in `longest_ns`, and no message takes longer.
     bytes: u64,
     longest_ns: u64,
     /// When the queue is empty.
     free_ns: u64,
+}
+
+impl Queue {
+    pub(super) fn new(bytes: u64, longest_ns: u64) -> Self {
+        Self { bytes, longest_ns, free_ns: 0 }
+    }
+
+    pub(super) fn bytes_per_second(&self) -> u64 {
+        self.bytes * 1_000_000_000 / self.longest_ns.max(1)
+    }
+
+    /// Returns the time until a message of so many `bytes` has left the queue.
+    pub(super) fn push(&mut self, now_ns: u64, bytes: u64) -> u64 {
+        self.free_ns = self.free_ns.max(now_ns) + self.longest_ns.saturating_mul(bytes.min(self.bytes)) / self.bytes;
+        self.free_ns - now_ns
+    }
+}
+
+/// The link from the leader to a follower that catches up.
+#[derive(Clone, Debug)]
+struct SlowLink {
+    to: NodeId,
+    queue: Queue,
     /// The end of the follower's log after the last event.
     last_index: u64,
     /// The snapshots in a row that were much larger than what was written meanwhile.
@@ -58,28 +83,32 @@ impl Traffic {
             strays: PerNode::default(),
             bytes: PerNode::default(),
             slow: None,
+            obstacles: None,
         })
     }
 
     /// Limits the link to `to`, whose log ends at `last_index`. Returns its bytes in a second.
     pub(super) fn slow_down(&mut self, to: NodeId, last_index: u64, shortest_ns: u64, choice: &mut Choice) -> u64 {
-        let (bytes, longest_ns) = (*choice.pick(&SPEEDS), shortest_ns / MESSAGES_IN_TIMEOUT);
-        self.slow = Some(SlowLink { to, bytes, longest_ns, free_ns: 0, last_index, snapshots: 0 });
+        let queue = Queue::new(*choice.pick(&SPEEDS), shortest_ns / MESSAGES_IN_TIMEOUT);
         self.bytes = PerNode::default();
-        bytes * 1_000_000_000 / longest_ns.max(1)
+        self.slow.insert(SlowLink { to, queue, last_index, snapshots: 0 }).queue.bytes_per_second()
     }
 
     pub(super) fn longest_message_ns(&self) -> u64 {
-        self.slow.as_ref().map_or(0, |link| link.longest_ns)
+        self.slow.as_ref().map_or(0, |link| link.queue.longest_ns)
     }
 
     pub(super) fn backlog_ns(&self, now_ns: u64) -> u64 {
-        self.slow.as_ref().map_or(0, |link| link.free_ns.saturating_sub(now_ns))
+        let of_obstacles = self.obstacles.as_ref().map_or(0, |obstacles| obstacles.backlog_ns(now_ns));
+        self.slow.as_ref().map_or(of_obstacles, |link| link.queue.free_ns.saturating_sub(now_ns))
     }
 
     /// Counts a message of so many `bytes`, and delays it if its link is the slow one.
     #[inline(never)]
     pub(crate) fn carry(&mut self, now_ns: u64, from: NodeId, to: NodeId, bytes: u64, mut all: Arrivals) -> Arrivals {
+        if let Some(obstacles) = &mut self.obstacles {
+            return obstacles.carry(now_ns, from, to, bytes, all);
+        }
         if to == self.leader && !self.members.contains(from) {
             self.strays[from].0 += 1 + u64::from(all.again_ns.is_some());
         }
@@ -91,9 +120,8 @@ impl Traffic {
             false => self.strays[to].1 += 1,
         }
         if let Some(link) = self.slow.as_mut().filter(|link| link.to == to) {
-            link.free_ns =
-                link.free_ns.max(now_ns) + link.longest_ns.saturating_mul(bytes.min(link.bytes)) / link.bytes;
-            all.first_ns = all.first_ns.map(|first_ns| first_ns + (link.free_ns - now_ns));
+            let waits_ns = link.queue.push(now_ns, bytes);
+            all.first_ns = all.first_ns.map(|first_ns| first_ns + waits_ns);
         }
         all
     }

@@ -21,7 +21,8 @@ use crate::kv::Command;
 
 const FOLLOWERS: About = About {
     name: "followers",
-    property: "a leader counts exactly the replies of its term as contact, promotes a learner that has its whole log, and keeps its snapshots apart",
+    property: "a leader counts exactly the replies of its term as contact, promotes a learner that has its whole log, \
+               keeps its snapshots apart, and lets their transfers resume",
 };
 const DISK_HANDOVERS: About = About {
     name: "disk_handovers",
@@ -35,7 +36,7 @@ const LAST_OUTCOMES: About = About {
 pub(super) const CONFIGURED: About = About {
     name: "configured",
     property: "a server keeps to its settings for flow control, snapshot rates, compaction and priorities, and names \
-               the snapshots that a restart needs",
+               the snapshots that a restart or a transfer needs",
 };
 const LARGE_NUMBERS: About = About {
     name: "large_numbers",

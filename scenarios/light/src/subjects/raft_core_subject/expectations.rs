@@ -1,9 +1,12 @@
 //! What must hold after certain inputs of a leader. A breach is frequent, but it does harm only in rare runs.
 
-use raft_core::{AppendOutcome, Effect, Flow, Input, MemberRole, Message, NodeId, Progress, Raft, SnapshotId, Time};
+use raft_core::{
+    AppendOutcome, Effect, Entry, Flow, Input, LogIndex, MemberRole, Message, NodeId, Progress, Raft, SnapshotId, Time,
+};
 use sim::Choice;
 use sim::engine::Fingerprint;
 
+use super::TRAILING_BYTES;
 use crate::kv::Command;
 
 type Core = Raft<Command, Choice>;
@@ -20,6 +23,9 @@ pub(super) enum Expectation {
     /// A leader goes on with the snapshots that it is sending. Under load, there is always a newer one. This is
     /// their hash.
     SameSnapshots(u64),
+    /// So it does when it takes a snapshot. If a follower has a part of an earlier one, and the log since then is no
+    /// larger than the new one, both stay. This is the earliest such snapshot.
+    Resumable { hash: u64, snapshot: SnapshotId },
     /// A leader ignores a chunk or a reply that belongs to another snapshot than the one that `to` gets now.
     OtherSnapshot { to: NodeId, transfer: (SnapshotId, u64), is_reply: bool },
 }
@@ -45,6 +51,11 @@ impl Expectation {
             Input::Receive { from, message: Message::AppendEntriesReply(reply) } => (*from, reply.term, reply.outcome),
             Input::Receive { from, message: Message::InstallSnapshotReply(reply) } => {
                 (*from, reply.term, AppendOutcome::Heard)
+            }
+            Input::SnapshotTaken { last_index, size, .. }
+                if let Some(snapshot) = resumable(raft, *last_index, *size) =>
+            {
+                return Some(Self::Resumable { hash: snapshots_hash(raft), snapshot });
             }
             Input::SnapshotTaken { .. } | Input::SnapshotChunkLoaded { data: Some(_), .. } => {
                 return Some(Self::SameSnapshots(snapshots_hash(raft)));
@@ -84,8 +95,14 @@ impl Expectation {
                 let Some((id, _)) = raft.progress().find(is_silent) else { return Ok(()) };
                 format!("it leads, and counts {id:?} as silent before it has sent it anything")
             }
-            Self::SameSnapshots(before) if snapshots_hash(raft) != before => {
+            Self::SameSnapshots(before) | Self::Resumable { hash: before, .. } if snapshots_hash(raft) != before => {
                 "it stops sending a snapshot that it can still read".to_owned()
+            }
+            Self::Resumable { snapshot, .. }
+                if raft.log().base().index > snapshot.last.index
+                    || raft.snapshots_in_use().all(|id| id != snapshot) =>
+            {
+                "it gives up a snapshot that a follower has begun, although the log since then is small".to_owned()
             }
             Self::OtherSnapshot { to, is_reply: false, .. } if effects.iter().any(is_part) => {
                 format!("it would send {to:?} a chunk of an earlier snapshot that is loaded late")
@@ -106,6 +123,16 @@ pub(super) fn progress_of(raft: &Core, follower: NodeId) -> Option<&Progress> {
 pub(super) fn transfer_to(raft: &Core, to: NodeId) -> Option<(SnapshotId, u64)> {
     let Flow::Snapshot(transfer) = progress_of(raft, to)?.flow() else { return None };
     Some((transfer.snapshot().id(), transfer.acknowledged_bytes()))
+}
+
+/// The earliest snapshot whose transfer must survive a new one of `size` bytes up to `last`.
+#[cold]
+fn resumable(raft: &Core, last: LogIndex, size: u64) -> Option<SnapshotId> {
+    let bytes_after = |at: LogIndex| raft.log().slice(at.next()..=last).iter().map(Entry::size_bytes).sum::<u64>();
+    // Some servers have this limit on all entries behind their snapshot.
+    let fits = |at: LogIndex| at >= raft.log().base().index && bytes_after(at) <= size.min(TRAILING_BYTES);
+    let begun = raft.progress().filter_map(|(id, _)| transfer_to(raft, id)).filter(|(_, bytes)| *bytes > 0);
+    begun.map(|(id, _)| id).filter(|id| fits(id.last.index)).min_by_key(|id| id.last.index)
 }
 
 fn snapshots_hash(raft: &Core) -> u64 {

@@ -122,7 +122,8 @@ impl Habits {
     ) {
         let Some(deadlines) = &mut self.hints else { return };
         *deadlines += 1;
-        if deadlines.is_multiple_of(HINT_EVERY) {
+        // A slow link cannot carry all that false hints make a leader send again.
+        if deadlines.is_multiple_of(HINT_EVERY) && !sim::__private::has_slow_link() {
             let place = *deadlines / HINT_EVERY % raft.progress().count().max(1);
             inputs.extend(raft.progress().nth(place).map(|(peer, _)| Input::PeerUnreachable { peer }));
             inputs.extend([Input::Persisted { sequence: reported }, Input::ProposeAll { proposals: Vec::new() }]);

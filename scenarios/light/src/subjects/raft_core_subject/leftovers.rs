@@ -27,6 +27,12 @@ fn excess_behind<P: Command, R>(raft: &Raft<P, R>, snapshot: &Snapshot, trailing
     if extra.iter().map(Entry::size_bytes).sum::<u64>() > snapshot.size { extra.len() as u64 } else { 0 }
 }
 
+/// The number of snapshots in use that are too old for the log, and whose followers do not answer.
+pub(super) fn needless_snapshots<P, R>(raft: &Raft<P, R>) -> u64 {
+    let is_needed = |at| at >= raft.log().base().index || raft.positions_of_reachable_followers().any(|it| it == at);
+    raft.snapshots_in_use().filter(|id| !is_needed(id.last.index)).count() as u64
+}
+
 /// `trailing_entries` may stay in the log behind a snapshot.
 pub fn work_in_progress<P: Command, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(&'static str, u64)> {
     let status = raft.status();

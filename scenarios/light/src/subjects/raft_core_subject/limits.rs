@@ -120,6 +120,7 @@ impl Limits {
         match input {
             Input::Propose { .. } | Input::ProposeAll { .. } => self.check_uncommitted(raft, effects),
             Input::SnapshotTaken { last_index, .. } => self.check_compaction(*last_index, raft.log().base().index),
+            Input::DeadlineReached => check_snapshots_in_use(raft),
             Input::ChangeMembership { .. } => check_change(effects),
             Input::Receive { from, message } => self.check_priority(raft, *from, message, effects),
             _ => Ok(()),
@@ -236,6 +237,19 @@ impl Limits {
         }
         Ok(())
     }
+}
+
+/// Time alone must not let the driver delete a snapshot of which a follower has a part.
+fn check_snapshots_in_use(raft: &Core) -> Result<(), String> {
+    for (to, _) in raft.progress() {
+        if let Some((snapshot, 1..)) = transfer_to(raft, to)
+            && snapshot.last.index >= raft.log().base().index
+            && raft.snapshots_in_use().all(|id| id != snapshot)
+        {
+            return Err(format!("it releases the snapshot that {to:?} has begun, although its log still follows it"));
+        }
+    }
+    Ok(())
 }
 
 /// The limit for uncommitted bytes is for commands. Under steady load, it would hold up a change of membership for ever.

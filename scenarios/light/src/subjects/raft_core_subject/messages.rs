@@ -116,7 +116,7 @@ pub(crate) fn follows_leader_of<P>(message: &Message<P>) -> Option<u64> {
 }
 
 /// The bytes of the entries or of the part of a snapshot in `message`.
-pub(crate) fn message_bytes<P: raft_core::Command>(message: &Message<P>) -> u64 {
+pub fn message_bytes<P: raft_core::Command>(message: &Message<P>) -> u64 {
     match message {
         Message::AppendEntries(append) => append.entries.iter().map(raft_core::Entry::size_bytes).sum(),
         Message::InstallSnapshot(part) => part.data.len() as u64,

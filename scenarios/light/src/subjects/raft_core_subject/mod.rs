@@ -45,7 +45,7 @@ use self::disk::identify;
 pub use self::disk::{RaftDisk, Write};
 use self::features::Feature;
 use self::habits::Habits;
-use self::messages::{follows_leader_of, message_bytes, over_limit};
+use self::messages::{follows_leader_of, over_limit};
 pub use self::settings::Settings;
 use self::snapshot::{SnapshotStore, TakenSnapshot, restore};
 use self::snapshot_faults::checks_snapshots;
@@ -57,7 +57,7 @@ pub use self::{
     ids::{core_id, sim_id, sim_role},
     leftovers::{WORK_IN_PROGRESS, work_in_progress},
     members::{changes_between, membership},
-    messages::{binding_term, claim_in, describe_message, says_of_leader},
+    messages::{binding_term, claim_in, describe_message, message_bytes, says_of_leader},
     plans::snapshot_catch_up_ns,
 };
 use crate::kv::{Answer, Command, Map, ReadPath, Value, Verb};
@@ -167,6 +167,7 @@ impl Subject for RaftCore {
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;
         disk.check()?;
+        sim::__private::ask_for_obstacles(setup.settings.obstacles_ppm());
         let (mut config, mut restored) = (setup.settings.config(&setup), disk.restored());
         let mut habits = Habits::draw(&setup, &mut config, &mut restored);
         let now = Time(setup.now_ns - habits.origin_ns);
@@ -362,8 +363,7 @@ impl Subject for RaftCore {
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         let mut sizes = work_in_progress(&self.raft, if self.has_compacted { self.trailing_entries } else { u64::MAX });
         sizes.push((leftovers::EARLY_PARTS, self.raft.early_snapshot_parts() as u64));
-        let is_earlier = |id: &SnapshotId| self.raft.snapshot().is_some_and(|latest| latest.id() != *id);
-        sizes.push((leftovers::EARLIER_SNAPSHOTS, self.raft.snapshots_in_use().filter(is_earlier).count() as u64));
+        sizes.push((leftovers::EARLIER_SNAPSHOTS, leftovers::needless_snapshots(&self.raft)));
         sizes
     }
 

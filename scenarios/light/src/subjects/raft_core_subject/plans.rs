@@ -77,6 +77,10 @@ impl CatalogueSubject for RaftCore {
                 settings.snapshots = Some((*choice.pick(&[1, 2, 5, 20]), *choice.pick(&[0, 0, 1, 5])));
                 if choice.chance_ppm(250_000) {
                     settings.snapshot_bytes = (1, choice.within((1, 64)), choice.within((16, 64)));
+                } else if choice.chance_ppm(500_000) {
+                    // With these, a transfer over a slow link takes many terms.
+                    (settings.pre_vote, settings.check_quorum) = (everyone(), everyone());
+                    settings.snapshot_bytes.1 = 2 * settings.snapshot_bytes.0;
                 }
             }
             Focus::Everything => {

@@ -192,6 +192,15 @@ impl Settings {
         self.snapshot_bytes.0 == LARGEST_CHUNK
     }
 
+    /// The chance of obstacles for a follower, in a million. They matter most if large snapshots are frequent.
+    pub(super) fn obstacles_ppm(&self) -> u32 {
+        if self.may_pad_snapshots() && self.snapshots.is_some_and(|(every, trailing)| every.max(trailing) <= 10) {
+            750_000
+        } else {
+            30_000
+        }
+    }
+
     /// After how many entries `node` takes a snapshot. `None`: never.
     #[doc(hidden)]
     pub fn snapshot_every(&self, node: NodeId) -> Option<u64> {

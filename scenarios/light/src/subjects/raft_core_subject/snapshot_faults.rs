@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use raft_core::{LogIndex, Raft, SnapshotId, Time};
+use sim::__private::is_snapshot_check_slow;
 use sim::{Choice, Outputs};
 
 use super::RaftCore;
@@ -62,7 +63,7 @@ impl RaftCore {
     /// Called after the effects of a step, while a snapshot is staged. The check may have effects of its own.
     #[cold]
     pub(super) fn check_received_snapshot(&mut self, now: Time, out: &mut impl Outputs<Self>) {
-        let Some(snapshot) = self.raft.snapshot_to_check() else { return };
+        let Some(snapshot) = self.raft.snapshot_to_check().filter(|_| !is_snapshot_check_slow()) else { return };
         let is_sound = restore(snapshot, &self.staged).is_ok();
         if !is_sound {
             self.staged.clear();
