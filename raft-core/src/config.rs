@@ -53,7 +53,8 @@ use crate::snapshot::Snapshot;
 /// For a slower link, lower the two limits, raise the timeouts, or call
 /// [`Raft::note_incoming_data`](crate::Raft::note_incoming_data) while a message arrives. Otherwise the follower
 /// campaigns, and a leader that needs it steps down. With `pre_vote`, a snapshot then still gets through as long as the
-/// same server is elected again: each term resumes it.
+/// same server is elected again: each term resumes it. If servers with different snapshots take turns as leader, the
+/// transfer starts over each time, and the cluster may never commit again.
 ///
 /// In any case, a follower catches up only if its link is faster than the writes. A read that needs its reply waits
 /// behind the bytes in flight.

@@ -175,7 +175,7 @@ impl<P, R> Raft<P, R> {
     /// Snapshots that end before this index may be deleted. This suits a storage that can only delete its oldest ones.
     ///
     /// Such a storage also keeps every snapshot after one that is being sent. So a transfer no longer counts once the
-    /// leader has taken four snapshots without its progress. If the storage then deletes its snapshot, it starts again
+    /// leader has taken four snapshots while it stood still. If the storage then deletes its snapshot, it starts again
     /// with the latest one. With [`snapshots_in_use`](Self::snapshots_in_use), transfers survive longer outages.
     #[must_use]
     pub fn oldest_needed_snapshot(&self) -> LogIndex {

@@ -195,9 +195,9 @@ impl<P, R> Raft<P, R> {
     /// twice.
     ///
     /// - A snapshot that is being sent to a follower. Without it, the transfer must start again with the latest one.
-    ///   Once the follower has a part of it, it is named through any outage, as long as the log
-    ///   [reaches back to it](crate::Config::trailing_entries). Otherwise the follower must be reachable. A snapshot
-    ///   before the start of the log is also dropped when the leader has taken four more without its progress.
+    ///   If the follower has a part of it, it stays as long as the log [reaches back to
+    ///   it](crate::Config::trailing_entries), however long that follower is away. Beyond the log, it stays until the
+    ///   follower is unreachable, or until the leader has taken four snapshots while the transfer stood still.
     /// - A snapshot whose replacement is not [reported durable](crate::Input::Persisted) yet. A restart may need it.
     pub fn snapshots_in_use(&self) -> impl Iterator<Item = SnapshotId> {
         self.kept_transfers().map(|transfer| transfer.snapshot.id()).chain(self.snapshots_for_restart())

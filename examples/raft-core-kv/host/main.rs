@@ -36,6 +36,10 @@ fn run() -> Result<(), Error> {
         match argument.as_str() {
             "--id" => id = Some(arguments.next().ok_or("--id needs a value: 1, 2 or 3")?),
             "--raft-facts" => prints_facts = true,
+            "-h" | "--help" => {
+                println!("{USAGE}\nBy default, all three servers run on loopback, from port {DEFAULT_PORT} on.");
+                return Ok(());
+            }
             option if option.starts_with('-') => return Err(format!("unknown option '{option}'; {USAGE}").into()),
             _ => words.push(argument),
         }

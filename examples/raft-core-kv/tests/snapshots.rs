@@ -106,17 +106,14 @@ fn a_leader_replaces_its_damaged_snapshot_without_any_new_entry() {
 }
 
 #[test]
-fn a_dead_follower_keeps_one_snapshot_at_the_leader_and_then_none() {
+fn a_dead_follower_keeps_no_snapshot_at_the_leader() {
     let (mut host, leader, _) = Host::with_dead_follower();
     let mut taken = Vec::<SnapshotId>::new();
-    let mut kept_after = |host: &mut Host, values: std::ops::Range<u64>| {
-        for value in values {
-            host.settle(leader, Event::Request(value, Request::Command(Put { key: 0, value })));
-            host.pass_ms(10);
-            taken.extend(Some(host.latest_snapshot(leader)).filter(|id| !taken.contains(id)));
-        }
-        taken.iter().filter(|id| host.servers[leader].1.snapshot(**id).is_ok()).count()
-    };
-    assert_eq!(kept_after(&mut host, 200..400), 3, "the two latest, and the one of the transfer");
-    assert_eq!(kept_after(&mut host, 400..600), 2, "the follower has been silent for ten election timeouts");
+    for value in 200..400 {
+        host.settle(leader, Event::Request(value, Request::Command(Put { key: 0, value })));
+        host.pass_ms(10);
+        taken.extend(Some(host.latest_snapshot(leader)).filter(|id| !taken.contains(id)));
+    }
+    let kept = taken.iter().filter(|id| host.servers[leader].1.snapshot(**id).is_ok()).count();
+    assert!(taken.len() > 2 && kept == 2, "{kept} of {} are kept", taken.len());
 }

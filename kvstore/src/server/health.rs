@@ -112,7 +112,7 @@ impl Health {
             );
         }
         if let Some((file, problem)) = replica.take_damaged_snapshot() {
-            warn!(%file, problem, "a snapshot is damaged, and is replaced from memory. The disk may be failing");
+            warn!(%file, problem, "a snapshot is damaged, and is replaced from memory. Check disk and permissions");
         }
         if now() < self.due {
             return;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use raft_core::{Message, NodeId, Payload};
 use tokio::io::{AsyncRead, AsyncReadExt, WriteHalf};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::{debug, info, warn};
 
@@ -37,6 +37,8 @@ const QUEUE: usize = 4_096;
 const QUEUE_BYTES: usize = 16 << 20;
 /// So many bytes go out in one write, or one message more.
 const WRITE: usize = 1 << 20;
+/// So many waiting bytes are a backlog. Fewer are not worth a new connection.
+const BACKLOG_BYTES: usize = 256 << 10;
 const HANDSHAKE: Duration = Duration::from_secs(3);
 /// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone (`node.rs`).
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
@@ -92,6 +94,7 @@ type Queued = (Outgoing, OwnedSemaphorePermit);
 struct Queue {
     messages: mpsc::Sender<Queued>,
     free_bytes: Arc<Semaphore>,
+    reset: Arc<Notify>,
 }
 
 impl Queue {
@@ -133,6 +136,13 @@ impl Links {
         }
     }
 
+    /// Called when this server stops leading. Its backlogs are useless now, and their receivers would not campaign
+    /// while they arrive. A frame cannot be cut short, so this closes their connections.
+    pub(super) fn drop_backlogs(&self) {
+        let has_backlog = |queue: &&Queue| QUEUE_BYTES - queue.free_bytes.available_permits() >= BACKLOG_BYTES;
+        self.open.values().filter(has_backlog).for_each(|queue| queue.reset.notify_waiters());
+    }
+
     /// Connects to a peer ahead of the first message.
     pub(super) fn connect_to(&mut self, to: NodeId) {
         self.open(to);
@@ -141,15 +151,17 @@ impl Links {
     fn open(&mut self, to: NodeId) -> &Queue {
         self.open.entry(to).or_insert_with(|| {
             let (messages, queue) = mpsc::channel(QUEUE);
+            let reset = Arc::new(Notify::new());
             let link = Link {
                 dialer: self.dialer.clone(),
                 to,
                 book: self.book.clone(),
                 events: self.events.clone(),
                 metrics: self.metrics.clone(),
+                reset: reset.clone(),
             };
             self.runtime.spawn(link.run(queue));
-            Queue { messages, free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES)) }
+            Queue { messages, free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES)), reset }
         })
     }
 }
@@ -237,6 +249,7 @@ struct Link {
     book: Book,
     events: mpsc::Sender<Event>,
     metrics: Arc<Metrics>,
+    reset: Arc<Notify>,
 }
 
 impl Link {
@@ -465,6 +478,7 @@ impl Link {
         tokio::select! {
             sent = self.send_all(version, output, seal, messages) => sent,
             heard = hear(input, answers) => heard,
+            () = self.reset.notified() => Err(Failure::Other("this server no longer leads".to_owned())),
             never = self.try_reloads(&address, is_tls) => match never {},
         }
     }
@@ -484,18 +498,20 @@ impl Link {
             let (mut count, mut _share) = (0, None);
             tokio::select! {
                 queued = messages.recv() => {
-                    let Some((message, share)) = queued else { return Ok(()) };
+                    let Some((message, mut share)) = queued else { return Ok(()) };
                     if version < self.book.oldest_version() {
                         return Err(Failure::Other("it runs an older version".to_owned()));
                     }
                     message.write(&mut seal, &mut out);
-                    (count, _share) = (1, Some(share));
+                    count = 1;
                     while out.len() < WRITE
-                        && let Ok((message, _share)) = messages.try_recv()
+                        && let Ok((message, more)) = messages.try_recv()
                     {
                         message.write(&mut seal, &mut out);
+                        share.merge(more);
                         count += 1;
                     }
+                    _share = Some(share);
                 }
                 _ = renewals.changed(), if version >= WITH_IDENTITY => {
                     seal.write_frame(GREETING, &mut out, |out| self.book.greeting(None).encode(version, out));

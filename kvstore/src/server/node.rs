@@ -479,7 +479,10 @@ impl Node {
             }
             Output::RoleChanged { term, role, leader } => {
                 info!(term = term.0, role = role_name(role), leader = leader.map(|id| id.0), "role");
-                self.leadership.send_replace(Leadership { is_leader: role == RoleName::Leader, leader });
+                let before = self.leadership.send_replace(Leadership { is_leader: role == RoleName::Leader, leader });
+                if before.is_leader {
+                    self.links.drop_backlogs();
+                }
                 if matches!(self.end, Some(End::At(_))) && role != RoleName::Leader {
                     self.end = Some(End::At(now() + Duration::from_millis(20)));
                 }

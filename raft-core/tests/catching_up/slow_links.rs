@@ -6,7 +6,7 @@ use raft_core::{LogIndex, Message, NodeId, ReadMode, RoleName};
 
 use crate::by_hand::effects::Effects;
 use crate::by_hand::lone_node::{HEARTBEAT_MS, LoneNode, node};
-use crate::by_hand::messages::{at, snapshot};
+use crate::by_hand::messages::{at, pre_vote, pre_vote_granted, snapshot};
 
 const SIZE: u64 = 3 << 20;
 /// 4 Mbit/s.
@@ -77,4 +77,14 @@ fn only_the_data_of_its_leader_keeps_a_follower_from_campaigning() {
         }
         assert_eq!(follower.role(), role);
     }
+}
+
+#[test]
+fn the_backlog_of_a_failed_leader_keeps_no_follower_from_voting() {
+    let mut follower = node().with_defaults().term(1).follower_of(2);
+    for _ in 0..3 {
+        follower.run_for_ms(HEARTBEAT_MS);
+        note_data(&mut follower, 2);
+    }
+    assert_eq!(follower.receive(3, pre_vote(2, at(0, 0))).sends_to(3), [pre_vote_granted(2)]);
 }

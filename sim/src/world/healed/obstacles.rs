@@ -142,7 +142,7 @@ impl<O: Observer> Simulator<O> {
             format!("{follower} works again, with {speed} bytes a second and {what}. Only {connected:?} are connected")
         });
         RunContext::with(|context| {
-            (context.has_slow_link, context.holds_snapshot_checks) = (true, obstacle == Obstacle::SlowCheck)
+            (context.has_slow_link, context.holds_snapshot_checks) = (true, obstacle == Obstacle::SlowCheck);
         });
         let until_ns = now_ns + choice.within(LENGTH) * timeout_ns;
         let last_index = self.cluster.seen(follower).last_index;
