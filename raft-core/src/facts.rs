@@ -42,6 +42,9 @@ impl<P: Hash, R> Raft<P, R> {
             Effect::Send { to, message: Message::RequestVoteReply(reply) } if reply.granted => {
                 lines.add(format_args!("voted term={} for={}", reply.term.0, to.0));
             }
+            Effect::Send { message: Message::TimeoutNow(request), .. } => {
+                lines.add(format_args!("handover term={}", request.term.0));
+            }
             Effect::Persist(Persist { log: Some(write), .. }) => self.state_appended(write, &mut lines),
             Effect::Apply { first, last } => self.state_applied(*first, *last, &mut lines),
             Effect::RestoreSnapshot(snapshot) => lines.add_snapshot(snapshot.last),

@@ -164,30 +164,41 @@ fn transfers_heartbeats_and_bursts_are_no_storm() {
 }
 
 #[test]
-fn a_livelock_fails_soon_and_shows_its_cycle_once() {
+fn much_work_fails_a_run_early_only_if_a_fact_repeats() {
     let Some(project) = project() else { return };
     let faults = "faults = { runs = 'light', classes = [], duration = '60s' }";
-    describe(&project, "toil-endless-repeat-refuse", &format!("storm_after = 300\n{faults}"));
+    describe(&project, "toil-endless-fact-refuse", &format!("storm_after = 300\n{faults}"));
     let text = fuzz(&project, "--count 1", 3);
-    assert_has(&text, "servers repeat the same work without progress…new requests are not carried out…| n1: 0.");
-    assert_has(&text, "sends snapshot 7\n    | n1: entry 8 is rejected\n");
-    assert_eq!(text.matches("| n1: ").count(), 2, "{text}");
+    assert_has(&text, "servers repeat the same work without progress…new requests are not carried out");
+    assert_has(&text, "has kept stating:…| n1: raft-fact: snapshot index=7 :end");
+}
+
+#[test]
+fn a_loop_without_facts_fails_at_the_deadline_with_its_lines_and_matches_an_old_livelock() {
+    let Some(project) = project() else { return };
+    let faults = "faults = { runs = 'light', classes = [], duration = '100ms', recovery = '1s' }";
+    describe(&project, "toil-endless-repeat-refuse", faults);
+    let text = fuzz(&project, "--count 1 --out out", 3);
+    assert_has(&text, "the service is stalled after the faults…times like n1: …sends snapshot 7");
+    let old = "liveness: after the faults, servers repeat the same work without progress";
+    fs::write(project.folder.join("known.txt"), old).expect("the folder is writable");
+    assert_has(&fuzz(&project, "--count 1 --known known.txt", 0), "known");
 }
 
 #[test]
 fn repeated_work_only_ends_the_faults_of_servers_that_serve() {
     let Some(project) = project() else { return };
-    describe_with_few_requests(&project, "toil-repeat", &format!("storm_after = 2000\n{LIGHT}"));
+    describe_with_few_requests(&project, "toil-fact", &format!("storm_after = 2000\n{LIGHT}"));
     assert_has(
         &fuzz(&project, "--seeds 0..1", 0),
-        "advice of runaway, in seed 0x0…faults have ended early…storm_after",
+        "advice of runaway, in seed 0x0…faults have ended early…snapshot…storm_after",
     );
 }
 
 #[test]
-fn slow_recoveries_and_heartbeats_are_no_livelock() {
+fn slow_recoveries_and_heartbeats_pass_whatever_they_print() {
     let Some(project) = project() else { return };
-    for habit in ["toil-count-refuse", "toil-count-repeat-refuse", "toil-beat-refuse", "wait"] {
+    for habit in ["toil-count-refuse", "toil-repeat-refuse", "toil-beat-refuse", "wait"] {
         describe(&project, habit, &format!("storm_after = 300\n{LIGHT}"));
         let text = project.run("./raft-sim replay 0 --cluster chatty.toml", 0);
         assert_has(&text, "Nothing was violated");
@@ -195,10 +206,33 @@ fn slow_recoveries_and_heartbeats_are_no_livelock() {
 }
 
 #[test]
+fn a_stall_that_only_skipped_busy_waits_cause_is_no_failure() {
+    let Some(project) = project() else { return };
+    for (habit, code) in [("poll", 0), ("poll-endless", 3)] {
+        describe(&project, habit, LIGHT);
+        fuzz(&project, "--count 1", code);
+    }
+}
+
+#[test]
+fn a_server_that_does_not_follow_is_a_warning_until_the_voters_are_declared() {
+    let Some(project) = project() else { return };
+    let stays = "n2 stays at index 0 while clients write";
+    for (raft, code, expected) in [
+        ("'facts'", 0, format!("recovery…follow 1…advice of liveness…{stays}…all_voters = true")),
+        ("{ all_voters = true }", 3, format!("liveness…VIOLATED in 1 run…{stays}")),
+        ("{ all_voters = false }", 0, "follow left out in 1 run: all_voters is false".to_owned()),
+    ] {
+        describe(&project, "apply", &format!("raft = {raft}\n{LIGHT}"));
+        assert_has(&fuzz(&project, "--count 1", code).split_whitespace().collect::<Vec<_>>().join(" "), &expected);
+    }
+}
+
+#[test]
 fn a_run_with_far_too_many_events_is_set_aside_with_its_tape_and_its_lines() {
     let Some(project) = project() else { return };
-    describe_with_few_requests(&project, "toil-endless-count", &format!("storm_after = 300\n{LIGHT}"));
-    let text = fuzz(&project, "--count 2", 6);
+    describe_with_few_requests(&project, "toil-endless-count-refuse", &format!("storm_after = 300\n{LIGHT}"));
+    let text = fuzz(&project, "--count 1", 6);
     assert_has(&text, "the run is set aside…times like n1: replays entry…original.json");
 }
 

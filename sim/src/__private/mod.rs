@@ -39,6 +39,18 @@ pub fn ask_for_raft_facts(
     library.map_or(Ok(()), |name| patterns.add_library(name))
 }
 
+/// Says what the user has declared of the voters, and whether clients ask only some servers.
+#[cfg(feature = "os")]
+pub fn describe_voters(deployment: &mut crate::subject::Deployment, all_voters: Option<bool>, has_unasked: bool) {
+    (deployment.all_voters, deployment.has_unasked_servers) = (all_voters, has_unasked);
+}
+
+/// Called before a busy wait of a real thread is skipped. Returns false once a stall has put that in doubt.
+#[must_use]
+pub fn may_skip_busy_wait() -> bool {
+    RunContext::with(|context| context.busy_waits.may_skip())
+}
+
 /// The server that leads in the current run, by the facts in its log lines.
 #[must_use]
 pub fn stated_leader() -> Option<NodeId> {

@@ -40,9 +40,9 @@ pub enum Kind {
     Client,
     /// The latency of a client's request or of its answer. One stream for each client.
     ClientLatency,
-    /// Whether a node is in the healed set of the healed phase. One stream for each node.
+    /// Whether a node is in the healthy quorum of the recovery phase. One stream for each node.
     Heal,
-    /// The state of a node outside that healed set. One stream for each node.
+    /// The state of a node outside that healthy quorum. One stream for each node.
     HealOutside,
     /// Which event is next, under random priorities.
     Schedule,
@@ -56,11 +56,11 @@ pub enum Kind {
     /// Whether a client repeats a request whose outcome it does not know, and which node it asks. One stream for each
     /// client.
     Retry,
-    /// The node that an operation in the healed phase is about.
+    /// The node that an operation in the recovery phase is about.
     HealOperation,
     /// Whether a request that may be repeated arrives long after it was sent, and when. One stream for each client.
     LateRequest,
-    /// Whether the healed phase begins with reads alone, and which of its parts have steady writes.
+    /// Whether the recovery phase begins with reads alone, and which of its parts have steady writes.
     HealIdle,
 }
 

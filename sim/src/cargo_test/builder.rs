@@ -85,6 +85,7 @@ pub struct Test {
     options: Options,
     /// `None` unless the hosts state facts of Raft.
     raft_patterns: Option<Patterns>,
+    all_voters: Option<bool>,
 }
 
 impl Test {
@@ -102,6 +103,7 @@ impl Test {
             within: Duration::from_secs(300),
             options: Options::new(),
             raft_patterns: None,
+            all_voters: None,
         }
     }
 
@@ -353,6 +355,12 @@ impl Test {
         }
     }
 
+    /// Declares whether all hosts of the roles that state facts are voters that the workload can use. With `true`, a
+    /// Raft that cannot fail over fails the test. [`Options::all_voters`] has the details.
+    pub fn all_voters(self, are_voters: bool) -> Self {
+        Self { all_voters: Some(are_voters), ..self }
+    }
+
     // ---- Settings ----
 
     /// The longest timeout of the services and their clients, 200 ms by default. The faults of the seed and the bound for recovery are
@@ -506,6 +514,7 @@ fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
     info.options.has_raft_facts |= test.raft_patterns.is_some();
+    info.options.all_voters = test.all_voters.or(options.all_voters);
     info.platform =
         if has_scripts || !test.after.is_empty() { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };
     info

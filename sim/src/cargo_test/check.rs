@@ -7,11 +7,12 @@ use std::ops::Range;
 use super::distinct::{Distinct, Results, Seeds};
 use super::failure::failure_text;
 use super::replay;
-use crate::base::{Environment, IS_HERMETIC, wrapped};
+use crate::base::{Environment, IS_HERMETIC, SCREEN_WIDTH, wrapped, wrapped_within};
 use crate::cargo_test;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::Verdict;
 use crate::report::ledger::{Ledger, open_verdicts, run_warnings};
+use crate::report::stages::stages_in_words;
 use crate::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
 use crate::schedule::{Engine, Pct, PlanError};
 use crate::subject::Subject;
@@ -74,20 +75,8 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     let Results { report, known, .. } = passing(scenario, &mut seeds.clone(), &environment)?;
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
     checkers.add_totals(&report.totals);
-    let conclusion = Ledger {
-        scenario,
-        report: &report,
-        checkers: &checkers,
-        failures: &[],
-        known: &Vec::from_iter(known.iter().map(|one| (&one.failure, one.runs))),
-        left_out: None,
-        unfinished: 0,
-        is_cut: false,
-        has_all_counts: true,
-        is_replay,
-        needs_verdict: true,
-    }
-    .conclude();
+    let known = &Vec::from_iter(known.iter().map(|one| (&one.failure, one.runs)));
+    let conclusion = Ledger { known, ..Ledger::of_test(scenario, &report, &checkers, is_replay) }.conclude();
     conclusion.warnings.iter().for_each(|warning| warn(scenario, warning));
     let name = format!("{} in the scenario {}", scenario.subject().name, scenario.name);
     if conclusion.verdict() != Verdict::Passed {
@@ -101,8 +90,15 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if let Some(why) = checkers.without_progress.take() {
         println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
     }
-    println!("{name}: {}{unsupported}{UNCONTROLLED}", checkers.summary(true));
+    println!("{name}: {}{}{unsupported}{UNCONTROLLED}", checkers.summary(true), stages_of(&report));
     Ok(report)
+}
+
+/// Further lines with the stages of the recovery phase.
+fn stages_of(report: &CampaignReport) -> String {
+    let lines = stages_in_words(&report.totals.features.stages, false, |runs| runs.to_string());
+    let head = if lines.is_empty() { "" } else { "\nThe runs of each stage of the recovery:" };
+    lines.iter().fold(head.to_owned(), |text, line| format!("{text}\n  {}", wrapped_within(line, 2, SCREEN_WIDTH)))
 }
 
 /// Runs `seeds`. An error is the text of the failing test.

@@ -4,7 +4,7 @@ use crate::base::{About, GROWTH};
 use crate::findings::{Code, Failed};
 use crate::subject::SubjectInfo;
 use crate::workload;
-use crate::world::healed::{CALM, CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
+use crate::world::recovery::{CALM, CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
 
 /// The checkers of `sim`, and then those of `subject` itself.
 pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static About> + use<> {

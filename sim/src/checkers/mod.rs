@@ -53,7 +53,7 @@ pub mod steady_leader;
 mod stranded_requests;
 
 pub use crate::base::failure::About;
-pub use crate::world::healed::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
+pub use crate::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
 pub(crate) use about::{all_of, rule_of};
 pub use hung_disks::HUNG_DISKS;
 pub use later_terms::LATER_TERMS;

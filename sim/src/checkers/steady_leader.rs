@@ -153,7 +153,7 @@ impl Observer for Checker {
             return Ok(());
         };
         let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
-        // In the healed phase, the disk of a leader outside the healed set may hang.
+        // In the recovery phase, the disk of a leader outside the healthy quorum may hang.
         let hangs = |heal: &RecoveryPhase| heal.outside.contains(&OutsideState::HungDisk);
         if cluster.now_ns >= cluster.schedule.duration_ns && cluster.schedule.recovery.as_ref().is_some_and(hangs) {
             return Ok(());

@@ -11,6 +11,8 @@ use serde::Serialize;
 
 use super::exit;
 use super::output::{print, print_json, usage_error};
+use crate::findings::Class;
+use crate::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
 
 /// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON), or Raft's rules in log files
@@ -87,10 +89,13 @@ pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
     let report =
         text.and_then(|text| check_file(&text, rules, options)).map_err(|problem| format!("{name}: {problem}"))?;
     let (workload, text) = (rules.name(), report.text(usize::MAX));
-    let (code, verdict, last_line) = match (report.findings.is_empty(), &report.doubt) {
-        (false, _) => (1, "invalid", "FAILED: the history is not"),
-        (true, Some(_)) => (exit::UNMET, "unknown", "UNKNOWN: the history is not known to be"),
-        (true, None) => (exit::CLEAN, "valid", "Nothing was violated: the history is"),
+    let gravest = (!report.findings.is_empty()).then_some(Class::Safety);
+    let mut conclusion = Conclusion { gravest, ..Conclusion::default() };
+    report.doubt.iter().for_each(|doubt| conclusion.add_gap(Cause::NoVerdict, doubt.clone()));
+    let (verdict, last_line) = match conclusion.verdict() {
+        Verdict::Failed => ("invalid", "FAILED: the history is not"),
+        Verdict::Inconclusive => ("unknown", "UNKNOWN: the history is not known to be"),
+        Verdict::Passed => ("valid", "Nothing was violated: the history is"),
     };
     let printed = match args.json {
         true => {
@@ -99,5 +104,5 @@ pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
         }
         false => print(&format!("{text}\n{last_line} valid for {workload} ({rules}).")),
     };
-    exit::conclude(code, printed.err().as_slice())
+    exit::conclude(exit::of(&conclusion), printed.err().as_slice())
 }

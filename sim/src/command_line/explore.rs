@@ -19,6 +19,7 @@ use crate::coverage::engine::explore::explore_watched;
 use crate::coverage::engine::{Bounds, Exploration, Verdict, search_plan};
 use crate::coverage::states::{self, Coverage};
 use crate::findings::Failed;
+use crate::report::conclusion::{Cause, Conclusion, Gap};
 use crate::run::AnyScenario;
 use crate::subject::{AnySettings, SearchedSubject};
 use crate::trace::Record;
@@ -209,18 +210,30 @@ pub(super) fn run(
             result(&found)
         ))?;
     }
-    Ok(ExitCode::from(match &found.verdict {
-        Verdict::Violated(failure, _) => exit::code([failure].into_iter()),
-        Verdict::Clean { .. } if found.moves == 0 => exit::UNMET,
-        Verdict::Clean { .. } => exit::CLEAN,
-        Verdict::Unknown => exit::UNMET,
-    }))
+    Ok(ExitCode::from(exit::of(&conclusion(&found))))
+}
+
+fn conclusion(found: &Exploration) -> Conclusion {
+    let mut conclusion = Conclusion::default();
+    match &found.verdict {
+        Verdict::Violated(failure, _) => conclusion.add_failure(&failure.clone().into()),
+        Verdict::Clean { .. } if found.moves == 0 => conclusion.add_gap(
+            Cause::NothingTested,
+            "nothing can happen after the start, so nothing was tested. Allow --commands or --faults".to_owned(),
+        ),
+        Verdict::Clean { .. } => {}
+        Verdict::Unknown => {
+            conclusion.add_gap(Cause::NoVerdict, format!("gave up after {} distinct states", grouped(found.states)));
+        }
+    }
+    conclusion
 }
 
 /// What the search found, and how many states it saw.
 fn result(found: &Exploration) -> String {
-    if found.moves == 0 && matches!(found.verdict, Verdict::Clean { .. }) {
-        return "INCOMPLETE: nothing can happen after the start, so nothing was tested. Allow --commands or --faults.\n".to_owned();
+    let gap = conclusion(found).gaps.pop();
+    if let Some(Gap { cause: Cause::NothingTested, text }) = &gap {
+        return format!("INCOMPLETE: {text}.\n");
     }
     let mut text = match &found.verdict {
         Verdict::Clean { is_whole: false } => {
@@ -232,9 +245,8 @@ fn result(found: &Exploration) -> String {
             found.depth.saturating_sub(1)
         ),
         Verdict::Unknown => format!(
-            "UNKNOWN: gave up after {} distinct states. All runs of up to {} events: clean. To search longer runs, \
-             raise --states.\n",
-            grouped(found.states),
+            "UNKNOWN: {}. All runs of up to {} events: clean. To search longer runs, raise --states.\n",
+            gap.map(|gap| gap.text).unwrap_or_default(),
             found.depth
         ),
         Verdict::Violated(failure, steps) => describe_shortest_failure(failure, steps),

@@ -309,7 +309,7 @@ fn run_in_page(file: &Path) -> Result<Value, String> {
 /// The text before the timeline: the cluster and its plan.
 fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &Judged) -> String {
     let (plan, Run { scenario, about, .. }) = (world.schedule(), run);
-    let heal = match (world.checks_progress(), world.heals_as_raft()) {
+    let heal = match (world.checks_progress(), world.exposes_raft()) {
         (true, true) => ", then a phase in which one quorum works normally",
         (true, false) => ", then a phase in which all nodes work normally",
         (false, _) => "",

@@ -217,7 +217,7 @@ pub enum Fault {
         /// How long they are down.
         down_ns: u64,
     },
-    /// Nothing breaks, but the network, the times of writes, restarted nodes and the healed phase get other random
+    /// Nothing breaks, but the network, the times of writes, restarted nodes and the recovery phase get other random
     /// numbers from here on. Guided search uses it to continue a run in several ways.
     Redraw {
         /// Chooses the new numbers.

@@ -1,22 +1,21 @@
-//! The healed phase: the part of a run after the faults, in which the cluster must recover.
+//! The recovery phase: the part of a run after the faults, in which the cluster must recover.
 
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
-use crate::schedule::{LONGEST_NS, OperationClass, OutsideState, RecoveryPhase};
+use crate::schedule::{AskedStages, FaultClass, LONGEST_NS, OperationClass, OutsideState, RecoveryPhase};
 
-/// The phase after the faults. This describes it for a Raft. Any other protocol has the phase only if `outside` contains
-/// [`Outside::Recovered`].
+/// The phase after the faults. `docs/liveness.md` has all its stages, and this describes the first ones of a Raft that
+/// exposes its state. Any other protocol has the phase only if `outside` contains [`Outside::Recovered`].
 ///
-/// One quorum from which a leader can be elected, the healed set, works normally from here on. Reports call it the
-/// healthy quorum. All other nodes stay broken. The healed set must then make progress, or the run fails in the checker
-/// `liveness`.
+/// One quorum from which a leader can be elected, the healthy quorum, works normally from here on. All other nodes stay
+/// broken. The healthy quorum must then make progress, or the run fails in the checker `liveness`.
 ///
-/// The healed set must recover within a bound: 20 longest election timeouts, plus the time that the plan's network and
-/// disks need for messages and writes under way and for the entries that nodes of the healed set lack. It has recovered
-/// when one of its nodes leads, the others agree on the term, a write that was requested since then is answered, and
-/// the whole healed set has committed that write. Until the bound is over the healed set may change again, if it
-/// recovers again in time. At the end, nothing may have changed for ten longest election timeouts.
+/// The healthy quorum must recover within a bound: 20 longest election timeouts, plus the time that the plan's network
+/// and disks need for messages and writes under way and for the entries that nodes of the healthy quorum lack. It has
+/// recovered when one of its nodes leads, the others agree on the term, a write that was requested since then is
+/// answered, and the whole healthy quorum has committed that write. Until the bound is over the healthy quorum may
+/// change again, if it recovers again in time. At the end, nothing may have changed for ten longest election timeouts.
 ///
 /// A livelock ends the bound early: no node has committed anything for 40 longest election timeouts, with more than 20
 /// events in a millisecond, and at this rate the run would have more than 8,000,000 events. It could not be shrunk then.
@@ -29,17 +28,17 @@ pub struct Heal {
     /// Additional time in nanoseconds that the subject needs to send a node everything it lacks, where the operator's
     /// settings make that slow. For a protocol that is no Raft, this is the whole bound, and 0 stands for the default.
     pub catch_up_ns: u64,
-    /// The states in which nodes outside the healed set may be. One of them is drawn for each such node. Where the list
-    /// is empty, every voter is in the healed set, and all other nodes stay down.
+    /// The states in which nodes outside the healthy quorum may be. One of them is drawn for each such node. Where the
+    /// list is empty, every voter is in the healthy quorum, and all other nodes stay down.
     pub outside: Vec<Outside>,
-    /// An operation, such as a transfer of leadership, that an operator asks for once the healed set has settled. The
-    /// healed set must then settle again within the same bound, whether or not it carried the operation out. `None`:
-    /// nothing is asked for.
+    /// An operation, such as a transfer of leadership, that an operator asks for once the healthy quorum has settled.
+    /// The healthy quorum must then settle again within the same bound, whether or not it carried the operation out.
+    /// `None`: nothing is asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<OperationClass>,
 }
 
-/// The state of a node outside the healed set, until the run ends.
+/// The state of a node outside the healthy quorum, until the run ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outside {
@@ -54,15 +53,23 @@ pub enum Outside {
     /// It sends messages to all nodes, but receives none. Plain Raft does not survive that. Only for protocols in which
     /// a node that is not needed cannot depose a leader (PreVote and CheckQuorum, dissertation §9.6).
     Deaf,
-    /// It runs normally, like the nodes of the healed set. Only for nodes without a vote, such as removed servers, and
-    /// for protocols that those cannot disturb (dissertation §4.2.3).
+    /// It runs normally, like the nodes of the healthy quorum. Only for nodes without a vote, such as removed servers,
+    /// and for protocols that those cannot disturb (dissertation §4.2.3).
     Connected,
     /// It runs and is connected, but no write of its disk completes any more. If it leads, it may go on for a while, and
     /// must then make room for another leader. Only for protocols whose leaders notice such a disk.
     HungDisk,
-    /// Not a state of single nodes. It asks for a healed phase whatever the protocol is. Unless the protocol is a Raft, all
-    /// nodes then recover: see [`Scenario::with_liveness`](crate::Scenario::with_liveness).
+    /// Not a state of single nodes. It asks for a recovery phase whatever the protocol is. Unless the protocol is a
+    /// Raft, all nodes then recover: see [`Scenario::with_liveness`](crate::Scenario::with_liveness).
     Recovered,
+    /// No state either. For a Raft with [facts](crate::Options::with_raft_facts): each server that states `applied`
+    /// must follow the writes of the recovery.
+    Following,
+    /// No state either. For a Raft with facts: a leader must last for ten timeouts. A healthy quorum always has this.
+    StableLeader,
+    /// No state either. At the end, the leader or another minority stops for good, and the others must serve a write.
+    /// A healthy quorum has this if it can spare its leader.
+    Failover,
 }
 
 /// Each state of a node, as a plan and as a schedule name it.
@@ -76,26 +83,35 @@ const STATES: [(Outside, OutsideState); 7] = [
     (Outside::HungDisk, OutsideState::HungDisk),
 ];
 
+/// The variants that are no states, and ask for the phase or for one of its stages.
+const REQUESTS: [Outside; 4] = [Outside::Recovered, Outside::Following, Outside::StableLeader, Outside::Failover];
+/// For a Raft with facts, one seed in this many has a stable leader and a failover. They add about half to its events.
+const FAILOVER_ONE_IN: u64 = 4;
+
 impl Heal {
     pub(super) fn lower(self) -> RecoveryPhase {
         let Self { election_timeout_ns, catch_up_ns, outside, then } = self;
-        let is_for_any_protocol = outside.contains(&Outside::Recovered);
+        let [is_for_any_protocol, following, stable_leader, failover] = REQUESTS.map(|it| outside.contains(&it));
+        let asks_for = AskedStages { following, stable_leader, failover };
         let lowered = |state: &Outside| STATES.iter().find(|(old, _)| old == state).map(|(_, new)| *new);
         let outside = outside.iter().filter_map(lowered).collect();
-        RecoveryPhase { election_timeout_ns, catch_up_ns, outside, then, is_for_any_protocol }
+        RecoveryPhase { election_timeout_ns, catch_up_ns, outside, then, is_for_any_protocol, asks_for }
     }
 
     pub(super) fn raise(phase: RecoveryPhase) -> Self {
-        let RecoveryPhase { election_timeout_ns, catch_up_ns, outside, then, is_for_any_protocol } = phase;
+        let RecoveryPhase { election_timeout_ns, catch_up_ns, outside, then, is_for_any_protocol, asks_for } = phase;
         let raised = |state: &OutsideState| STATES.iter().find(|(_, new)| new == state).map(|(old, _)| *old);
-        let outside = outside.iter().filter_map(raised).chain(is_for_any_protocol.then_some(Outside::Recovered));
+        let are_asked = [is_for_any_protocol, asks_for.following, asks_for.stable_leader, asks_for.failover];
+        let requests =
+            REQUESTS.into_iter().zip(are_asked).filter_map(|(request, is_asked)| is_asked.then_some(request));
+        let outside = outside.iter().filter_map(raised).chain(requests);
         Self { election_timeout_ns, catch_up_ns, outside: outside.collect(), then }
     }
 }
 
 impl<Settings> Plan<Settings> {
-    /// Gives the plan a healed phase that applies to any protocol. `timeout_ns` are the protocol's timeouts, if they are
-    /// known. `bound_ns` is `None` for the default.
+    /// Gives the plan a recovery phase that applies to any protocol. `timeout_ns` are the protocol's timeouts, if they
+    /// are known. `bound_ns` is `None` for the default.
     pub(crate) fn check_liveness(&mut self, timeout_ns: Option<(u64, u64)>, bound_ns: Option<u64>) {
         // The faults of a nemesis last for at least ten timeouts.
         let longest_ns = (self.duration_ns / 10).clamp(2, LONGEST_NS / 64);
@@ -106,5 +122,27 @@ impl<Settings> Plan<Settings> {
             heal.outside.push(Outside::Recovered);
         }
         heal.catch_up_ns = bound_ns.unwrap_or(heal.catch_up_ns);
+    }
+
+    /// Undoes [`ask_for_stages`](Self::ask_for_stages).
+    pub(crate) fn ask_for_no_stages(&mut self) {
+        self.heal.iter_mut().for_each(|heal| heal.outside.retain(|it| !REQUESTS[1..].contains(it)));
+    }
+
+    /// Makes the recovery phase ask for the stages that suit the run of `seed`. Chance does not decide how many runs of
+    /// a short test have them. `classes` are the fault classes of the scenario.
+    pub(crate) fn ask_for_stages(&mut self, seed: u64, has_facts: bool, classes: &[FaultClass]) {
+        use FaultClass::{Crash, Isolation, Partition, Pause, ProcessCrash};
+        let Some(heal) = &mut self.heal else { return };
+        let (is_drawn, has_outage) = match has_facts {
+            true => (
+                seed % FAILOVER_ONE_IN == 1,
+                [Crash, ProcessCrash, Pause, Partition, Isolation].iter().any(|class| classes.contains(class)),
+            ),
+            // Only the quorums that can spare their leader get one.
+            false => (true, STATES.iter().any(|(old, new)| new.is_outage() && heal.outside.contains(old))),
+        };
+        let are_asked = [has_facts, has_facts && is_drawn, is_drawn && has_outage];
+        heal.outside.extend(REQUESTS[1..].iter().zip(are_asked).filter(|(_, is_asked)| *is_asked).map(|(it, _)| *it));
     }
 }

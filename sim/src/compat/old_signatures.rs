@@ -15,9 +15,20 @@ impl Failure {
             || self.signature.replace(MAIN_TASK, RUN_OF_PROGRAM) == signature
             || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
             || without_numbers(&self.signature) == signature
+            || self.was_livelock(signature)
             || self.had_first_frame(signature).unwrap_or(false)
             || self.had_last_line(signature).unwrap_or(false)
             || self.had_cut_message(signature).unwrap_or(false)
+    }
+
+    /// True if `old` is the signature of a livelock, and this is a stall. Earlier versions ended such runs before their
+    /// deadline if log lines repeated.
+    fn was_livelock(&self, old: &str) -> bool {
+        const STALLS: [&str; 2] = ["the service is stalled after the faults: ", "the cluster does not recover from "];
+        let text = self.signature.strip_prefix("liveness: ").unwrap_or_default();
+        old.strip_prefix("liveness: after the faults, servers repeat the same work without progress")
+            == Some(self.remark())
+            && STALLS.iter().any(|stall| text.starts_with(stall))
     }
 
     /// For a real process: true if `old` has its last line in the place of the cause and the function.

@@ -17,7 +17,7 @@ pub struct Plan<Settings> {
     /// The members of the cluster at the start, all of them voters. The other nodes run too, but belong to no cluster
     /// until an operator adds them. A cluster of more than seven nodes has no operators, and this is its first seven.
     pub members: NodeSet,
-    /// When the faults end. The run ends then too, unless it has a [healed phase](Self::heal).
+    /// When the faults end. The run ends then too, unless it has a [recovery phase](Self::heal).
     pub duration_ns: u64,
     /// The configuration of the protocol, the same for all nodes.
     pub settings: Settings,

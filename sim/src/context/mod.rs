@@ -57,6 +57,7 @@ pub(crate) struct RunContext {
     pub(crate) syncs: u64,
     /// The number of steps in which the user's commands have worked.
     pub(crate) steps_of_commands: u64,
+    pub(crate) busy_waits: BusyWaits,
     /// The server that leads, by the facts in its log lines.
     pub(crate) stated_leader: Option<NodeId>,
     /// See [`ask_for_obstacles`](crate::__private::ask_for_obstacles).
@@ -73,6 +74,43 @@ pub(crate) struct RunContext {
     pub(crate) foreign_values: Vec<(crate::linearizability::Value, String)>,
     /// See [`session_of_request`](crate::__private::session_of_request).
     pub(crate) sessions: BTreeMap<RequestId, u64>,
+}
+
+/// Whether skipping the busy waits of real threads may explain a stall.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum BusyWaits {
+    #[default]
+    NotSkipped,
+    /// One was skipped since the last progress.
+    Skipped,
+    /// A stall has followed that. Threads now run at their real speed, each for a limited number of polls.
+    InDoubt,
+}
+
+impl BusyWaits {
+    /// Notes that one is skipped, and returns true, unless that is in doubt.
+    pub(crate) fn may_skip(&mut self) -> bool {
+        self.replace(Self::NotSkipped, Self::Skipped);
+        *self == Self::Skipped
+    }
+
+    /// Called after progress.
+    pub(crate) fn forget(&mut self) {
+        self.replace(Self::Skipped, Self::NotSkipped);
+    }
+
+    /// Called at a stall. Returns true if that puts skipping in doubt.
+    pub(crate) fn stop_skipping(&mut self) -> bool {
+        self.replace(Self::Skipped, Self::InDoubt)
+    }
+
+    fn replace(&mut self, old: Self, new: Self) -> bool {
+        let is_old = *self == old;
+        if is_old {
+            *self = new;
+        }
+        is_old
+    }
 }
 
 /// What the tasks of a stalled run wait for. Empty unless the run is recorded.

@@ -101,12 +101,13 @@ impl Code {
         self.row().checker
     }
 
-    /// True for what is found after the faults of a protocol that is no Raft. It means something only in a run that the
-    /// scenario could have drawn, so shrinking removes no single message.
+    /// True for what is found after the faults without a look at exposed state, and for a failed failover. It means
+    /// something only in a run that the scenario could have drawn, so shrinking removes no single message.
     pub(crate) fn is_failure_to_recover(self) -> bool {
         use Code::{BrokenAtEnd, DropsRequests, KeepsFailing, NoService, NotConverged, RefusesOneKind, Restless};
         matches!(self, NoService | Self::SilentNodes | DropsRequests | RefusesOneKind | KeepsFailing)
             || matches!(self, NotConverged | Restless | BrokenAtEnd | Self::Livelock)
+            || matches!(self, Self::NoStableLeader | Self::NoFailover)
     }
 
     /// True if a node has ignored that it has heard from a leader, or a leader that it has not heard from others.

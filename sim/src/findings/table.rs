@@ -343,7 +343,7 @@ findings! {
         Grows { place: Name, node: Host, sizes: Lines } "the {place} of {node} does not level off{sizes}",
     }
 
-    // ---- The healed phase of a Raft ----
+    // ---- The recovery phase of a Raft ----
     Liveness "liveness" {
         NoProgress { problem: Part, verdict: Part, livelock: Lines } "{problem}; {verdict}{livelock}",
         Unsettled { leader: Host, term: Term, problem: Part }
@@ -386,14 +386,14 @@ findings! {
         UnendedOperation { node: Host }
             "{node} has not said what became of an operation that it was asked for, and the healthy quorum has long \
              settled",
-        ExcusedNoQuorum { healed: Hosts, membership: Members }
-            "the faults explain it: {healed} is no quorum of {membership}",
-        ExcusedLostCommits { healed: Hosts } "the faults explain it: nobody of {healed} has all that is committed",
-        ExcusedNoCandidate { healed: Hosts }
-            "no voter of {healed} can win against those with later logs, so a server without a vote must campaign",
-        NoExcuse { healed: Hosts } "nothing excuses it: {healed} is a quorum, and has all that is committed",
-        NoExcuseDespiteLosses { healed: Hosts, gone: Hosts }
-            "nothing excuses it: {healed} is a quorum without {gone}, whose disks are gone, and has all that is \
+        ExcusedNoQuorum { quorum: Hosts, membership: Members }
+            "the faults explain it: {quorum} is no quorum of {membership}",
+        ExcusedLostCommits { quorum: Hosts } "the faults explain it: nobody of {quorum} has all that is committed",
+        ExcusedNoCandidate { quorum: Hosts }
+            "no voter of {quorum} can win against those with later logs, so a server without a vote must campaign",
+        NoExcuse { quorum: Hosts } "nothing excuses it: {quorum} is a quorum, and has all that is committed",
+        NoExcuseDespiteLosses { quorum: Hosts, gone: Hosts }
+            "nothing excuses it: {quorum} is a quorum without {gone}, whose disks are gone, and has all that is \
              committed",
     }
     Liveness "members_serve" {
@@ -413,8 +413,8 @@ findings! {
              {leader} with {now}",
     }
     Liveness "split_votes" {
-        SplitVotes { healed: Hosts, terms: Number }
-            "the healthy quorum {healed} has begun more than {terms} terms in a row without a leader",
+        SplitVotes { quorum: Hosts, terms: Number }
+            "the healthy quorum {quorum} has begun more than {terms} terms in a row without a leader",
     }
     Liveness "calm" {
         LostInCalm { node: Host, id: Request }
@@ -440,7 +440,7 @@ findings! {
             "{node} still has {size} {name}, and the healthy quorum has long been idle",
     }
 
-    // ---- The healed phase of any protocol, and scripts ----
+    // ---- The recovery phase of any protocol, and scripts ----
     Liveness "liveness" {
         NotReady { after_ms: Number, problem: Foreign } "the cluster is not ready after {after_ms} ms: {problem}",
         NoService { more: Lines } "the service is stalled after the faults: no node carries out a new request{more}",
@@ -456,6 +456,10 @@ findings! {
         NotConverged { problem: Part, more: Lines } "the cluster does not recover from the faults: {problem}{more}",
         LagsWhenIdle { node: Host, applied: Number, other: Host, index: Index }
             "without new requests, {node} stays at index {applied}, although {other} has applied {index}",
+        DoesNotFollow { node: Host, applied: Number, other: Host, index: Index }
+            "{node} stays at index {applied} while clients write, although {other} has applied {index}",
+        NoStableLeader { more: Lines } "after the faults, no leader lasts{more}",
+        NoFailover { more: Lines } "the cluster does not go on after the loss of a minority of its servers{more}",
         Livelock { problem: Part, more: Lines }
             "after the faults, servers repeat the same work without progress\n{problem}{more}",
         RequestsWait {} "new requests are not carried out",
@@ -475,7 +479,7 @@ findings! {
         StuckTimer { node: Host, times: Number, ms: Number }
             "{node} is woken {times} times at {ms} ms, by a timer whose deadline it leaves as it is",
         NoBackoff { node: Host, more: Lines } "{node}: it connects again and again without a pause{more}",
-        RepeatedWork { line: Foreign } "the faults have ended early, since servers kept repeating work, as in `{line}`",
+        RepeatedWork { example: Foreign } "the faults have ended early, since servers kept repeating work{example}",
         OwnRunaway { node: Host, problem: Foreign } "{node}: {problem}",
     }
     Liveness "too_long" {

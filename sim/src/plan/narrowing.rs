@@ -75,6 +75,8 @@ fn class_of_state(state: Outside) -> Option<FaultClass> {
         Outside::CutOff => Some(FaultClass::Partition),
         Outside::Mute | Outside::Deaf => Some(FaultClass::OneWayPartition),
         Outside::HungDisk => Some(FaultClass::DiskStall),
-        Outside::Connected | Outside::Recovered => None,
+        Outside::Connected | Outside::Recovered | Outside::Following | Outside::StableLeader | Outside::Failover => {
+            None
+        }
     }
 }

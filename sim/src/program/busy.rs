@@ -3,14 +3,14 @@
 //! A step of a node takes no time, so a task that yields until a timer fires would yield for ever. Each step therefore has
 //! a budget. If its tasks use that up, the step ends and the node is *busy*: it sets a deadline, a *tick*, at which its
 //! tasks go on. Meanwhile timers fire and messages arrive. A busy node that waits for neither [runs ahead](run_ahead)
-//! instead, and the run fails if that does not end. Other busy nodes must come to rest in the healed phase.
+//! instead, and the run fails if that does not end. Other busy nodes must come to rest in the recovery phase.
 //!
 //! | A node that | gets |
 //! |---|---|
 //! | is at rest | 1,000 yields or 100,000 polls in one step, and is busy after that |
 //! | is busy, and has no task that waits for a timer, a message, a request or a write | 100,000 more polls, and then a minute on its clock |
 //! | is busy beside a task that waits | a warning after a second |
-//! | is still busy when the faults end | the healed phase, a minute more, and a million polls |
+//! | is still busy when the faults end | the recovery phase, a minute more, and a million polls |
 
 use std::cell::{Cell, RefCell};
 use std::io::{self, Write};

@@ -14,6 +14,8 @@ pub(crate) enum Kind {
     Committed,
     Applied,
     Snapshot,
+    /// The leader gives up its term on purpose.
+    Handover,
     // Only patterns have the rest. They say nothing alone, and complete other facts.
     /// The server's current term.
     Term,
@@ -47,6 +49,7 @@ pub(super) const FORMS: &[Form] = &[
     Form { name: "committed", kind: Kind::Committed, needed: &["index"], optional: &["term", "in_term"] },
     Form { name: "applied", kind: Kind::Applied, needed: &["index"], optional: &["term", "in_term", "digest"] },
     Form { name: "snapshot", kind: Kind::Snapshot, needed: &["index"], optional: &["term", "in_term"] },
+    Form { name: "handover", kind: Kind::Handover, needed: &["term"], optional: &[] },
 ];
 /// The further kinds that users' patterns may have.
 pub(super) const CONTEXTS: &[Form] = &[

@@ -13,6 +13,7 @@ const ETCD_ROLES: Table = &[
     ("candidate", r"became candidate at term (?<term>\d+)"),
     ("pre-candidate", r"became pre-candidate at term (?<term>\d+)"),
     ("follower", r"became follower at term (?<term>\d+)"),
+    ("handover", r"\[term (?<term>\d+)\] starts to transfer leadership"),
 ];
 
 const ETCD: Table = &[

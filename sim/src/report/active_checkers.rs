@@ -18,7 +18,7 @@ use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE, Totals};
 use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
-use crate::world::healed::LEFTOVERS;
+use crate::world::recovery::LEFTOVERS;
 use crate::world::recovery::kinds::Goal;
 
 use super::second_run;
@@ -218,7 +218,7 @@ const USES: &[(Part, &[&str])] = &[
 ];
 
 /// The checkers of a campaign: those that judged its runs, and those that could not.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct ActiveCheckers {
     /// The checkers that judged.
     pub(crate) active: Vec<&'static str>,
@@ -381,6 +381,11 @@ impl ActiveCheckers {
             workloads,
             without_progress,
         })
+    }
+
+    /// What a [`Ledger`](super::ledger::Ledger) needs to know of the seeds of a story. It makes no runs for that.
+    pub(crate) fn of_story() -> Self {
+        Self { is_raft: true, workloads: vec![None], ..Self::default() }
     }
 
     /// Adds the rules that the facts of a campaign have switched on, and the lines that would switch on more.

@@ -1,6 +1,6 @@
 //! What runs have shown. Exit codes, tests, text, JSON, JUnit and HTML only render a [`Conclusion`].
 //!
-//! `ledger.rs` draws it for a campaign, and `nearby/` for a tape.
+//! `ledger.rs` draws it for a campaign, and `nearby/` for a tape. The commands `explore` and `check` fill in their own.
 
 use serde::Serialize;
 

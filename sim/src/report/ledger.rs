@@ -1,4 +1,4 @@
-//! Decides what a campaign has shown, for `check`, `fuzz` and `merge`.
+//! Decides what a campaign has shown, for `check`, `try_seeds`, `fuzz` and `merge`.
 
 use super::active_checkers::{ActiveCheckers, FEW_REQUESTS, unanswered};
 use super::conclusion::{Cause, Conclusion, Gap};
@@ -33,7 +33,29 @@ pub(crate) struct Ledger<'a> {
     pub(crate) needs_verdict: bool,
 }
 
-impl Ledger<'_> {
+impl<'a> Ledger<'a> {
+    /// For the seeds of a test, which have all been run, and of which none has failed.
+    pub(crate) fn of_test(
+        scenario: &'a AnyScenario,
+        report: &'a CampaignReport,
+        checkers: &'a ActiveCheckers,
+        is_replay: bool,
+    ) -> Self {
+        Self {
+            scenario,
+            report,
+            checkers,
+            failures: &[],
+            known: &[],
+            left_out: None,
+            unfinished: 0,
+            has_all_counts: true,
+            is_cut: false,
+            is_replay,
+            needs_verdict: true,
+        }
+    }
+
     pub(crate) fn conclude(self) -> Conclusion {
         let Self { scenario, report, checkers, failures, is_replay, .. } = self;
         let mut all = Conclusion { gaps: Vec::from_iter(self.left_out), ..Conclusion::default() };

@@ -8,4 +8,5 @@ pub(crate) mod nearby;
 pub(crate) mod notes;
 pub(crate) mod page;
 pub(crate) mod second_run;
+pub(crate) mod stages;
 pub(crate) mod story;

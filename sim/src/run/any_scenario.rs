@@ -40,7 +40,7 @@ pub(crate) struct RunSource {
     timeout_ns: Option<(u64, u64)>,
     /// The most clients that the nemesis draws, if there is one.
     most_clients: Option<u16>,
-    /// True if all plans get a healed phase, and the bound in ns that the user has set for it.
+    /// True if all plans get a recovery phase, and the bound in ns that the user has set for it.
     pub(crate) liveness: (bool, Option<u64>),
     /// Whether fault points take effect. `None` if the user has not decided: then they do not, and the report warns.
     pub(crate) has_fault_points: Option<bool>,
@@ -308,6 +308,12 @@ impl RunSource {
             }
         }
         plan.clients = plan.subject().possible_clients(plan.clients);
+        // The plan may come from another scenario. A long run measures what nodes keep, so it needs all until its end.
+        plan.ask_for_no_stages();
+        if !is_long {
+            let has_facts = plan.subject().options.has_raft_facts;
+            plan.ask_for_stages(seed, has_facts, self.fixed.classes().as_deref().unwrap_or(&self.faults));
+        }
         plan
     }
 

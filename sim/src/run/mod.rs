@@ -21,6 +21,7 @@ pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
 pub(crate) use self::campaign::{CampaignReport, Totals};
 pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested};
+pub(crate) use self::repeating::repeated_by;
 pub(crate) use self::scenario::Scenario;
 
 use std::sync::Arc;
@@ -81,6 +82,7 @@ impl Judged {
         totals.features.advice = world.observer.advice(seed);
         totals.features.advice.extend(world.advice_on_repeated_work(seed));
         totals.features.advice.extend(world.advice_on_missed_milestone(seed));
+        totals.features.advice.extend(world.advice_on_stall(seed));
         totals.features.raft_facts.iter_mut().for_each(|counts| counts.name_seed(seed));
         totals.features.evidence.runs_in_part =
             (world.observer.has_missed_entries() && world.failure().is_none()).into();

@@ -10,9 +10,17 @@ use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, USUAL_CAUSES};
 
 /// Returns the run before its first event.
 type NewWorld<'a> = &'a dyn Fn() -> Result<AnyWorld, PlanError>;
+/// Returns the run after its end. The argument says whether it is recorded.
+type Again<'a> = &'a dyn Fn(bool) -> Result<AnyWorld, PlanError>;
 
 /// Repeats the run of `first` if it has failed or `is_sampled`. The result is a failure if the runs differ.
 pub(super) fn repeated(first: Judged, is_sampled: bool, world: NewWorld<'_>) -> Result<Judged, PlanError> {
+    let again = |is_recorded| world().map(|world| if is_recorded { world.recorded() } else { world }.finished());
+    repeated_by(first, is_sampled, &again)
+}
+
+/// The same for a run that does not make itself, as that of a story.
+pub(crate) fn repeated_by(first: Judged, is_sampled: bool, run: Again<'_>) -> Result<Judged, PlanError> {
     // A replay is the first run of its process, and must still agree with the campaign: see below.
     let is_replay = || IS_HERMETIC && Caller::current().is_replay;
     if first.failure.is_none() && !is_sampled && !is_replay() || Interest::is_lost_here() {
@@ -21,7 +29,7 @@ pub(super) fn repeated(first: Judged, is_sampled: bool, world: NewWorld<'_>) -> 
     let seed = first.seed;
     let keep = |failure: &Failed| Caller::current().keep(seed, &failure.signature, failure.with_detail(2));
     first.failure.iter().for_each(keep);
-    let again = world()?.finished();
+    let again = run(false)?;
     let second = Judged::of(&again, seed);
     // Sizes of memory may differ between equal runs, for example with the random keys of a hash map.
     let grows = first.failure.as_ref().is_some_and(|failure| failure.code == Code::Grows);
@@ -41,12 +49,12 @@ pub(super) fn repeated(first: Judged, is_sampled: bool, world: NewWorld<'_>) -> 
         .is_none_or(|first| second.failure.iter().any(|second| second.signature == first.signature));
     // A node that panics leaves no record of what it has drawn.
     let may_have_drawn = again.has_drawn() || IS_HERMETIC && second.failure.is_some();
-    if may_have_drawn && keeps_failure && Judged::of(&world()?.finished(), seed) == second {
+    if may_have_drawn && keeps_failure && Judged::of(&run(false)?, seed) == second {
         second.failure.iter().for_each(keep);
         return Ok(second);
     }
     let _names = again.schedule().settings.names().enter();
-    let (mut failure, divergence) = divergence(world)?;
+    let (mut failure, divergence) = divergence(run)?;
     if Interest::is_lost_here() {
         return Ok(first);
     }
@@ -58,8 +66,8 @@ pub(super) fn repeated(first: Judged, is_sampled: bool, world: NewWorld<'_>) -> 
 }
 
 /// Records the same run twice, and returns the first event at which the two differ.
-fn divergence(world: NewWorld<'_>) -> Result<(Failed, Option<Divergence>), PlanError> {
-    let (first, second) = (world()?.recorded().finished(), world()?.recorded().finished());
+fn divergence(run: Again<'_>) -> Result<(Failed, Option<Divergence>), PlanError> {
+    let (first, second) = (run(true)?, run(true)?);
     let divergence = Divergence::between(first.records(), second.records());
     let (mut event, mut at_ns) = (first.events(), first.now_ns());
     let mut difference = "the run did not repeat itself, and then it did".to_owned();

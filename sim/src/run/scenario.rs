@@ -98,8 +98,8 @@ impl<S: Subject> Scenario<S> {
     /// faults. If you draw the plans yourself, a tenth of that length counts as the longest timeout.
     /// [`with_liveness_within`](Self::with_liveness_within) sets another bound.
     ///
-    /// A subject that shows the state of a Raft gets the stricter [healed phase of a Raft](crate::plan::Heal) instead of the
-    /// first two steps. Runs under random priorities are not checked for liveness.
+    /// A subject that shows the state of a Raft gets the stricter [recovery phase of a Raft](crate::plan::Heal) instead
+    /// of the first two steps. Runs under random priorities are not checked for liveness.
     #[must_use]
     pub fn with_liveness(mut self) -> Self {
         self.source.liveness.0 = true;

@@ -42,7 +42,7 @@ pub(crate) use self::limits::MOST_EVENTS_BY_PRIORITY;
 pub(crate) use self::limits::{MOST_CLIENTS, MOST_PLANNED};
 pub use self::operation::{Operation, OperationClass, TimedOperation};
 pub use self::order::{Engine, Pct};
-pub(crate) use self::recovery::{OutsideState, RecoveryPhase, is_timely};
+pub(crate) use self::recovery::{AskedStages, OutsideState, RecoveryPhase, is_timely};
 pub(crate) use self::step::{Action, Burst, Entry, Step};
 pub(crate) use self::surroundings::Background;
 pub use self::surroundings::{Clients, DiskPlan, Network};

@@ -11,7 +11,7 @@ pub enum Engine {
     #[default]
     Time,
     /// The event with the highest random priority is next. The clock never goes back. It shows the latest time of all
-    /// events so far. Such runs have no healed phase, since an event may wait for any length of time. A deadline
+    /// events so far. Such runs have no recovery phase, since an event may wait for any length of time. A deadline
     /// that is more than 12 hours away, and after the end of the plan, never comes.
     Pct(Pct),
 }

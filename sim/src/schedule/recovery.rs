@@ -3,18 +3,27 @@
 use super::{DiskPlan, Network, OperationClass};
 
 /// The public `Heal` explains the phase and most of these fields.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct RecoveryPhase {
     pub(crate) election_timeout_ns: (u64, u64),
     pub(crate) catch_up_ns: u64,
-    /// For a Raft: the states that are drawn for the nodes outside the healed set.
+    /// For a Raft: the states that are drawn for the nodes outside the healthy quorum.
     pub(crate) outside: Vec<OutsideState>,
     pub(crate) then: Option<OperationClass>,
     /// True if a protocol that is no Raft has the phase too. All of its nodes then recover.
     pub(crate) is_for_any_protocol: bool,
+    pub(crate) asks_for: AskedStages,
 }
 
-/// The state of a node outside the healed set. The public `Outside` explains each.
+/// The stages that a run has only if its plan asks for them. So tapes from before them give the same run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct AskedStages {
+    pub(crate) following: bool,
+    pub(crate) stable_leader: bool,
+    pub(crate) failover: bool,
+}
+
+/// The state of a node outside the healthy quorum. The public `Outside` explains each.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum OutsideState {
     Down,
@@ -24,6 +33,13 @@ pub(crate) enum OutsideState {
     Deaf,
     Connected,
     HungDisk,
+}
+
+impl OutsideState {
+    /// True if no other node hears a node in this state.
+    pub(crate) fn is_outage(self) -> bool {
+        matches!(self, Self::Down | Self::Paused | Self::CutOff | Self::Mute)
+    }
 }
 
 impl RecoveryPhase {

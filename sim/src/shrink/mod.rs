@@ -114,8 +114,8 @@ pub struct Shrunk<Settings> {
     /// How the shrunk run fails.
     pub failure: Failure,
     /// The number of steps before and after shrinking. Steps are deliveries, deadlines, faults and requests until the
-    /// failure. For a run that fails in the healed phase, only those before that phase count, except in a safety failure of a
-    /// program that uses TCP.
+    /// failure. For a run that fails in the recovery phase, only those before that phase count, except in a safety
+    /// failure of a program that uses TCP.
     pub steps: (usize, usize),
     /// The number of runs that were tried.
     pub tries: u64,
@@ -317,7 +317,7 @@ fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
     let decisions = Arc::new(tape.decisions.clone());
     let mut schedule = tape.schedule()?;
     let (mut world, report) = run::run_taped(&schedule, tape.seed, &decisions)?;
-    // Under random priorities, a run ends after a number of events instead of a time, and has no healed phase.
+    // Under random priorities, a run ends after a number of events instead of a time, and has no recovery phase.
     if schedule.engine != Engine::Time {
         (schedule.duration_ns, schedule.recovery) = (world.now_ns() + 1, None);
     }

@@ -27,7 +27,7 @@ impl Recording {
                 until_healed = Some(steps.len());
             }
             let can_be = match step.parent() {
-                // In the healed phase, only what was already under way when the faults ended.
+                // In the recovery phase, only what was already under way when the faults ended.
                 Some(parent) => place[parent].is_some() && (number < healed_from || parent < healed_from),
                 None => number < healed_from || step.asked_before(self.origin_ns + schedule.duration_ns),
             };
@@ -231,7 +231,7 @@ impl Recording {
                 | Cause::Fault(_)
                 | Cause::End { .. } => {}
             }
-            // The healed phase comes from the seed, except for what was already under way when it began.
+            // The recovery phase comes from the seed, except for what was already under way when it began.
             if place >= healed_from {
                 numbers.push(Vec::new());
                 continue;

@@ -13,7 +13,7 @@ use crate::schedule::{Clients, Schedule};
 use crate::subject::AnySchedule;
 use crate::world::{Cause, Recording};
 
-/// Returns a run with as few requests and faults as possible. It has no healed phase, unless it is `failing`.
+/// Returns a run with as few requests and faults as possible. It has no recovery phase, unless it is `failing`.
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let classes = classes(&mut faults_of(&failing.recording));
     for class in classes {
@@ -68,7 +68,8 @@ fn steps_of(recording: &Recording, is_meant: &dyn Fn(&Cause) -> bool) -> Vec<usi
     (0..recording.steps.len()).filter(|number| is_meant(&recording.steps[*number].cause)).collect()
 }
 
-/// The same run in a plan that ends with its last step. Faults end when the healed phase began, and probes are ordinary requests.
+/// The same run in a plan that ends with its last step. Faults end when the recovery phase began, and probes are
+/// ordinary requests.
 fn without_healed_phase(failing: &FailingRun) -> (AnySchedule, Recording) {
     let (mut recording, mut count) = (Recording { until_healed: None, ..failing.recording.clone() }, 0);
     let heals_ns = if failing.recording.until_healed.is_some() { failing.schedule.duration_ns } else { u64::MAX };

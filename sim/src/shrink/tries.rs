@@ -45,7 +45,8 @@ impl FailingRun {
 
     /// The number of steps up to the end of the faults.
     ///
-    /// TCP sends lost segments again. So a run without any delivery could still fail, in a long healed phase. There all steps count.
+    /// TCP sends lost segments again. So a run without any delivery could still fail, in a long recovery phase. There
+    /// all steps count.
     pub(super) fn before_heal(&self) -> usize {
         let ends_count = self.schedule.recovery.is_some() && !self.is_unsafe_over_tcp();
         let until = self.recording.until_healed.filter(|_| ends_count).unwrap_or(self.recording.steps.len());
@@ -126,7 +127,7 @@ pub(super) struct Tries<'a> {
     seed: u64,
     kind: FailureKind,
     signature: String,
-    /// The healed phase of the run that is to be shrunk.
+    /// The recovery phase of the run that is to be shrunk.
     heal: Option<RecoveryPhase>,
     sizes: Sizes,
     how: Effort<'a>,

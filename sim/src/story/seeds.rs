@@ -9,8 +9,11 @@ use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
 use crate::cargo_test::failure::{replay_command, tape_text};
-use crate::report::ledger::run_warnings;
-use crate::run::{AnyScenario, AnyWorld, CampaignReport, Judged};
+use crate::findings::Class;
+use crate::report::active_checkers::ActiveCheckers;
+use crate::report::ledger::Ledger;
+use crate::run::{AnyScenario, AnyWorld, CampaignReport, Judged, repeated_by};
+use crate::schedule::PlanError;
 use crate::shrink::folder::timeline_of;
 use crate::shrink::spelled_out;
 
@@ -39,17 +42,28 @@ impl Story {
         for seed in environment.seeds_or(0..seeds) {
             let world = run(seed, false)?;
             world.within_limits().map_err(|problem| problem.to_string())?;
-            if let Some(failure) = world.failure() {
+            let again = |is_recorded| run(seed, is_recorded).map_err(|problem| PlanError { field: "story", problem });
+            let judged = repeated_by(Judged::of(&world, seed), scenario.is_sampled(seed), &again);
+            let judged = judged.map_err(|error| error.problem)?;
+            if let Some(failure) = &judged.failure {
                 let head = format!("\nSeed {seed:#x} fails for {subject} after the story at {at}\n\n");
-                let text = failure_text(&scenario, run(seed, true)?, seed, environment);
+                let text = match failure.class() {
+                    // No timeline and no tape would repeat the run.
+                    Class::Divergence => format!("replay: {}", replay_command(seed)),
+                    _ => failure_text(&scenario, run(seed, true)?, seed, environment),
+                };
                 return Err(format!("{head}{}\n\n{text}", failure.paragraph()));
             }
-            report.add(Judged::of(&world, seed).into_report());
+            report.add(judged.into_report());
         }
         if report.runs == 0 {
             return Err(format!("no seed is run at {at}, so nothing is tested"));
         }
-        run_warnings(&report.totals).for_each(|text| cargo_test::tapes::warn(&text));
+        let checkers = ActiveCheckers::of_story();
+        let conclusion = Ledger::of_test(&scenario, &report, &checkers, environment.seed.is_some()).conclude();
+        // A story chooses its situation, and need not reach all that a campaign does.
+        let gaps = conclusion.gaps.iter().map(|gap| &gap.text);
+        gaps.chain(&conclusion.warnings).for_each(|text| cargo_test::tapes::warn(text));
         println!(
             "{subject}: {} seeds pass after the story at {at}, with {} events.",
             report.runs, report.totals.events

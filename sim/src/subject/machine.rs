@@ -135,6 +135,9 @@ pub struct Deployment {
     /// `None` unless the servers must state facts of Raft.
     pub(crate) raft_patterns: Option<Patterns>,
     pub(crate) catches_up_when_idle: bool,
+    pub(crate) all_voters: Option<bool>,
+    /// True if clients ask only some of the servers.
+    pub(crate) has_unasked_servers: bool,
     /// So many packets and syncs that nothing explains may be a livelock. `None` if the run looks for none.
     pub(crate) needless_messages: Option<u64>,
 }

@@ -63,7 +63,7 @@ pub(crate) use system::{System, find_hosts};
 pub use within::PassedOn;
 pub(crate) use within::delegate_to_inner;
 
-/// A busy node gets so many polls before the healed phase gives up on it. It may be doing a long job that ends.
+/// A busy node gets so many polls before the recovery phase gives up on it. It may be doing a long job that ends.
 /// A failing test makes about ten such runs, so a larger number would delay its report by minutes in a debug build.
 pub(crate) const POLLS_TO_REST: u32 = 1_000_000;
 
@@ -124,7 +124,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 ///
 /// | Function | What is checked |
 /// |---|---|
-/// | [`observe`](Self::observe) and [`log_entry`](Self::log_entry) | every property of Figure 3 of the Raft paper, and that clients are told the truth (`acknowledged`). A plan may have a [healed phase](crate::plan::Heal) (`liveness`) |
+/// | [`observe`](Self::observe) and [`log_entry`](Self::log_entry) | every property of Figure 3 of the Raft paper, and that clients are told the truth (`acknowledged`). A plan may have a [recovery phase](crate::plan::Heal) (`liveness`) |
 /// | [`Observation::membership`], [`log_membership`](Self::log_membership), [`coming_memberships`](Self::coming_memberships) | quorums are those of the configuration in force, and configurations change by Raft's rules (`membership`) |
 /// | [`Observation::snapshot_index`], [`snapshot_term`](Self::snapshot_term), [`Observation::applied`] | a snapshot stands for what is committed (`snapshots`, `applied`) |
 /// | [`state_digest`](Self::state_digest) | state machines are deterministic, and a snapshot holds all of their state (`same_state`) |
@@ -645,7 +645,7 @@ pub trait Subject: Sized {
 
     /// True if a new leader answers [confirmed reads](Self::is_confirmed_read) although nobody has written anything since
     /// it was elected. A leader does that if it begins its term with an entry of its own (dissertation §6.4). Some runs then
-    /// begin their healed phase with reads alone.
+    /// begin their recovery phase with reads alone.
     const READS_WHEN_IDLE: bool = false;
 
     /// True if runs are to spend fewer events on a cluster that cannot make progress. It suits only a protocol that answers its
@@ -659,8 +659,9 @@ pub trait Subject: Sized {
     /// For a Raft, also set the nemesis fields `duration: (10, 25)`, `clients: (2, 6)` and `heal_ppm: 500_000`.
     const PACED: bool = false;
 
-    /// True if progress needs neither a pause between writes nor another write. In some healed phases, a client then writes
-    /// all the time while followers catch up or leadership is transferred. In others, nobody writes during a promotion.
+    /// True if progress needs neither a pause between writes nor another write. In some recovery phases, a client then
+    /// writes all the time while followers catch up or leadership is transferred. In others, nobody writes during a
+    /// promotion.
     const PROGRESSES_UNDER_LOAD: bool = false;
 
     // ---- Settings and reports ----

@@ -23,6 +23,8 @@ pub struct Options {
     pub(crate) catches_up_when_idle: bool,
     pub(crate) relays_reads: bool,
     pub(crate) has_raft_facts: bool,
+    /// `None` if the user has not said it.
+    pub(crate) all_voters: Option<bool>,
     pub(crate) has_lasting_faults: bool,
     pub(crate) definitions: &'static [(&'static str, &'static str)],
     // The rest are set by the rules of a `sim::raft::Raft`.
@@ -62,6 +64,7 @@ impl Options {
             catches_up_when_idle: false,
             relays_reads: false,
             has_raft_facts: false,
+            all_voters: None,
             has_lasting_faults: false,
             definitions: &[],
             has_exact_timer: true,
@@ -117,7 +120,7 @@ impl Options {
 
     /// For a Raft in which a new voter is elected even if it needs the vote of a server that has missed the change of
     /// members, and campaigns more often. In plain Raft that server can stay a term ahead for ever, so without this
-    /// option no [healed phase](crate::Heal) depends on such a vote.
+    /// option no [recovery phase](crate::Heal) depends on such a vote.
     #[must_use]
     pub const fn outpaces_stale_voters(self) -> Self {
         Self { outpaces_stale_voters: true, ..self }
@@ -143,7 +146,7 @@ impl Options {
         Self { catches_up_when_idle: true, ..self }
     }
 
-    /// For a Raft: a quarter of the [healed phases](crate::Heal) go on for long, under steady load or bursts. A
+    /// For a Raft: a quarter of the [recovery phases](crate::Heal) go on for long, under steady load or bursts. A
     /// minority stays broken meanwhile. One more follower may be down or have a hung disk, and then catches up over a
     /// link with [limited bandwidth](crate::Subject::message_bytes). The rules of
     /// [`CALM`](crate::checkers::CALM) for that time are advice.
@@ -169,6 +172,17 @@ impl Options {
     #[must_use]
     pub const fn with_raft_facts(self) -> Self {
         Self { has_raft_facts: true, ..self }
+    }
+
+    /// For a Raft with [facts](Self::with_raft_facts), which do not name its voters. `true` declares that all servers
+    /// are voters that clients can use. A run then fails if, after the faults, a server does not follow the writes, no
+    /// leader lasts, or the others serve no write while a minority is down.
+    ///
+    /// Without this call, these are warnings. With `false`, they are not checked: use that for a cluster with learners,
+    /// removed servers, or one server through which all requests must go.
+    #[must_use]
+    pub const fn all_voters(self, are_voters: bool) -> Self {
+        Self { all_voters: Some(are_voters), ..self }
     }
 
     /// Says what the [coverage goals](crate::Subject::FEATURES) of a protocol count. Each pair has the name of a goal,

@@ -1,4 +1,4 @@
-//! Deviations that can cost only time. They are counted, and fail no run.
+//! Findings that are counted, and fail no run: mostly deviations that can cost only time.
 
 use std::fmt;
 
@@ -16,12 +16,20 @@ pub(crate) struct Advice {
     /// The first run that had it, and the text of its finding there.
     pub(crate) seed: u64,
     pub(crate) example: String,
+    /// What the user can do. Empty for what can cost only time.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    remedy: String,
 }
 
 impl Advice {
     pub(crate) fn of(finding: &Finding, seed: u64) -> Self {
         let (checker, code) = (finding.checker().to_owned(), finding.code().name().to_owned());
-        Self { checker, code, runs: 1, seed, example: finding.text() }
+        Self { checker, code, runs: 1, seed, example: finding.text(), remedy: String::new() }
+    }
+
+    /// For a stall, whose report is cut to its first line.
+    pub(crate) fn with_remedy(self, remedy: String) -> Self {
+        Self { example: self.example.lines().next().unwrap_or_default().to_owned(), remedy, ..self }
     }
 
     pub(crate) fn add_to(&self, all: &mut Vec<Self>) {
@@ -38,6 +46,9 @@ impl fmt::Display for Advice {
         let Self { checker, runs, seed, example, .. } = self;
         let others = if *runs > 1 { format!(" and {} more", runs - 1) } else { String::new() };
         write!(f, "advice of {checker}, in seed {seed:#x}{others}: {example}. ")?;
+        if !self.remedy.is_empty() {
+            return f.write_str(&self.remedy);
+        }
         if self.code == Code::RepeatedWork.name() {
             return write!(f, "If that work is normal, raise storm_after");
         }

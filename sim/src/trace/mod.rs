@@ -21,6 +21,7 @@ mod perfetto;
 mod record;
 mod shiviz;
 mod slice;
+pub(crate) mod stages;
 mod stall;
 mod standstill;
 mod timeline;

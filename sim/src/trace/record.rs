@@ -212,7 +212,7 @@ pub enum What {
         /// True if there was no leader to ask.
         is_dropped: bool,
     },
-    /// The faults end, and the healed phase begins.
+    /// The faults end, and the recovery phase begins.
     Heals,
     /// An event that no longer has an effect, such as the timeout of a request that has been answered.
     Lapses,

@@ -3,6 +3,7 @@
 use super::advice::Advice;
 use super::evidence::Evidence;
 use super::marks::{Mark, MarkCounts};
+use super::stages::StageCounts;
 use crate::context::{Assertions, Named};
 use crate::raft_facts::FactCounts;
 use crate::schedule::{FaultClass, FaultCounts};
@@ -20,7 +21,7 @@ pub struct Totals {
     pub elections: u64,
     /// Commands of clients that were committed.
     pub commits: u64,
-    /// Runs with a [healed phase](crate::plan::Heal) in which the cluster recovered.
+    /// Runs with a [recovery phase](crate::plan::Heal) in which the cluster recovered.
     pub recoveries: u64,
     /// Operations of clients, on keys or for the subject's own model. They are checked together at the end of each run.
     pub operations: u64,
@@ -117,6 +118,7 @@ pub struct FeatureCounts {
     /// These are here because [`Totals`] can get no further field.
     pub(crate) evidence: Evidence,
     pub(crate) advice: Vec<Advice>,
+    pub(crate) stages: StageCounts,
     pub(crate) raft_facts: Option<Box<FactCounts>>,
 }
 
@@ -151,6 +153,7 @@ impl FeatureCounts {
             exits: exits.clone(),
             evidence: Evidence::default(),
             advice: Vec::new(),
+            stages: StageCounts::default(),
             raft_facts: None,
         };
         all.add(self);
@@ -159,6 +162,7 @@ impl FeatureCounts {
 
     fn add(&mut self, other: &Self) {
         self.evidence.add(other.evidence);
+        self.stages.add(&other.stages);
         other.advice.iter().for_each(|advice| advice.add_to(&mut self.advice));
         other.raft_facts.iter().for_each(|counts| self.raft_facts.get_or_insert_default().add(counts));
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));

@@ -47,7 +47,11 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn checks_progress(&self) -> bool {
         let Schedule { clients, engine, .. } = &self.cluster.schedule;
         let has_goal = self.cluster.subject.has_conditions() || !matches!(clients, Clients::Closed { count: 0, .. });
-        *engine == Engine::Time && self.has_recovery() && (self.heals_as_raft() || has_goal)
+        *engine == Engine::Time && self.has_recovery() && (self.exposes_raft() || has_goal)
+    }
+
+    pub(crate) fn are_faults_over(&self) -> bool {
+        self.are_faults_over
     }
 
     /// True if a node has reached a [fault point](crate::buggify).
@@ -73,9 +77,9 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn totals(&self) -> Totals {
         let mut marks = MarkCounts::default();
         marks[Mark::TornWriteFound] = self.torn_writes_found;
-        let has_converged = self.failure.is_none() && self.recovery.as_ref().is_some_and(|phase| phase.has_succeeded());
         let mut features = self.features.with_assertions(&self.context.assertions);
         features.evidence.answers = self.history.answers();
+        features.stages = self.stage_counts();
         features.raft_facts = self.fact_counts();
         Totals {
             events: self.trace.events,
@@ -83,7 +87,7 @@ impl<O: Observer> Simulator<O> {
             virtual_ns: self.cluster.now_ns,
             elections: self.cluster.view.leaders.len() as u64,
             commits: self.cluster.view.committed.commands(),
-            recoveries: (self.has_recovered() || has_converged).into(),
+            recoveries: self.has_recovered().into(),
             faults: self.counts,
             most_chains: self.by_priority.as_ref().map_or(0, |order| order.chains()),
             features,

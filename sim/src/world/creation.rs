@@ -1,7 +1,7 @@
 //! Makes a run from its plan and its seed, and draws the rest of a run anew.
 
 use super::network::connections::Connections;
-use super::recovery::Responders;
+use super::recovery::{Recovery, Responders};
 use super::script::Script;
 use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
 use crate::context::RunContext;
@@ -65,12 +65,12 @@ impl<O: Observer> Simulator<O> {
             origin_ns: ready_within.is_none().then_some(0),
             ends_ns: ready_within
                 .map_or(schedule.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
-            is_healed: false,
-            healed_phase: None,
+            are_faults_over: false,
+            recovery: Recovery::default(),
+            stage: None,
             traffic: None,
             member_changes: super::MemberChanges::default(),
             shows_heard_terms: false,
-            recovery: None,
             responders: Responders::default(),
             earlier_requests: None,
             history,
@@ -78,7 +78,7 @@ impl<O: Observer> Simulator<O> {
             script: schedule.settings.layout().map(|layout| Script::new(layout, schedule.entry_count())),
             stated: super::stated::Stated::of(&schedule),
             context: RunContext::new(schedule.subject().features, schedule.small_knobs),
-            growth: Growth::new(schedule.subject().platform.has_kernel),
+            growth: Growth::new(schedule.subject().platform.has_kernel, nodes),
             trace: Trace::new(),
             counts: FaultCounts::default(),
             features: FeatureCounts::default(),

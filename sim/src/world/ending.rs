@@ -1,7 +1,7 @@
 //! The checks of a run as a whole. They are made when it ends: at its time, with a failure, or because its user stops
 //! it. A slow run also gets them on its way.
 
-use crate::base::NodeId;
+use crate::base::HostSet;
 use crate::findings::Class;
 use crate::subject::AnyAdapter;
 use crate::trace::history::Stamp;
@@ -13,7 +13,7 @@ pub(super) const FIRST_HISTORY_CHECK: u64 = 500;
 impl<O: Observer> Simulator<O> {
     /// Lets the observer look at every node once more, and checks the run as a whole.
     pub(crate) fn end_run(&mut self, adapter: &dyn AnyAdapter) {
-        self.check_nodes(adapter);
+        self.check_nodes(adapter, self.cluster.all());
         self.finish_facts();
         if self.failure.is_none() {
             self.check_linearizability();
@@ -24,7 +24,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The same for a run that stops before its time. Its history may be too short for a verdict.
     pub(crate) fn stop_run(&mut self, adapter: &dyn AnyAdapter) {
-        self.check_nodes(adapter);
+        self.check_nodes(adapter, self.cluster.all());
         self.finish_facts();
         if self.failure.is_none() {
             self.check_linearizability();
@@ -49,7 +49,7 @@ impl<O: Observer> Simulator<O> {
     /// gaps grow by a quarter, so all calls together cost about five times the last one.
     #[cold]
     pub(super) fn check_history_early(&mut self) -> u64 {
-        if !self.cluster.subject.platform.is_slow || self.is_healed() || self.failure.is_some() {
+        if !self.cluster.subject.platform.is_slow || self.are_faults_over || self.failure.is_some() {
             return u64::MAX;
         }
         let was_undecided = self.is_undecided;
@@ -65,8 +65,9 @@ impl<O: Observer> Simulator<O> {
         self.failure.as_ref().is_some_and(|failed| failed.class() == Class::Safety)
     }
 
-    fn check_nodes(&mut self, adapter: &dyn AnyAdapter) {
-        for node in NodeId::all(self.cluster.schedule.nodes) {
+    /// Lets the observer look at `nodes` for the last time.
+    pub(super) fn check_nodes(&mut self, adapter: &dyn AnyAdapter, nodes: HostSet) {
+        for node in nodes.iter() {
             let Some(subject) = self.cluster.node(adapter, node).filter(|subject| subject.shows_state()) else {
                 continue;
             };

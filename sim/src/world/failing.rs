@@ -6,10 +6,13 @@ use crate::schedule::PlanError;
 use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
-    /// Ends the run with `finding`, unless it has failed already or the observer tolerates it.
+    /// Ends the run with `finding`, unless it has failed already or that is tolerated.
     #[cold]
     pub(crate) fn fail(&mut self, finding: Finding) {
-        if self.failure.is_none() && !self.observer.tolerates(&finding) {
+        if self.failure.is_none()
+            && !self.observer.tolerates(&finding)
+            && let Some(finding) = self.unless_only_warning(finding)
+        {
             self.fail_at(finding, self.trace.events, self.cluster.now_ns);
         }
     }

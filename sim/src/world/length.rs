@@ -13,7 +13,8 @@ pub(crate) const MOST_RECORDED: u64 = 2_000_000;
 
 /// The length of a run is checked after every so many events.
 pub(super) const CHECKED_EVERY: u64 = 250_000;
-/// A healed phase usually ends long before its deadline. Only in a run with so many events is it expected to reach it.
+/// A recovery phase usually ends long before its deadline. Only in a run with so many events is it expected to reach
+/// it.
 const STUCK_AFTER: u64 = 2_000_000;
 
 impl<O: Observer> Simulator<O> {
@@ -21,10 +22,10 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn check_length(&mut self) {
         let (events, now_ns) = (self.trace.events, self.cluster.now_ns);
         let (most, kind) = if self.taped.is_some() { (MOST_TAPED, "a tape") } else { (MOST_EVENTS, "a run") };
-        let ends_ns = if self.is_healed() && events < STUCK_AFTER { now_ns } else { self.ends_ns };
+        let ends_ns = if self.are_faults_over && events < STUCK_AFTER { now_ns } else { self.ends_ns };
         let expected = u128::from(events) * u128::from(ends_ns) / u128::from(now_ns.max(1));
         let why = if expected > most.into() {
-            let (end, field) = match self.is_healed() {
+            let (end, field) = match self.are_faults_over {
                 true => ("has not recovered, and the deadline for that is", "heal.catch_up_ns"),
                 false => ("ends", "duration_ns"),
             };

@@ -43,12 +43,17 @@ impl<O: Observer> Simulator<O> {
         self.end_event(result);
     }
 
-    /// Called when the time for the start is over.
+    /// Called when the time for the start is over. Fails the run, unless it gets that time once more.
     #[cold]
-    pub(super) fn fail_to_start(&mut self, adapter: &dyn AnyAdapter) {
+    pub(super) fn give_start_more_time(&mut self, adapter: &dyn AnyAdapter) -> bool {
         let (now_ns, all) = (self.cluster.now_ns, self.cluster.all());
+        if self.stop_skipping_busy_waits() {
+            self.ends_ns = now_ns.saturating_mul(2);
+            return true;
+        }
         let problem = adapter.condition(ConditionKind::Eventually, all, now_ns).err().unwrap_or_default();
         let problem = problem + &self.waiting_tasks(adapter, all, HostSet::NONE);
         self.fail(Finding::NotReady { after_ms: now_ns / 1_000_000, problem });
+        false
     }
 }

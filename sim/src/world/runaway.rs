@@ -6,7 +6,7 @@ use litemap::LiteMap;
 
 use super::ending::FIRST_HISTORY_CHECK;
 use super::length::CHECKED_EVERY;
-use super::livelock::Livelock;
+use super::recovery::Work;
 use crate::base::{MAX_NODES, NodeId, sort_by_key};
 use crate::findings::Finding;
 use crate::subject::AnyAdapter;
@@ -43,12 +43,11 @@ pub(crate) struct Growth {
     /// When the last deadline has come, and how many have come at that instant, without the first one.
     last_alarm_ns: u64,
     alarms_at_once: u64,
-    /// `None` unless the nodes are real servers.
-    pub(super) livelock: Option<Box<Livelock>>,
+    pub(super) work: Work,
 }
 
 impl Growth {
-    pub(super) fn new(has_kernel: bool) -> Self {
+    pub(super) fn new(has_kernel: bool, nodes: u8) -> Self {
         Self {
             stale_to_come: 0,
             event_limit: FIRST_HISTORY_CHECK.min(MOST_EVENTS_AT_ONCE),
@@ -56,18 +55,8 @@ impl Growth {
             next_length_check: CHECKED_EVERY,
             last_alarm_ns: 0,
             alarms_at_once: 0,
-            livelock: (cfg!(feature = "os") && has_kernel).then(Box::default),
+            work: Work::new(has_kernel, nodes),
         }
-    }
-
-    /// Called with each line that a server prints, and its time in ns.
-    pub(super) fn note_line(&mut self, place: (NodeId, u64), text: &str, is_fact: bool) {
-        self.livelock.iter_mut().for_each(|livelock| livelock.note_line(place, text, is_fact));
-    }
-
-    /// Called when a server has stated a higher index than before.
-    pub(super) fn note_advance(&mut self) {
-        self.livelock.iter_mut().for_each(|livelock| livelock.applied += 1);
     }
 
     /// Counts a deadline that has come. Returns true if too many have come at the same instant.
@@ -114,11 +103,11 @@ impl<O: Observer> Simulator<O> {
             self.growth.next_history_check = self.check_history_early();
         }
         if cfg!(feature = "os") && self.failure.is_none() {
-            self.check_repeated_work();
+            self.check_work_of_servers();
         }
-        let Growth { next_length_check, next_history_check, ref livelock, .. } = self.growth;
-        let next_check = livelock.as_ref().map_or(u64::MAX, |livelock| livelock.next_check);
-        self.growth.event_limit = most_events.min(next_length_check).min(next_history_check).min(next_check);
+        let Growth { next_length_check, next_history_check, .. } = self.growth;
+        self.growth.event_limit =
+            most_events.min(next_length_check).min(next_history_check).min(self.growth.work.next_check());
     }
 
     /// How many messages of each kind are under way, the most frequent first, on a line of its own.

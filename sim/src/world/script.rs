@@ -40,6 +40,8 @@ pub(crate) struct Script {
     full_disks: HostSet,
     /// The number of the next order in timelines. It follows those of the plan's faults.
     next_number: usize,
+    /// True once the checks after the run were called.
+    is_checked: bool,
 }
 
 impl Script {
@@ -55,6 +57,7 @@ impl Script {
             failing_disks: HostSet::NONE,
             full_disks: HostSet::NONE,
             next_number: planned,
+            is_checked: false,
         })
     }
 
@@ -107,7 +110,7 @@ impl<O: Observer> Simulator<O> {
     /// Called after each event. Each order is an event of its own, at the same instant.
     #[inline(never)]
     pub(super) fn follow_scripts(&mut self, adapter: &mut dyn AnyAdapter) {
-        while self.failure.is_none() && !self.is_healed {
+        while self.failure.is_none() && !self.are_faults_over {
             match RunContext::take_order() {
                 Some(order) => self.take_order(adapter, order),
                 None if self.may_clients_go_on(adapter) => self.let_clients_go_on(adapter),
@@ -187,29 +190,29 @@ impl<O: Observer> Simulator<O> {
         conditions.iter().try_for_each(|node| self.signal(adapter, node, Signal::GoOn))
     }
 
-    /// For the report of a failure after the faults: a line on what scripts have left broken, if there is any.
-    pub(super) fn faults_left_by_scripts(&self) -> String {
-        let Some(script) = self.script.as_deref() else { return String::new() };
+    /// The hosts on which scripts have not ended their faults.
+    pub(super) fn hosts_broken_by_scripts(&self) -> HostSet {
+        let Some(script) = self.script.as_deref() else { return HostSet::NONE };
         let sides = |all: HostSet, setting: &LinkSetting| match setting.loss_ppm {
             Some(0) => all,
             _ => all.union(setting.sides.0).union(setting.sides.1),
         };
         let with_settings = RunContext::with(|context| context.link_settings.iter().fold(HostSet::NONE, sides));
         let hosts = [with_settings, script.empty, script.failing_disks, script.full_disks, self.links.cut_by_scripts()];
-        match hosts.into_iter().fold(self.halted_by_scripts(), HostSet::union) {
-            hosts if hosts.is_empty() => String::new(),
-            hosts => format!("\nThe script has not ended its faults on {hosts:?}, so they last."),
-        }
+        hosts.into_iter().fold(self.halted_by_scripts(), HostSet::union)
     }
 
-    /// Calls the checks that a test makes after each run that has not failed.
-    pub(super) fn check_after_run(&mut self) {
-        let Some(script) = self.script.as_ref().filter(|_| HAS_TESTS && self.failure.is_none()) else { return };
+    /// Calls the checks that a test makes after each run that has not failed, once. Returns true if it has called any.
+    pub(super) fn check_after_run(&mut self) -> bool {
+        let is_due = |script: &&mut Box<Script>| HAS_TESTS && !script.is_checked && !script.layout.after.is_empty();
+        let Some(script) = self.script.as_mut().filter(is_due).filter(|_| self.failure.is_none()) else { return false };
+        script.is_checked = true;
         let mut result = Ok(());
         let panic = catch_panic(|| result = script.layout.after.iter().try_for_each(|check| check()));
         if let Err(problem) = panic.and(result) {
             self.fail(Finding::BrokenAtEnd { problem });
         }
+        true
     }
 
     // ---- Clients that wait ----

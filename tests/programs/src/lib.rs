@@ -58,3 +58,5 @@ mod tapes;
 
 mod failed_requests;
 mod liveness;
+#[cfg(all(feature = "hermetic", target_os = "linux", target_arch = "x86_64"))]
+mod one_verdict;

@@ -18,6 +18,7 @@ fn cluster(serve: impl AsyncFn(u8) -> io::Result<()> + Send + Sync + 'static) ->
         .workload(|| Client::new(&MEMBERS), Client::put, Client::get)
         .faults(Nemesis::raft())
         .raft_facts()
+        .all_voters(true)
         .timeout(Duration::from_millis(300))
 }
 

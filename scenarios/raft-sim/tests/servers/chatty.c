@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -34,9 +35,17 @@ static void toil(int peer, long rounds) {
     for (long round = 0; round < rounds; round++) {
         ask(peer, 2000), usleep(150);
         if (has("repeat")) dprintf(2, "0.%06ld sends snapshot 7\nentry 8 is rejected\n", round);
+        if (has("fact")) dprintf(2, "raft-fact: snapshot index=7 :end\n");
         if (has("-beat") && round % 64 == 0) dprintf(2, "beats\n");
         if (has("count")) dprintf(2, "replays entry %ld\n", round);
     }
+    is_busy = 0;
+}
+
+/* A start that would take a few ms, if the simulator did not take it for a busy wait. */
+static void work_between_polls(void) {
+    is_busy = 1;
+    for (long step = 0; step < 30000 || has("endless"); step++) poll(0, 0, 0);
     is_busy = 0;
 }
 
@@ -49,6 +58,7 @@ static void *chat(void *is_first) {
         for (int i = 0; has("transfer") && i < 1000; i++) ask(peer, 2000), usleep(20);
         for (int i = 0; has("heartbeat") && i < 1000; i++) ask(peer, 6), usleep(300);
         if (has("toil")) toil(peer, has("endless") ? 1L << 60 : 9000);
+        if (has("poll")) work_between_polls();
         for (int i = 0; has("wait") && i < 500; i++) is_busy = i < 499, ask(peer, 6), dprintf(2, "beats\n"), usleep(9000);
         return 0;
     }
@@ -68,6 +78,7 @@ int main(int count, char **words) {
     signal(SIGPIPE, SIG_IGN);
     save("probe"), unlink("probe");
     if (access("values", F_OK)) dprintf(1, "the disk is empty\n");
+    if (has("apply")) dprintf(2, "raft-fact: applied index=0 :end\nraft-fact: leader term=%s :end\n", words[1]);
     pthread_t thread;
     pthread_create(&thread, 0, chat, atoi(words[1]) == 1 ? &thread : 0);
     read(open("values", O_RDONLY | O_CREAT, 0600), values, sizeof values);
@@ -87,6 +98,7 @@ int main(int count, char **words) {
         }
         if (more > 0 && sscanf(text, "%*s /k%ld/%ld", &key, &value) == 2) {
             values[key] = value;
+            if (has("apply")) dprintf(2, "raft-fact: applied index=%ld :end\n", ++requests);
             if (has("compact")) save("new"), rename("new", "values"), dprintf(2, "has compacted\n");
             else save("values");
         }

@@ -17,6 +17,9 @@ pub(crate) struct Raft {
     /// A file of each server that is read besides its standard output and error.
     pub(crate) log_file: Option<String>,
     catch_up: bool,
+    /// Whether all servers are voters that clients can use. `None` if the file does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) all_voters: Option<bool>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

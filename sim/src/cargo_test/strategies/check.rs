@@ -31,11 +31,18 @@ const CASE: &str = "case.json";
 /// The largest number of lines of a timeline in the text of a failure.
 const MOST_LINES: usize = 40;
 
+/// If this many cases have no recovery phase, the strategy is taken to draw none. Of `Nemesis::raft`, one test in
+/// 15,000 begins so.
+const CASES_WITHOUT_PROGRESS: u32 = 8;
+
 /// Runs one case of a property test: this plan with this seed.
 ///
 /// A case that fails is saved as a tape, `case.json` in a folder of its own for each test. The folder is in
 /// `target/raft-sim`, or in `RAFT_SIM_ARTIFACTS` if that is set. While proptest shrinks a failure, each simpler case that
 /// fails replaces the one before, so that the simplest is left. A case with another failure gets a numbered folder.
+///
+/// Progress is checked only if the plan has a [recovery phase](crate::Heal), or the subject has conditions.
+/// The plans of [`any_plan`](super::any_plan) have no such phase. A test with only such plans gets one warning.
 ///
 /// The error has the failure, the events that led to it, and the command that replays the saved case:
 ///
@@ -88,7 +95,10 @@ fn check_any_plan(
     let run = tape.run()?;
     run.totals.features.advice.iter().for_each(|advice| warn_once(&advice.code, &advice.to_string()));
     checked_in_part(&run.totals).inspect(|warning| warn_once(warning, warning));
-    let Some(failure) = run.failure else { return Ok(()) };
+    let Some(failure) = run.failure else {
+        note_progress(&test, !run.totals.features.stages.is_empty() || off.contains(&"liveness"));
+        return Ok(());
+    };
     if known.iter().any(|signature| failure.has_signature(signature)) {
         warn_once(&failure.signature, &format!("cases end in a known failure: {}", failure.signature));
         return Ok(());
@@ -110,6 +120,29 @@ fn check_any_plan(
         Err(problem) => format!("\nwarning: the case is not saved: {problem}"),
     };
     Err(TestCaseError::fail(text))
+}
+
+/// Counts a case of `test` that has passed. Warns if its first ones have all lacked a recovery phase.
+fn note_progress(test: &Test, is_checked: bool) {
+    thread_local! {
+        /// The test, and the number of its cases. That is `None` once one has checked progress.
+        static CASES: RefCell<(String, Option<u32>)> = RefCell::default();
+    }
+    let cases = CASES.with_borrow_mut(|(name, cases)| {
+        if *name != test.name {
+            (*name, *cases) = (test.name.clone(), Some(0));
+        }
+        *cases = cases.filter(|_| !is_checked).map(|cases| cases.saturating_add(1));
+        *cases
+    });
+    if cases == Some(CASES_WITHOUT_PROGRESS) {
+        cargo_test::tapes::warn(&format!(
+            "progress was not checked in the first {CASES_WITHOUT_PROGRESS} cases, since their plans have no \
+             recovery phase. So a cluster that does nothing passes. For a Raft, draw plans with \
+             `sim::raft::any_plan` or `any_plan_of(Nemesis::raft(), ..)`. For any protocol, map a seed to `plan` \
+             of a `Scenario::standard`"
+        ));
+    }
 }
 
 /// A test has many cases, and only the first with this `topic` warns.

@@ -171,7 +171,9 @@ pub fn any_plan_of<T: Clone + Debug>(
     let sizes = sizes(&nemesis);
     let draw = move |choice: &mut Choice| {
         let nodes = nemesis.draw_nodes(choice);
-        nemesis.draw(choice, nodes, (), election_timeout_ns)
+        let mut plan = nemesis.draw(choice, nodes, (), election_timeout_ns);
+        plan.ask_for_stages(0, false, &nemesis.faults);
+        plan
     };
     (Drawn::new(draw, move |plan| simpler::plan(plan, &sizes)), settings)
         .prop_map(|(plan, settings)| with_settings(plan, settings))
@@ -278,7 +280,7 @@ pub fn any_operations(
     any_part(nemesis, nodes, election_timeout_ns, |plan| plan.operations, simpler::operations)
 }
 
-/// The healed phase of a plan. Shrinks towards none.
+/// The recovery phase of a plan. Shrinks towards none.
 pub fn any_heal(nemesis: Nemesis, election_timeout_ns: (u64, u64)) -> impl Strategy<Value = Option<Heal>> + Clone {
     any_part(nemesis, LARGEST, election_timeout_ns, |plan| plan.heal, simpler::heal)
 }

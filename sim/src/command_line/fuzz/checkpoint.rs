@@ -23,6 +23,7 @@ use crate::raft_facts::FactCounts;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::Engine;
 use crate::trace::advice::Advice;
+use crate::trace::stages::StageCounts;
 use crate::trace::totals::FeatureCounts;
 
 pub(super) const PROGRESS: &str = "progress.json";
@@ -120,6 +121,8 @@ pub(super) struct Progress<T> {
     advice: Vec<Advice>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     raft_facts: Option<Box<FactCounts>>,
+    #[serde(default, skip_serializing_if = "StageCounts::is_empty")]
+    stages: StageCounts,
     /// The valid length of [`RUNS`].
     runs_bytes: u64,
     pub(super) results: T,
@@ -168,6 +171,7 @@ impl Progress<Tally> {
             }
         }
         (totals.features.advice, totals.features.raft_facts) = (advice, self.raft_facts);
+        totals.features.stages = self.stages;
         tally.report.unknown = totals.keys_left_open;
         tally.lacks_evidence = !counts.keys().any(|name| name.starts_with(EVIDENCE));
         if campaign.shard.is_some() {
@@ -278,7 +282,7 @@ impl Checkpoints {
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;
         let (campaign, runs_bytes) = (self.identity.clone(), self.runs_bytes);
-        let FeatureCounts { advice, raft_facts, .. } = tally.report.totals.features.clone();
+        let FeatureCounts { advice, raft_facts, stages, .. } = tally.report.totals.features.clone();
         let progress = Progress {
             format: FORMAT,
             campaign,
@@ -288,6 +292,7 @@ impl Checkpoints {
             counts,
             advice,
             raft_facts,
+            stages,
             runs_bytes,
             results: tally,
         };

@@ -14,6 +14,7 @@ use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::{Conclusion, Verdict};
 use crate::run::never_met_by;
 use crate::trace::advice::Advice;
+use crate::trace::stages::StageCounts;
 
 /// What `fuzz --json` and `merge --json` print.
 #[derive(Serialize)]
@@ -60,6 +61,8 @@ pub(super) struct Document<'a> {
     advice: &'a [Advice],
     #[serde(skip_serializing_if = "Option::is_none")]
     raft_facts: Option<&'a FactCounts>,
+    /// The runs that have had each stage of the recovery phase, and those in which it was left out.
+    stages: &'a StageCounts,
     never_met: Vec<String>,
     states: States,
     missing: &'a [Missing],
@@ -151,6 +154,7 @@ impl<'a> Document<'a> {
             of_servers: super::servers::keys(tally),
             advice: &report.totals.features.advice,
             raft_facts: report.totals.features.raft_facts.as_deref(),
+            stages: &report.totals.features.stages,
             never_met: never_met_by(scenario, report),
             states: States {
                 distinct: tally.coverage.distinct(),

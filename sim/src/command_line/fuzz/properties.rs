@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::tally::Tally;
 use crate::base::{SCREEN_WIDTH, wrapped_within};
-use crate::command_line::numbers::grouped;
+use crate::command_line::numbers::{counted, grouped};
 use crate::raft_facts::RULES;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::subject::SubjectInfo;
@@ -36,9 +36,13 @@ pub(super) fn text(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveChecke
     let digits = properties.iter().filter_map(|row| row.count).map(|count| grouped(count).len()).max().unwrap_or(0);
     let mut text = format!("{heading}, and evidence:\n");
     for Property { name, checker, count, unit } in properties {
+        let failed = tally.failed(|failure| failure.checker == checker);
         let evidence = match count {
             _ if checkers.off.contains(&checker) => "NOT CHECKED: it is switched off".to_owned(),
             None => "not counted by the version that ran the shards".to_owned(),
+            Some(0) if failed > 0 => {
+                format!("VIOLATED in {}", counted(failed, "run"))
+            }
             Some(0) => format!("NOT TESTED: no {unit}"),
             Some(count) if !checkers.lacks(checker).is_empty() => {
                 format!("{:>digits$} {unit}; IN PART", grouped(count))
@@ -64,13 +68,13 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
         });
     };
     let is_listed = |checker| checkers.active.contains(&checker) || checkers.off.contains(&checker);
-    let counted = |count| Some(count).filter(|_| !tally.lacks_evidence);
+    let if_known = |count| Some(count).filter(|_| !tally.lacks_evidence);
     if checkers.is_raft {
         add("election_safety", Some(totals.elections), "terms with a leader");
-        add("leader_append_only", counted(evidence.leader_appends), "changes of a leader's log");
-        add("log_matching", counted(evidence.compared_entries), "entries compared between logs");
-        add("leader_completeness", counted(evidence.elections_after_commit), "leaders elected after a commit");
-        add("state_machine_safety", counted(evidence.compared_commits), "committed entries compared");
+        add("leader_append_only", if_known(evidence.leader_appends), "changes of a leader's log");
+        add("log_matching", if_known(evidence.compared_entries), "entries compared between logs");
+        add("leader_completeness", if_known(evidence.elections_after_commit), "leaders elected after a commit");
+        add("state_machine_safety", if_known(evidence.compared_commits), "committed entries compared");
     } else if let Some(counts) = &totals.features.raft_facts {
         for rule in RULES.iter().filter(|rule| rule.is_active(counts)) {
             add(rule.checker, Some((rule.evidence)(counts)), rule.unit);
@@ -88,11 +92,11 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
             checkers.workloads.iter().map(|rules| rules.as_deref().unwrap_or("linearizability")).collect();
         add(
             "workload",
-            counted(evidence.answers),
+            if_known(evidence.answers),
             &format!("replies to clients, checked for {}{open}", rules.join("; or ")),
         );
     } else if is_listed("linearizability") && subject.has_clients {
-        add("linearizability", counted(evidence.answers), &format!("replies to clients{open}"));
+        add("linearizability", if_known(evidence.answers), &format!("replies to clients{open}"));
     }
     if checkers.without_progress.is_none() && !subject.has_scripts {
         let idle = match totals.features.raft_facts.as_ref().map_or(0, |counts| counts.catch_ups) {

@@ -11,6 +11,7 @@ use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::hex;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::{Conclusion, Verdict};
+use crate::report::stages::stages_in_words;
 use crate::run::{Totals, unsupported_faults};
 
 /// The most distinct failures that are shown with an example.
@@ -49,6 +50,9 @@ pub(super) fn text(
         counters::count_rows(&mut text, scenario, &report.totals);
     } else {
         counters::short_rows(&mut text, scenario, &report.totals);
+    }
+    for (place, line) in stages_in_words(&report.totals.features.stages, args.verbose, grouped).iter().enumerate() {
+        row(&mut text, if place == 0 { "recovery" } else { "" }, line);
     }
     assertions(&mut text, &report.totals);
     for (place, (cause, count)) in report.totals.features.exits.0.iter().enumerate() {

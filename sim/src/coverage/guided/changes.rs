@@ -5,7 +5,7 @@ use crate::plan::{Fault, Plan, TimedFault};
 use crate::schedule::TimedOperation;
 use crate::subject::AnyPlan;
 
-/// The share of changed runs that have a healed phase. It takes many events, and reaches few new states.
+/// The share of changed runs that have a recovery phase. It takes many events, and reaches few new states.
 const HEALED_PPM: u32 = 250_000;
 /// The most faults and operations that are added right after a rare state.
 const MOST_AT_ONCE: u64 = 2;
@@ -13,8 +13,8 @@ const MOST_AT_ONCE: u64 = 2;
 /// Draws a plan that equals `parent` up to `now_ns`, and goes on in another way. `now_ns` must be before its last
 /// nanosecond. The duration stays, because the past depends on it: no request is delayed beyond the end.
 ///
-/// All new faults and operations come from `origin`, the plan of the seed. A scenario fits its settings and its healed
-/// phase to the kinds that a plan has, so other kinds could make a correct protocol fail.
+/// All new faults and operations come from `origin`, the plan of the seed. A scenario fits its settings and its
+/// recovery phase to the kinds that a plan has, so other kinds could make a correct protocol fail.
 pub(super) fn after(now_ns: u64, parent: &AnyPlan, origin: &AnyPlan, choice: &mut Choice) -> AnyPlan {
     let start_ns = now_ns + 1;
     let length_ns = parent.duration_ns - start_ns;

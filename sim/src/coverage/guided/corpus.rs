@@ -57,7 +57,7 @@ impl Corpus {
     }
 
     fn keep(&mut self, mut run: AnyRun) {
-        // Faults cannot be added in the healed phase.
+        // Faults cannot be added in the recovery phase.
         run.visits.retain(|visit| visit.at_ns + 1 < run.tape.plan.duration_ns);
         let is_small = run.tape.plan.faults.len() <= 2 * run.origin.faults.len() + MORE_FAULTS;
         if run.report.failure.is_none() && !run.visits.is_empty() && is_small {

@@ -65,10 +65,10 @@ pub struct Nemesis {
     pub operations: Vec<OperationClass>,
     /// In how many of a million runs each class of operations is on.
     pub operations_ppm: u32,
-    /// How many of a million runs of a Raft have a [healed phase](Heal) after the faults. In a scenario [with
+    /// How many of a million runs of a Raft have a [recovery phase](Heal) after the faults. In a scenario [with
     /// liveness](crate::Scenario::with_liveness), all runs of any protocol have one.
     pub heal_ppm: u32,
-    /// The states that nodes outside the healed set may be in.
+    /// The states that nodes outside the healthy quorum may be in.
     pub outside: Vec<Outside>,
     /// The shortest and the longest time that faults last, as multiples of the longest election timeout.
     pub duration: (u64, u64),

@@ -15,9 +15,9 @@ pub(crate) struct Pace {
     fault_gap: (u64, u64),
     /// The same for operations.
     operation_gap: (u64, u64),
-    /// In how many of a million healed phases an operator requests an operation after the cluster has recovered.
+    /// In how many of a million recovery phases an operator requests an operation after the cluster has recovered.
     pub(super) then_ppm: u32,
-    /// The same where nodes without a vote may be connected. Only there can the healed set get a new voter.
+    /// The same where nodes without a vote may be connected. Only there can the healthy quorum get a new voter.
     pub(super) then_with_bystanders_ppm: u32,
     /// In how many of a million plans with reordering each pair of a message type and a moment gets a hold.
     pub(super) hold_ppm: u32,

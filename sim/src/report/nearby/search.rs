@@ -221,7 +221,7 @@ pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> O
     let mut world = variation.world().map(AnyWorld::finished).ok()?;
     // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
     let is_fair = |failure: &&Failed| {
-        let allows_loss = !failure.code.is_failure_to_recover() && (!world.is_healed() || world.heals_as_raft());
+        let allows_loss = !failure.code.is_failure_to_recover() && (!world.are_faults_over() || world.exposes_raft());
         allows_loss || variation.withholds_nothing()
     };
     let failure = world.failure().filter(is_fair).cloned();

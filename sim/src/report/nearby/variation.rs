@@ -1,6 +1,6 @@
 //! Draws a run near a tape. Each change undoes one way in which a small change of a protocol can miss a tape.
 //!
-//! A variation may repeat faults of its plan, and adds no others. It leaves the healed phase to the seed.
+//! A variation may repeat faults of its plan, and adds no others. It leaves the recovery phase to the seed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -211,7 +211,7 @@ impl Variation {
     }
 
     fn lengthen(&mut self, by_ns: u64) {
-        // A healed phase gives the protocol time anyway, and may depend on the moment at which it begins.
+        // A recovery phase gives the protocol time anyway, and may depend on the moment at which it begins.
         if self.schedule.recovery.is_none() {
             self.schedule.duration_ns = self.schedule.duration_ns.saturating_add(by_ns);
             self.changes.push(format!("the run goes on for {} more", in_ms(by_ns)));
@@ -410,7 +410,7 @@ fn draw_size(choice: &mut Choice, least: u64, most: u64) -> u64 {
 
 /// The largest value that a variation may give to `decision`, which has `value` in the tape.
 fn longest_ns(schedule: &AnySchedule, decision: Decision, value: u64) -> u64 {
-    // A protocol that trusts its clocks may rely on bounded delays. And no request is held back into a healed phase.
+    // A protocol that trusts its clocks may rely on bounded delays. And no request is held back into a recovery phase.
     let is_bounded =
         schedule.settings.trusts_clocks() || schedule.recovery.is_some() && matches!(decision, Decision::Request(_));
     if is_delay(decision) && is_bounded { value } else { u64::MAX }

@@ -19,7 +19,7 @@ pub enum Otherwise {
     /// a protocol draws at random, and what clients ask for, still comes from the seed.
     Benign,
     /// Nothing happens while the faults last, except for what the tape names: no message arrives, no node notices a
-    /// deadline, and no client sends a request. A healed phase still comes from the seed.
+    /// deadline, and no client sends a request. A recovery phase still comes from the seed.
     Nothing,
 }
 
@@ -31,7 +31,7 @@ pub enum Jitter {
     #[default]
     Seed,
     /// Numbers close to 0. Then every deadline is due early enough to be noticed at the time that the tape names,
-    /// however often the protocol draws. Only for runs without a healed phase: there, two candidates would always
+    /// however often the protocol draws. Only for runs without a recovery phase: there, two candidates would always
     /// campaign at the same time.
     Least,
 }

@@ -107,7 +107,7 @@ fn bisect(
 
 /// The time until which a future must fail to count: an eighth later than the original run. Without a limit, a bug that
 /// appears again and again would make every event a turning point. For liveness there is no limit, since the time that
-/// the healed set has for its recovery is drawn again too.
+/// the healthy quorum has for its recovery is drawn again too.
 fn latest_failure_ns(failure: &Failure) -> u64 {
     match failure.kind {
         FailureKind::Liveness => u64::MAX,

@@ -106,7 +106,7 @@ fn remove_last_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> Failing
         let rounds = enough.saturating_sub(step).max(too_few.midpoint(enough));
         let mut schedule = whole.clone();
         schedule.steps.retain(|step| step.at_ns < borders[rounds]);
-        // Damage may show only in later requests. After a healed phase, there are some anyway.
+        // Damage may show only in later requests. After a recovery phase, there are some anyway.
         if whole.recovery.is_some() {
             schedule.bursts.retain(|burst| burst.at_ns < borders[rounds]);
             schedule.duration_ns = end_of_faults(&schedule, borders[rounds]).min(whole.duration_ns);

@@ -248,8 +248,10 @@ impl AnySettings {
             (subject.client_hosts, subject.workload) = (*client_hosts, workload.map(|workload| workload.rules));
             subject.workload.iter_mut().for_each(|rules| rules.has_watches = *has_watches);
         }
-        if let Some(Deployment { raft_patterns: Some(_), catches_up_when_idle, .. }) = deployment.as_deref() {
+        if let Some(Deployment { raft_patterns: Some(_), catches_up_when_idle, all_voters, .. }) = deployment.as_deref()
+        {
             (subject.options.has_raft_facts, subject.options.catches_up_when_idle) = (true, *catches_up_when_idle);
+            subject.options.all_voters = *all_voters;
         }
         Self { subject: Arc::new(subject), value: AssertUnwindSafe(value), deployment }
     }

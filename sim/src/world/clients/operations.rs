@@ -11,7 +11,7 @@ impl<O: Observer> Simulator<O> {
     /// leads, or if the disks of the new leader or of all new voters are destroyed or damaged.
     #[inline(never)]
     pub(crate) fn operator_asks(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
-        if self.is_healed() {
+        if self.are_faults_over {
             return Ok(());
         }
         let planned = self.cluster.schedule.operations[number].operation;

@@ -7,34 +7,14 @@ use crate::subject::{AnyAdapter, Command, LogEntry, RequestId, Role};
 use crate::trace::{Request, Source, What};
 use crate::world::{Checked, ClientRequest, Event, Observer, Question, Simulator};
 
-/// How often a command is drawn anew where only a read, or only a write, will do. A subject may have no such command.
-pub(crate) const MOST_DRAWS: u32 = 100;
-
 impl<O: Observer> Simulator<O> {
-    /// Adds a client for the requests after the faults, and returns its number.
-    pub(crate) fn add_prober(&mut self) -> u16 {
-        let number = self.clients.len() as u16;
-        self.clients.push(super::client::Client::new(self.choices, number));
-        number
-    }
-
     // ---- New requests ----
 
     /// It is time for a client to send its next request.
     #[inline(never)]
     pub(crate) fn client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Checked {
-        if self.is_healed() {
-            if self.recovery.is_some() {
-                self.continue_probes(adapter, client);
-            } else if self.is_probe(client) {
-                self.send_probe(adapter);
-            } else if self.is_busy_client(client) {
-                self.send_busy_write(adapter);
-            } else if self.is_loading_client(client) {
-                self.continue_load(adapter);
-            } else {
-                self.continue_serving(adapter, client);
-            }
+        if self.are_faults_over {
+            self.wake_in_recovery(adapter, client);
             return Ok(());
         }
         if self.waits_for_lull(client) {
@@ -95,22 +75,7 @@ impl<O: Observer> Simulator<O> {
     /// Draws the next request of a client, and reports it to the observer.
     pub(crate) fn new_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> ClientRequest {
         let id = self.clients[usize::from(client)].begin();
-        let mut command = self.draw_command(adapter, id);
-        if self.is_probe(client)
-            && let Some(read) = self.draw_idle_read(adapter, id)
-        {
-            adapter.drop_command(command);
-            return self.make_request(adapter, id, read, false);
-        }
-        // The probing client must write: a cluster that can commit nothing may still answer a read.
-        let must_write = self.is_probe(client) || self.is_busy_client(client) || self.is_loading_client(client);
-        for _ in 0..MOST_DRAWS {
-            if !must_write || !command.changes_nothing {
-                break;
-            }
-            adapter.drop_command(command);
-            command = self.draw_command(adapter, id);
-        }
+        let command = self.draw_command(adapter, id);
         self.make_request(adapter, id, command, false)
     }
 

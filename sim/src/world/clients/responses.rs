@@ -4,6 +4,8 @@ use crate::base::NodeId;
 use crate::schedule::Clients;
 use crate::subject::{AnyAdapter, RequestId, Response};
 use crate::trace::{Source, What};
+use crate::workload::Progress;
+use crate::world::recovery::Reply;
 use crate::world::{AnswerText, Answered, Checked, Event, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
@@ -19,15 +21,18 @@ impl<O: Observer> Simulator<O> {
             let contradiction = contradiction.as_deref();
             let answered = Answered { adapter, node, subject, id, response: &response, contradiction, is_read };
             self.observer.answered(&self.cluster, &answered)?;
-            let kind = match self.history.workload {
-                None => self.responders.kind_of(adapter, &response, is_read),
-                Some(_) => self.note_reply(adapter, (id, node), &response)?,
+            let (kind, progress) = match self.history.workload {
+                None => (self.responders.kind_of(adapter, &response, is_read), Progress::None),
+                Some(_) => self.record_reply(adapter, id, &response)?,
             };
-            self.note_response(node, id, kind);
-            if self.is_healed() {
-                self.note_answer_after_faults(adapter, id, matches!(response, Response::Done { .. }));
-                self.note_service(adapter, id, &response);
-                self.note_calm_answer(id, Some(&response));
+            let plain = Some(match response {
+                Response::Done { index, .. } => Response::Done { answer: (), index },
+                Response::NotLeader { leader } => Response::NotLeader { leader },
+                Response::NoEffect => Response::NoEffect,
+            });
+            self.note_reply(Reply { node, id, response: plain, kind, progress });
+            if self.are_faults_over {
+                self.deliver_replies(adapter);
             }
             let response = response.map(|answer| AnswerText(adapter.take_answer(answer, self.trace.is_recording())));
             self.send_response(node, id, response);
@@ -38,7 +43,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Sends an answer over the network, unless it is lost. A client that is not on the network gets no answers.
     fn send_response(&mut self, node: NodeId, id: RequestId, response: Response<AnswerText>) {
-        let is_remote = !matches!(self.cluster.schedule.clients, Clients::Open { .. }) || self.is_probe(id.client);
+        let is_remote = !matches!(self.cluster.schedule.clients, Clients::Open { .. }) || self.is_writer(id.client);
         if !is_remote || !self.links.is_in_reach(node) {
             return;
         }
@@ -78,7 +83,9 @@ impl<O: Observer> Simulator<O> {
             return self.schedule_repetition(id);
         }
         let was_waited_for = client.end(id, leader);
-        self.note_probe_answer(id, response);
+        if self.is_writer(id.client) {
+            self.note_answer_to_writer(response);
+        }
         if was_waited_for {
             self.schedule_next_request(id.client);
         }
@@ -109,7 +116,7 @@ impl<O: Observer> Simulator<O> {
 
     /// True if `client` sends requests at a fixed rate, whether they are answered or not.
     fn is_stream(&self, client: u16) -> bool {
-        matches!(self.cluster.schedule.clients, Clients::Stream { .. }) && !self.is_probe(client)
+        matches!(self.cluster.schedule.clients, Clients::Stream { .. }) && !self.is_writer(client)
     }
 
     /// A client has waited long enough for the answer to this attempt. It repeats the request or gives it up. Nothing
@@ -127,7 +134,7 @@ impl<O: Observer> Simulator<O> {
         if self.clients[place].attempts != attempt {
             return;
         }
-        if !self.is_healed()
+        if !self.are_faults_over
             && let Clients::Closed { timeout_ns, .. } = self.cluster.schedule.clients
             && let Some(command) = self.clients[place].maybe_retry(adapter, id)
         {
@@ -143,11 +150,11 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Called when a request of `client` was answered or given up. Schedules the client's next request. Once the faults
-    /// are over, only the probing client goes on.
+    /// are over, only the writer goes on.
     fn schedule_next_request(&mut self, client: u16) {
-        if self.is_healed() {
-            if self.is_probe(client) {
-                self.schedule_probe();
+        if self.are_faults_over {
+            if self.is_writer(client) {
+                self.schedule_next_write();
             }
         } else if let Clients::Closed { think_ns, timeout_ns, .. } = self.cluster.schedule.clients
             && !self.has_taped_requests()

@@ -17,19 +17,19 @@ impl<O: Observer> Simulator<O> {
         self.history.workload.as_deref().is_some_and(Clients::reads_at_end)
     }
 
-    /// Records a response. Returns what it means for liveness.
+    /// Records a response. Returns what it means for liveness, and for the final reads.
     #[inline(never)]
-    pub(crate) fn note_reply(
+    pub(crate) fn record_reply(
         &mut self,
         adapter: &dyn AnyAdapter,
-        (id, node): (RequestId, NodeId),
+        id: RequestId,
         response: &Response<Handle>,
-    ) -> Checked<ResponseKind> {
+    ) -> Checked<(ResponseKind, Progress)> {
         let (reply, kind) = match response {
             Response::Done { answer, .. } => match adapter.reply(answer) {
                 Some(Reply::Failed) => (Reply::Failed, ResponseKind::NoEffect),
                 Some(reply) => (reply, ResponseKind::Done),
-                None => return Ok(ResponseKind::Unclear),
+                None => return Ok((ResponseKind::Unclear, Progress::None)),
             },
             Response::NotLeader { .. } => (Reply::Failed, ResponseKind::NotLeader),
             Response::NoEffect => (Reply::Failed, ResponseKind::NoEffect),
@@ -39,14 +39,9 @@ impl<O: Observer> Simulator<O> {
             self.history.end_session_of(id, self.stamp());
         }
         match progress {
-            Ok(Progress::None) => {}
-            Ok(progress) => self.note_final_read(node, progress),
-            Err(problem) if !self.observer.ignores(CHECKER.name) => {
-                return Err(Finding::Anomaly { report: problem }.boxed());
-            }
-            Err(_) => {}
+            Err(problem) if !self.observer.ignores(CHECKER.name) => Err(Finding::Anomaly { report: problem }.boxed()),
+            progress => Ok((kind, progress.unwrap_or(Progress::None))),
         }
-        Ok(kind)
     }
 
     /// How much longer `client` waits before its next call because it has the lock. Leases expire and faults strike meanwhile.
@@ -102,12 +97,13 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// Called at the end of a run. One without a healed phase may have too little for a verdict, and is then only counted.
+    /// Called at the end of a run. One without a recovery phase may have too little for a verdict, and is then only
+    /// counted.
     pub(crate) fn end_workload(&mut self) {
         // The bursts of a `Test` may have too many calls at once for a verdict, and the user has not asked for them.
         let has_bursts = self.script.is_some() && !self.cluster.schedule.bursts.is_empty();
         match self.check_workload() {
-            Err(doubt) if !has_bursts && self.recovery.as_ref().is_some_and(|recovery| recovery.has_succeeded()) => {
+            Err(doubt) if !has_bursts && self.has_converged() => {
                 self.fail(*doubt);
             }
             result => self.is_undecided |= result.is_err(),

@@ -34,23 +34,23 @@ impl DamageBudget {
         self.gone = self.gone.union(nodes);
     }
 
-    /// Says whether a healed set that makes no progress could have done so. `holders` are the nodes that have
-    /// everything committed. `elects` is true if a node of the healed set could get enough votes in it.
+    /// Says whether a healthy quorum that makes no progress could have done so. `holders` are the nodes that have
+    /// everything committed. `elects` is true if a node of the healthy quorum could get enough votes in it.
     pub(crate) fn verdict(
         &self,
-        healed: NodeSet,
+        quorum: NodeSet,
         memberships: &[Membership],
         holders: NodeSet,
         elects: bool,
     ) -> Finding {
-        let no_quorum = memberships.iter().find(|membership| !membership.is_quorum(healed));
-        let (has_commits, healed) = (!healed.intersection(holders).is_empty(), healed.into());
+        let no_quorum = memberships.iter().find(|membership| !membership.is_quorum(quorum));
+        let (has_commits, quorum) = (!quorum.intersection(holders).is_empty(), quorum.into());
         match no_quorum {
-            Some(membership) => Finding::ExcusedNoQuorum { healed, membership: *membership },
-            None if !has_commits => Finding::ExcusedLostCommits { healed },
-            None if !elects => Finding::ExcusedNoCandidate { healed },
-            None if self.gone.is_empty() => Finding::NoExcuse { healed },
-            None => Finding::NoExcuseDespiteLosses { healed, gone: self.gone.into() },
+            Some(membership) => Finding::ExcusedNoQuorum { quorum, membership: *membership },
+            None if !has_commits => Finding::ExcusedLostCommits { quorum },
+            None if !elects => Finding::ExcusedNoCandidate { quorum },
+            None if self.gone.is_empty() => Finding::NoExcuse { quorum },
+            None => Finding::NoExcuseDespiteLosses { quorum, gone: self.gone.into() },
         }
     }
 }
@@ -87,16 +87,16 @@ mod tests {
     }
 
     #[test]
-    fn a_healed_set_is_excused_where_it_is_no_quorum_or_has_lost_what_is_committed_or_would_elect_nobody() {
+    fn a_quorum_is_excused_where_it_is_no_quorum_or_has_lost_what_is_committed_or_would_elect_nobody() {
         let damage_budget = DamageBudget::default();
-        let (three, healed) = (Membership::of_all(3), NodeSet(0b011));
-        assert!(damage_budget.verdict(healed, &[three], healed, true).text().starts_with("nothing excuses it"));
+        let (three, quorum) = (Membership::of_all(3), NodeSet(0b011));
+        assert!(damage_budget.verdict(quorum, &[three], quorum, true).text().starts_with("nothing excuses it"));
         assert!(
-            damage_budget.verdict(NodeSet(0b001), &[three], healed, true).text().starts_with("the faults explain it")
+            damage_budget.verdict(NodeSet(0b001), &[three], quorum, true).text().starts_with("the faults explain it")
         );
         assert!(
-            damage_budget.verdict(healed, &[three], NodeSet(0b100), true).text().starts_with("the faults explain it")
+            damage_budget.verdict(quorum, &[three], NodeSet(0b100), true).text().starts_with("the faults explain it")
         );
-        assert!(damage_budget.verdict(healed, &[three], healed, false).text().starts_with("no voter of"));
+        assert!(damage_budget.verdict(quorum, &[three], quorum, false).text().starts_with("no voter of"));
     }
 }

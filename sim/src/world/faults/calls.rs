@@ -24,7 +24,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Lets `nodes` count calls, if a step waits for one.
     pub(crate) fn announce_awaited_call(&mut self, adapter: &mut dyn AnyAdapter, nodes: HostSet) -> Checked {
-        match self.awaited_call.filter(|_| !self.is_healed()).map(|number| self.entries[number]) {
+        match self.awaited_call.filter(|_| !self.are_faults_over).map(|number| self.entries[number]) {
             Some(Entry::Wait(trigger, _)) => self.notify_machines(adapter, nodes, ToMachine::CountCalls(trigger)),
             _ => Ok(()),
         }
@@ -65,7 +65,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Lets the faults of the waiting step be injected. `call` has the caller, and its call in words.
     pub(crate) fn end_wait_for_call(&mut self, call: Option<(NodeId, String)>) {
-        let Some(number) = self.awaited_call.take().filter(|_| !self.is_healed()) else { return };
+        let Some(number) = self.awaited_call.take().filter(|_| !self.are_faults_over) else { return };
         let Entry::Wait(_, count @ 1..) = self.entries[number] else { return };
         let waiting = number + 1..number + 1 + count;
         if let Some((caller, words)) = call {

@@ -166,7 +166,7 @@ impl<O: Observer> Simulator<O> {
             return self.lose_for_good(adapter, node);
         }
         // `end_lie` has taken the node down, so no other fault would restart it.
-        if self.hosts[node].downed_by == Some(FOR_GOOD) && !self.is_healed() {
+        if self.hosts[node].downed_by == Some(FOR_GOOD) && !self.are_faults_over {
             return self.restart(adapter, node, FOR_GOOD);
         }
         Ok(())

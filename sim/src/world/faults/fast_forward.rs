@@ -75,7 +75,7 @@ impl<O: Observer> Simulator<O> {
         let Some((milestone, until_ns)) = self.fast_forward.awaited.filter(is_reached) else { return };
         self.fast_forward.awaited = None;
         let now_ns = self.cluster.now_ns;
-        if until_ns <= now_ns || self.is_healed() {
+        if until_ns <= now_ns || self.are_faults_over {
             return;
         }
         let (by_ns, mut events) = (until_ns - now_ns, Vec::new());

@@ -120,7 +120,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Restarts one of the nodes that [`crash_together`](Self::crash_together) took down.
     pub(crate) fn node_restarts(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
-        if self.is_healed() {
+        if self.are_faults_over {
             return Ok(());
         }
         let ends = || What::FaultEnds {

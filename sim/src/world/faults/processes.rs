@@ -53,7 +53,8 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn exit(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.unfinished.has_exited = false;
         let failing = self.hosts[node].failing.map(|(fault, _)| fault);
-        let cause = failing.or(self.causes_of_exit(node).next().map(|(number, _)| number).filter(|_| !self.is_healed));
+        let cause =
+            failing.or(self.causes_of_exit(node).next().map(|(number, _)| number).filter(|_| !self.are_faults_over));
         let waits_for_script = self.script.as_ref().is_some_and(|script| script.note_exit(node));
         let cause = cause.filter(|_| !waits_for_script);
         self.kill(adapter, node, cause.unwrap_or(FOR_GOOD))?;

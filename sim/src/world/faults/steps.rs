@@ -12,7 +12,7 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         let counts_calls = self.cluster.subject.platform.counts_calls;
         match self.entries[number] {
-            _ if self.is_healed() => {}
+            _ if self.are_faults_over => {}
             Entry::Wait(trigger, _) if counts_calls => return self.begin_wait_for_call(adapter, number, trigger),
             Entry::OnCall(_) if counts_calls => {}
             Entry::Now(_) | Entry::OnCall(_) => return self.inject_entry(adapter, number),
@@ -30,7 +30,7 @@ impl<O: Observer> Simulator<O> {
     /// The trigger of a fault has fired.
     #[inline(never)]
     pub(crate) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
-        if self.is_healed() {
+        if self.are_faults_over {
             return Ok(());
         }
         self.counts[FaultClass::Ambush] += 1;
@@ -74,8 +74,8 @@ impl<O: Observer> Simulator<O> {
     /// A fault is over, or the time of a wait for a call.
     #[inline(never)]
     pub(crate) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
-        // From here on, nodes outside the healed set stay broken until the run ends.
-        if self.is_healed() {
+        // From here on, nodes outside the healthy quorum stay broken until the run ends.
+        if self.are_faults_over {
             return Ok(());
         }
         let Some(&fault) = self.entries[number].fault() else {

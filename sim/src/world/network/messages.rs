@@ -170,7 +170,7 @@ impl<O: Observer> Simulator<O> {
         if !self.cluster.running.contains(to) {
             return Some("down");
         }
-        if letter.generation != self.hosts[from].generation && self.is_healed() && self.heals_as_raft() {
+        if letter.generation != self.hosts[from].generation && self.are_faults_over && self.exposes_raft() {
             return Some("from before the end of the faults");
         }
         let connections = self.connections.as_mut()?;
@@ -189,7 +189,7 @@ impl<O: Observer> Simulator<O> {
     ) -> Checked {
         self.growth.stale_to_come -= 1;
         // Stale copies are a fault. Once the faults are over, they are dropped.
-        if self.is_healed() {
+        if self.are_faults_over {
             adapter.drop_message(letter.message);
             return Ok(());
         }

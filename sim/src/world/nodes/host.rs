@@ -21,9 +21,9 @@ pub(crate) struct Host {
     /// How often the node has gone down. A write that completes in a later incarnation than it was started in is
     /// ignored.
     pub(crate) incarnation: u32,
-    /// Changes when the node goes down, and when it is left out of the healed set. Once the faults are over, messages
-    /// that the node sent in an earlier generation are lost. The number starts again at 0 after 255, so a message may
-    /// be received wrongly if its sender has crashed 256 times since.
+    /// Changes when the node goes down, and when it is left out of the healthy quorum. Once the faults are over,
+    /// messages that the node sent in an earlier generation are lost. The number starts again at 0 after 255, so a
+    /// message may be received wrongly if its sender has crashed 256 times since.
     pub(crate) generation: u8,
     /// The number of the fault that took the node down, and whose end restarts it. `None` for a node that is up.
     pub(crate) downed_by: Option<usize>,

@@ -152,7 +152,7 @@ impl<O: Observer> Simulator<O> {
     /// Tells the watchdog how far a run of machines is.
     pub(crate) fn show_progress(&self) {
         let Some(deployment) = &self.cluster.schedule.settings.deployment else { return };
-        let phase = match (self.origin_ns, self.is_healed) {
+        let phase = match (self.origin_ns, self.are_faults_over) {
             (None, _) => "the cluster is not ready yet",
             (_, false) => "the faults are under way",
             (_, true) => "the cluster recovers from the faults",

@@ -8,6 +8,8 @@ use crate::subject::{
     AnyAdapter, AnyNode, Claim, Driver, Handle, ImplicitClaim, Invariant, Observation, Promise, RequestId, Response,
     Shown,
 };
+use crate::workload::Progress;
+use crate::world::recovery::Reply;
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
 /// What the current step has asked for and the simulator has not done yet. The simulator has one such value for all
@@ -123,8 +125,7 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn give_up(&mut self, node: NodeId, id: RequestId) {
-        self.note_response(node, id, ResponseKind::GivenUp);
-        self.note_calm_answer(id, None);
+        self.note_reply(Reply { node, id, response: None, kind: ResponseKind::GivenUp, progress: Progress::None });
         self.observer.gave_up(node, id);
         if let Err(violation) = self.hosts[node].answered(node, id) {
             self.complain(violation);

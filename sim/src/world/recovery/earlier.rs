@@ -1,17 +1,17 @@
-//! The requests during the faults, as a source of goals. A few fresh draws would miss a rare kind of command, or the one key
-//! in hundreds whose lock a fault has leaked.
+//! The requests during the faults, as a source of goals. A few fresh draws would miss a rare kind of command, or the
+//! one key in hundreds whose lock a fault has leaked.
 //!
-//! Only the kind and the key are kept, and the probe is drawn anew. A copy could have the id of the old request in it, and a
-//! correct service would take it for a retry. So a kind that `draw_command` returns less than once in some thousand calls
-//! may never be drawn again, and is then not checked.
+//! Only the kind and the key are kept, and the probe is drawn anew. A copy could have the id of the old request in it,
+//! and a correct service would take it for a retry. So a kind that `draw_command` returns less than once in some
+//! thousand calls may never be drawn again, and is then not checked.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 
+use super::ResponseKind;
 use super::kinds::{Goal, Word};
-use super::service::ResponseKind;
 use crate::base::sort_by_key;
 use crate::subject::{AnyAdapter, Command, RequestId};
 use crate::world::{Observer, Simulator};
@@ -134,14 +134,14 @@ impl<O: Observer> Simulator<O> {
     /// Called when a request reaches a node, at any time of the run.
     #[inline]
     pub(crate) fn note_arrival(&mut self, adapter: &dyn AnyAdapter, id: RequestId, command: &Command) {
-        if !self.heals_as_raft() {
+        if !self.exposes_raft() {
             self.note_earlier_request(adapter, id, command);
         }
     }
 
     #[inline(never)]
     fn note_earlier_request(&mut self, adapter: &dyn AnyAdapter, id: RequestId, command: &Command) {
-        if self.is_healed || !self.recovers_all_nodes() {
+        if self.are_faults_over || !self.has_recovery() {
             return;
         }
         let platform = self.cluster.subject.platform;

@@ -3,10 +3,12 @@
 //! A subject can [declare](crate::Subject::command_kind) them. Otherwise only the `Debug` text tells commands apart.
 //! Its first word is the kind. Later words find the variants inside a wrapper, such as `Audit` in `Request(Audit(7))`.
 
-use super::service::ResponseKind;
+use super::ResponseKind;
+use super::prober::MOST_DRAWS;
+use crate::base::NodeId;
 use crate::linearizability::Verb;
-use crate::subject::{AnyAdapter, Command};
-use crate::world::MOST_DRAWS;
+use crate::subject::{AnyAdapter, Command, RequestId};
+use crate::world::{Observer, Simulator};
 
 /// How often a command is drawn for a goal from the time of the faults, which may be rare.
 pub(super) const DRAWS_FOR_RECALLED: u32 = 4_096;
@@ -83,11 +85,6 @@ impl Goal {
             && self.is_read == command.access.map(|access| access.is_read())
     }
 
-    /// The same, with another number of draws if that is given.
-    pub(super) fn with_draws(self, most_draws: Option<u32>) -> Self {
-        Self { most_draws: most_draws.unwrap_or(self.most_draws), ..self }
-    }
-
     /// Only a plain read or write is known to have an outcome when it succeeds.
     pub(super) fn is_carried_out_by(&self, response: ResponseKind) -> bool {
         response == ResponseKind::Done || response == ResponseKind::Unclear && self.may_be_refused
@@ -99,6 +96,41 @@ impl Goal {
             && self.is_read == other.is_read
             && (self.key.is_none() || self.key == other.key)
             && self.word.as_ref().is_none_or(|word| word.is_in(&other.example))
+    }
+}
+
+/// A probe that has had no response.
+#[derive(Clone, Debug)]
+pub(super) struct OpenProbe {
+    pub(super) id: RequestId,
+    pub(super) node: NodeId,
+    pub(super) kind: Goal,
+    pub(super) sent_ns: u64,
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Draws commands until one has the kind and the key of `goal`. `None` if none comes up.
+    pub(super) fn draw_like(&mut self, adapter: &mut dyn AnyAdapter, goal: &Goal, id: RequestId) -> Option<Command> {
+        self.draw_probe(adapter, id, goal.most_draws, &|adapter, command| {
+            (goal.key.is_none() || goal.key == command.access.map(|access| access.key))
+                && goal.has_kind_of(&Goal::name_of(adapter, command), command)
+                && goal.word.as_ref().is_none_or(|word| word.is_in(&adapter.describe_command(command)))
+        })
+    }
+
+    /// Sends `node` the command that was drawn for a goal, or any command if there is none.
+    pub(super) fn send_like(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        id: RequestId,
+        node: NodeId,
+        drawn: Option<(Command, &Goal)>,
+    ) -> OpenProbe {
+        let most_draws = drawn.as_ref().map_or(MOST_DRAWS, |(_, goal)| goal.most_draws);
+        let command = drawn.map_or_else(|| self.draw_command(adapter, id), |(command, _)| command);
+        let kind = Goal { most_draws, ..Goal::of(adapter, &command) };
+        self.send_probe(adapter, (id, command), node, 0);
+        OpenProbe { id, node, kind, sent_ns: self.cluster.now_ns }
     }
 }
 

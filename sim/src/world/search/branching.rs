@@ -7,7 +7,7 @@ use crate::world::{Event, Observer, Simulator};
 impl<O: Observer> Simulator<O> {
     /// Continues with `schedule`, as if the run had had it from the start. The faults must not be over.
     ///
-    /// The plan may have another healed phase, and other faults and operations after the current time. Those
+    /// The plan may have another recovery phase, and other faults and operations after the current time. Those
     /// up to the current time must keep their numbers.
     pub(crate) fn branch(&mut self, schedule: AnySchedule) {
         let now_ns = self.cluster.now_ns;

@@ -82,7 +82,7 @@ impl<O: SearchedObserver> Simulator<O> {
             queue: _,
             unfinished: _,
             failure: _,
-            // A search has no faults of a plan, no healed phase and no tape, and its network draws nothing.
+            // A search has no faults of a plan, no recovery phase and no tape, and its network draws nothing.
             choices: _,
             paused: _,
             links: _,
@@ -97,8 +97,8 @@ impl<O: SearchedObserver> Simulator<O> {
             slowed_by_ns: _,
             origin_ns: _,
             ends_ns: _,
-            is_healed: _,
-            healed_phase: _,
+            are_faults_over: _,
+            stage: _,
             traffic: _,
             recovery: _,
             earlier_requests: _,

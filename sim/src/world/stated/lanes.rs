@@ -49,6 +49,7 @@ impl Lane {
                     self.log.truncate(last.min(LONGEST_LOG) as usize);
                 }
             }
+            Kind::Handover => trace.remark(|| format!("{node}: hands over")),
             Kind::Voted if candidate.is_some() => change.voted_for = candidate,
             Kind::Voted => {
                 trace.remark(|| format!("{node}: votes for {:.80}", fact.candidate.as_deref().unwrap_or("")));

@@ -1,14 +1,14 @@
 //! The [facts of Raft](crate::raft_facts) that the nodes of a run state in their log lines.
 //!
-//! They go to the checker and trigger faults. `lanes.rs` shows them in reports, and `catch_up.rs` has the one rule that
-//! needs the simulator.
+//! They go to the checker and trigger faults. `lanes.rs` shows them in reports, and `indexes.rs` follows how far each
+//! server has come.
 
-mod catch_up;
+mod indexes;
 mod lanes;
 
 use std::collections::VecDeque;
 
-use self::catch_up::CatchUp;
+use self::indexes::Indexes;
 use self::lanes::Lane;
 use crate::base::logs::Heard;
 use crate::base::{HostSet, NodeId, PerHost, Role};
@@ -24,7 +24,11 @@ pub(super) struct Stated {
     servers: PerHost<Server>,
     /// The group of the first fact. Lanes and faults follow only this one.
     first_group: Option<Option<String>>,
-    catch_up: CatchUp,
+    indexes: Indexes,
+    /// The servers that have stated a fact of the first group.
+    stating: HostSet,
+    /// The latest term whose leader has stated that it hands over.
+    handed_over: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -69,7 +73,8 @@ impl Stated {
                 lane: Lane::default(),
             };
             let servers = PerHost::from_fn(schedule.nodes, |_| server.clone());
-            Box::new(Self { checker: Checker::default(), servers, first_group: None, catch_up: CatchUp::default() })
+            let (checker, indexes, stating) = Default::default();
+            Box::new(Self { checker, servers, first_group: None, indexes, stating, handed_over: None })
         })
     }
 }
@@ -94,7 +99,7 @@ impl<O: Observer> Simulator<O> {
             match heard {
                 Heard::Line { process, text, is_cut } => {
                     let facts: Vec<_> = text.lines().flat_map(|line| server.reader.read(line, is_cut)).collect();
-                    self.growth.note_line((node, self.cluster.now_ns), &text, !facts.is_empty());
+                    self.growth.work.note_line(node, &text);
                     facts.into_iter().for_each(|(fact, quoted)| self.take_fact(node, process, &fact, quoted));
                 }
                 Heard::End(process) if server.process == Some(process) => self.forget_stated_role(node),
@@ -106,17 +111,20 @@ impl<O: Observer> Simulator<O> {
 
     fn take_fact(&mut self, node: NodeId, process: u64, fact: &Result<Fact, String>, quoted: String) {
         let Some(stated) = &mut self.stated else { return };
+        fact.iter().for_each(|fact| self.growth.work.note_fact(node, fact, &quoted));
         stated.checker.take(node, Place::Time(self.cluster.now_ns), fact, quoted);
         let Ok(fact) = fact else { return };
-        stated.catch_up.note(node, fact);
+        stated.indexes.note(node, fact);
         if *stated.first_group.get_or_insert_with(|| fact.group.clone()) != fact.group {
             return;
         }
+        stated.stating = stated.stating.with(node);
         let server = &mut stated.servers[node];
         let (led, committed) = (server.leads, server.commit_index);
         server.process = Some(process);
         match fact.kind {
             Kind::Role(role) => server.leads = fact.term.filter(|_| role == Role::Leader),
+            Kind::Handover => stated.handed_over = stated.handed_over.max(fact.term),
             Kind::Committed | Kind::Applied => server.commit_index = committed.max(fact.index.unwrap_or(0)),
             _ => {}
         }
@@ -132,7 +140,7 @@ impl<O: Observer> Simulator<O> {
             leads.inspect(|term| self.note_win(node, *term));
         }
         if commits {
-            self.growth.note_advance();
+            self.growth.work.note_advance();
         }
         if leads.is_some() && (leads != led || commits) {
             self.notice(if commits { Moment::LeaderCommits } else { Moment::LeaderElected }, node, node);
@@ -142,9 +150,9 @@ impl<O: Observer> Simulator<O> {
     /// Called when the process of `node` has ended, and before it starts.
     #[cold]
     pub(super) fn forget_stated_role(&mut self, node: NodeId) {
-        let Some(Stated { servers, catch_up, .. }) = self.stated.as_deref_mut() else { return };
+        let Some(Stated { servers, indexes, .. }) = self.stated.as_deref_mut() else { return };
         let server = &mut servers[node];
-        catch_up.note_end(node);
+        indexes.note_end(node);
         server.reader.forget();
         server.waiting.clear();
         if server.process.take().is_some() {
@@ -154,11 +162,24 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// The server that is not down, and has said that it leads the latest term.
-    pub(super) fn stated_leader(&self) -> Option<NodeId> {
+    /// The server that is not down, and has said that it leads the latest term. That term comes second.
+    pub(super) fn stated_leadership(&self) -> Option<(NodeId, u64)> {
         let servers = &self.stated.as_ref()?.servers;
-        let up = HostSet::all(self.cluster.schedule.nodes).iter().filter(|node| self.hosts[*node].downed_by.is_none());
-        up.filter(|node| servers[*node].leads.is_some()).max_by_key(|node| servers[*node].leads)
+        let up = self.cluster.all().iter().filter(|node| self.hosts[*node].downed_by.is_none());
+        up.filter_map(|node| Some((node, servers[node].leads?))).max_by_key(|(_, term)| *term)
+    }
+
+    pub(super) fn stated_leader(&self) -> Option<NodeId> {
+        self.stated_leadership().map(|(leader, _)| leader)
+    }
+
+    pub(super) fn stating_servers(&self) -> HostSet {
+        self.stated.as_ref().map_or(HostSet::NONE, |stated| stated.stating)
+    }
+
+    /// True if the leader of `term`, or of a later one, has stated that it hands over.
+    pub(super) fn has_stated_handover(&self, term: u64) -> bool {
+        self.stated.as_ref().is_some_and(|stated| stated.handed_over >= Some(term))
     }
 
     fn publish_stated_leader(&self) {

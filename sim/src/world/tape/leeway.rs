@@ -11,7 +11,7 @@ pub(crate) struct Leeway {
     pub(crate) deadlines: bool,
     /// Messages that the tape does not name arrive, if their type has its [bit](Self::bit) here.
     pub(crate) kinds: u64,
-    /// When the healed phase begins, in ns. The largest number if there is none.
+    /// When the recovery phase begins, in ns. The largest number if there is none.
     pub(crate) heals_ns: u64,
 }
 
@@ -23,7 +23,7 @@ impl Leeway {
 
 impl TapedRun {
     /// In a run with leeway, shortens `delay_ns` so that it ends at most `usual_ns` after the faults. The tape's delays
-    /// may have moved to other messages and writes, and must not reach into the healed phase.
+    /// may have moved to other messages and writes, and must not reach into the recovery phase.
     pub(super) fn in_time(&mut self, delay_ns: u64, usual_ns: u64) -> u64 {
         let Some(Leeway { heals_ns, .. }) = self.player.leeway.filter(|_| !self.player.is_healed) else {
             return delay_ns;

@@ -149,7 +149,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called when the healed phase has begun. From then on, nodes notice their deadlines when they are due, whatever
+    /// Called when the recovery phase has begun. From then on, nodes notice their deadlines when they are due, whatever
     /// the tape says.
     pub(crate) fn reset_all_alarms(&mut self, adapter: &dyn AnyAdapter) {
         for node in NodeId::all(self.cluster.schedule.nodes) {

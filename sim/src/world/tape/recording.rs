@@ -10,7 +10,7 @@ use crate::subject::RequestId;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Recording {
     pub(crate) steps: Vec<Step>,
-    /// The number of steps before the healed phase. `None` if the run did not get there.
+    /// The number of steps before the recovery phase. `None` if the run did not get there.
     pub(crate) until_healed: Option<usize>,
     /// The random numbers that the protocol drew itself.
     pub(crate) jitter: Jitter,

@@ -1,5 +1,5 @@
 //! Which configurations count, and which disks have the committed log. The simulator needs to know this to choose the
-//! healed set, and to destroy no more disks than Raft survives.
+//! healthy quorum, and to destroy no more disks than Raft survives.
 
 use super::{Cluster, View};
 use crate::base::{Membership, NodeId, NodeSet};

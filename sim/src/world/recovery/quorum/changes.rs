@@ -1,0 +1,150 @@
+//! The checker [`CHANGES_END`]: the configuration of the settled healthy quorum is the one that an operator has asked
+//! for last.
+
+use crate::base::{About, Membership, NodeId, PerNode};
+use crate::findings::Finding;
+use crate::schedule::Operation;
+use crate::world::{Observer, Simulator};
+
+/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs
+/// [`log_membership`](crate::Subject::log_membership).
+///
+/// A change of members is accepted if a configuration is committed that the leader has appended before it [ended the
+/// operation](crate::Outputs::end_operation). After the faults, the cluster must have the voters and learners of the
+/// last accepted change, or of one that was asked for later.
+///
+/// If a node [reports a change as done](crate::Outputs::end_change), its configuration must be committed.
+///
+/// A change may wait for ever if one of its new voters is broken, or half of all its voters. It is not judged if its
+/// leader has [given it up](crate::Outputs::give_up_operation), had another operation open, or failed before it ended
+/// the operation.
+pub const CHANGES_END: About = About {
+    name: "changes_end",
+    property: "an accepted change of members reaches its goal after the faults, or is reported as given up; one \
+               that is reported as done is committed",
+};
+
+/// The changes of members that operators have asked for. Empty unless the subject has the checker.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct MemberChanges {
+    /// By node: the goal of its open operation, if it has only one, and that is a change.
+    goals: PerNode<Option<Membership>>,
+    /// By node: the goals that it has got since it last had no operation open, each with its commit index at that time.
+    /// Those that it has reported as done are left out.
+    open: PerNode<Vec<(Membership, u64)>>,
+    /// The configurations that nodes have appended while they had operations open, the latest last.
+    appended: Vec<Begun>,
+    /// The goals of all changes so far. A protocol may queue or forward one, and then its entries cannot be told from
+    /// others.
+    asked: Vec<Membership>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Begun {
+    /// The node, and its incarnation.
+    by: (NodeId, u32),
+    index: u64,
+    term: u64,
+    /// `None` if it is not known, or was given up.
+    goal: Option<Membership>,
+    has_ended: bool,
+    /// How many changes had been asked for by then.
+    asked: usize,
+}
+
+impl<O: Observer> Simulator<O> {
+    fn follows_changes(&self) -> bool {
+        !self.cluster.is_searched && self.cluster.subject.asks_for(CHANGES_END)
+    }
+
+    /// Called before `node` gets an operation.
+    pub(crate) fn note_operation(&mut self, node: NodeId, operation: Operation) {
+        let goal = match operation {
+            Operation::ChangeMembership { voters, learners } if self.follows_changes() => {
+                Some(Membership { voters, learners: learners.difference(voters), ..Membership::default() })
+            }
+            _ => None,
+        };
+        self.member_changes.asked.extend(goal);
+        let (open, commit_index) = (&mut self.member_changes.open[node], self.cluster.seen(node).commit_index);
+        open.retain(|_| self.hosts[node].operations > 0);
+        open.extend(goal.map(|goal| (goal, commit_index)));
+        self.member_changes.goals[node] = goal.filter(|_| self.hosts[node].operations == 0);
+    }
+
+    /// `node` appends a new configuration, and has an operation open or has just ended one.
+    #[cold]
+    pub(crate) fn note_operated_entry(&mut self, node: NodeId, index: u64, term: u64) {
+        if self.follows_changes() {
+            let (host, goal) = (&self.hosts[node], self.member_changes.goals[node]);
+            let (has_ended, asked) = (host.operations == 0, self.member_changes.asked.len());
+            let begun = Begun { by: (node, host.incarnation), index, term, goal, has_ended, asked };
+            self.member_changes.appended.push(begun);
+        }
+    }
+
+    /// `node` has ended an operation.
+    pub(crate) fn note_end_of_operation(&mut self, node: NodeId, is_given_up: bool) {
+        let (host, MemberChanges { goals, appended, .. }) = (&self.hosts[node], &mut self.member_changes);
+        goals[node].take_if(|_| is_given_up);
+        for begun in appended.iter_mut().filter(|begun| begun.by == (node, host.incarnation) && !begun.has_ended) {
+            begun.goal.take_if(|_| is_given_up);
+            begun.has_ended = host.operations == 0;
+        }
+    }
+
+    /// `node` has reported `count` changes as done. It does not say which, so any goal that was reached will do.
+    pub(crate) fn check_done_changes(&mut self, node: NodeId, count: usize) {
+        for _ in 0..count {
+            let (configurations, now) = (&self.cluster.view.configurations, self.cluster.membership_of(node));
+            let is_reached = |&(goal, since): &(Membership, u64)| match configurations.is_empty() {
+                true => goal == now,
+                false => configurations.committed_since(since).any(|committed| committed == goal),
+            };
+            let open = &mut self.member_changes.open[node];
+            match (open.iter().position(is_reached), open.last()) {
+                (Some(place), _) => {
+                    let (goal, since) = open.remove(place);
+                    self.check_change_is_durable(goal, since);
+                }
+                (None, Some(&(goal, _))) => return self.fail(Finding::ChangeNotDone { node, goal, now }),
+                (None, None) => {}
+            }
+        }
+    }
+
+    /// Fails the run if, from the index `since` on, `goal` was committed only in the memory of a lone voter.
+    fn check_change_is_durable(&mut self, goal: Membership, since: u64) {
+        let view = &self.cluster.view;
+        if let Some(lone) = view.committed.lone
+            && let Some(index) = view.configurations.committed_at(goal, since).filter(|index| *index > lone.durable)
+        {
+            self.fail(lone.exposed(index));
+        }
+    }
+
+    /// Says how the configuration of `leader` differs from the goal of the last accepted change.
+    pub(super) fn find_unfinished_change(&self, leader: NodeId) -> Option<Box<Finding>> {
+        let committed = &self.cluster.view.committed;
+        let is_committed = |begun: &&Begun| committed.at(begun.index).is_some_and(|entry| entry.term == begun.term);
+        let last = self.member_changes.appended.iter().rfind(is_committed)?;
+        let ((node, incarnation), index) = (last.by, last.index);
+        let (now, working) = (self.cluster.membership_of(leader), self.working_nodes());
+        let could_have_ended =
+            self.working_members(leader).any(|member| member == node) && self.hosts[node].incarnation == incarnation;
+        let goal = last.goal.filter(|_| last.has_ended || could_have_ended)?;
+        // A later change has no `Begun` if its leader has crashed while it wrote the first entry.
+        if last.asked < self.member_changes.asked.len()
+            && self.cluster.view.configurations.committed_since(index).any(|committed| committed == goal)
+        {
+            return None;
+        }
+        let is_excused = |goal: &Membership| {
+            let may_wait =
+                !goal.voters.difference(now.voters).difference(working).is_empty() || !goal.is_quorum(working);
+            may_wait || (now.voters, now.learners) == (goal.voters, goal.learners)
+        };
+        (!is_excused(&goal) && !self.member_changes.asked[last.asked..].iter().any(is_excused))
+            .then(|| Finding::UnfinishedChange { node, goal, index, leader, now }.boxed())
+    }
+}

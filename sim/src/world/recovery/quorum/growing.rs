@@ -1,0 +1,121 @@
+//! One more voter for the settled healthy quorum, while a client writes all the time.
+//!
+//! Many protocols let a new voter catch up as a learner first. Under load, there is always something that it lacks. It
+//! must get its vote all the same. In some runs, nobody writes at all until it votes.
+
+use super::Quorum;
+use crate::base::{Kind, NodeId};
+use crate::findings::Finding;
+use crate::schedule::Operation;
+use crate::subject::AnyAdapter;
+use crate::world::recovery::Draw;
+use crate::world::{Observer, Simulator};
+
+/// In this many of a million cases where the healthy quorum can grow at once, it does. In the others, voters are
+/// removed first.
+const GROWS_PPM: u32 = 500_000;
+
+/// The busy client waits while one of the nodes lacks more entries than this.
+const MOST_LACKING: u64 = 64;
+/// So many short rounds in a row contain a whole round of the leader's own, wherever those begin and end.
+const SHORT_ROUNDS: u64 = 4;
+
+/// A node that an operator has asked a vote for.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::world::recovery) struct Newcomer {
+    node: NodeId,
+    /// The number of the client that writes all the time.
+    client: u16,
+    /// True if nobody writes instead.
+    pub(in crate::world::recovery) is_idle: bool,
+    /// What the leader had when the newcomer last had caught up with it, and the time then.
+    target: u64,
+    began_ns: u64,
+    /// How many of the targets before this one it has reached quickly, in a row.
+    short_rounds: u64,
+}
+
+impl Newcomer {
+    /// Says that it is still a learner.
+    pub(in crate::world::recovery) fn waits_under(self, leader: NodeId) -> Finding {
+        match self.is_idle {
+            true => Finding::NoPromotionWhenIdle { node: self.node, leader },
+            false => Finding::NoPromotionUnderLoad { node: self.node, leader },
+        }
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// The change of members that gives a vote to a bystander which is no member. `None` if there is no such node, or
+    /// if the quorum is not to grow.
+    pub(in crate::world::recovery) fn draw_growth(&self, leader: NodeId) -> Option<(NodeId, Operation)> {
+        let Quorum { bystanders, members, has_shrunk, .. } = self.recovery.quorum;
+        let membership = self.cluster.membership_of(leader);
+        let strangers =
+            bystanders.difference(members).difference(membership.members()).difference(self.damage_budget.gone());
+        let node = strangers.iter().next()?;
+        if !has_shrunk && !self.choices.of_node(Kind::HealOperation, node).chance_ppm(GROWS_PPM) {
+            return None;
+        }
+        let (voters, learners) = (membership.voters.with(node), membership.learners);
+        Some((node, Operation::ChangeMembership { voters, learners }))
+    }
+
+    /// Called after an operator has asked the leader for a vote for `node`. From now on, a client writes all the time,
+    /// or none does.
+    pub(in crate::world::recovery) fn begin_growing(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Newcomer {
+        let (client, is_idle) = (self.add_client(), self.draw_other_load(Draw::LoadAtPromotion));
+        let newcomer = Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, short_rounds: 0 };
+        if !is_idle {
+            self.send_busy_write(adapter, &newcomer, client);
+        }
+        newcomer
+    }
+
+    /// Sends the leader the next write, if `client` is the busy one.
+    pub(in crate::world::recovery) fn send_busy_write(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        newcomer: &Newcomer,
+        client: u16,
+    ) {
+        let Some(leader) = self.current_leader().filter(|_| client == newcomer.client) else { return };
+        self.wake_client(client, self.busy_pause_ns());
+        let last = |node| self.cluster.seen(node).last_index;
+        let least = self.working_voters(leader).map(last).fold(last(newcomer.node), u64::min);
+        if last(leader).saturating_sub(least) <= MOST_LACKING {
+            self.recovery.quorum.backlog += 1;
+            let probe = self.write_probe(adapter, client);
+            self.send_probe(adapter, probe, leader, 0);
+        }
+    }
+
+    /// Called after each event. Returns `None` once the newcomer votes, which stops the busy client.
+    pub(in crate::world::recovery) fn watch_newcomer(&mut self, newcomer: Newcomer) -> Option<Newcomer> {
+        let Some(leader) = self.current_leader() else { return Some(newcomer) };
+        let last = |node| self.cluster.seen(node).last_index;
+        // It votes. Or the leader did not do what the operator has asked for, as it may.
+        if !self.cluster.membership_of(leader).learners.contains(newcomer.node) {
+            match newcomer.is_idle {
+                true => self.schedule_next_write(),
+                // The bound is for a quorum without load, so it counts from the last busy write.
+                false => self.note_progress(),
+            }
+            return None;
+        }
+        if last(newcomer.node) < newcomer.target {
+            return Some(newcomer);
+        }
+        let short_rounds = if self.is_short_round(newcomer.began_ns) { newcomer.short_rounds + 1 } else { 0 };
+        Some(Newcomer { target: last(leader), began_ns: self.cluster.now_ns, short_rounds, ..newcomer })
+    }
+
+    fn is_short_round(&self, began_ns: u64) -> bool {
+        self.cluster.now_ns - began_ns <= self.recovery.plan.election_timeout_ns.0 / 2
+    }
+
+    /// True if the newcomer follows the writes so closely that any leader can promote it.
+    pub(in crate::world::recovery) fn keeps_up(&self, newcomer: &Newcomer) -> bool {
+        newcomer.short_rounds >= SHORT_ROUNDS && self.is_short_round(newcomer.began_ns)
+    }
+}

@@ -1,0 +1,52 @@
+//! The checker `leftovers`: the [sizes](crate::Options::empty_when_idle) of work in progress come down to 0 in an idle
+//! cluster.
+
+use crate::base::{About, NodeId};
+use crate::findings::Finding;
+use crate::subject::{AnyAdapter, AnyNode};
+use crate::world::recovery::stages::STABLE_FOR;
+use crate::world::{Observer, Simulator};
+
+pub(crate) const LEFTOVERS: About = About {
+    name: "leftovers",
+    property: "in an idle Raft cluster that has recovered, nothing is left of the work in progress that the subject names",
+};
+
+/// The sizes that were not 0 at any look so far.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Leftovers {
+    sizes: Vec<(NodeId, &'static str, u64)>,
+    looks: u64,
+}
+
+impl Leftovers {
+    /// Called when the healthy quorum under `leader` has stayed settled. An idle cluster may do some work of its own,
+    /// so a size must be 0 only at one of several looks. Returns true if there is to be another one.
+    pub(super) fn look_again<O: Observer>(
+        &mut self,
+        sim: &mut Simulator<O>,
+        adapter: &dyn AnyAdapter,
+        leader: NodeId,
+    ) -> bool {
+        let names = sim.cluster.subject.options.empty_when_idle;
+        let mut sizes = Vec::new();
+        for node in sim.working_members(leader).filter(|_| !names.is_empty()) {
+            let all = sim.cluster.node(adapter, node).map(AnyNode::sizes).unwrap_or_default();
+            if let Some(name) = names.iter().find(|name| all.iter().all(|(other, _)| other != *name)) {
+                sim.fail(Finding::UnknownSize { name: (*name).to_owned(), node });
+            }
+            let left = all.into_iter().filter(|(name, size)| *size > 0 && names.contains(name));
+            sizes.extend(left.map(|(name, size)| (node, name, size)));
+        }
+        sizes
+            .retain(|now| self.looks == 0 || self.sizes.iter().any(|earlier| (earlier.0, earlier.1) == (now.0, now.1)));
+        (self.sizes, self.looks) = (sizes, self.looks + 1);
+        let Some(&(node, name, size)) = self.sizes.first() else { return false };
+        // With lasting faults, work for a broken member counts too. A leader may give that up only after a long time.
+        if self.looks < STABLE_FOR * (1 + u64::from(sim.cluster.subject.options.has_lasting_faults)) {
+            return true;
+        }
+        sim.fail(Finding::Leftovers { node, size, name: name.to_owned() });
+        false
+    }
+}

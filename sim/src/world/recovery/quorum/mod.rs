@@ -1,0 +1,220 @@
+//! The healthy quorum of a Raft that exposes its state: the nodes that work normally after the faults, and must recover
+//! while all others stay broken.
+//!
+//! | What | Files |
+//! |---|---|
+//! | Which nodes it has | `choice.rs` draws them, `members.rs` follows changes of the configuration |
+//! | The other nodes | `outside.rs` |
+//! | Writes while it must catch up, hand over, or promote a learner | `load.rs`, `growing.rs` |
+//! | What its members must do while their leader lasts | `duties.rs`, with `final_requests.rs` |
+//! | Checkers that a subject must ask for | `serving.rs`, `changes.rs`, `leftovers.rs`, `split_votes.rs` |
+//! | The messages of the calm time | `traffic.rs` |
+
+mod changes;
+mod choice;
+mod duties;
+mod final_requests;
+mod growing;
+mod leftovers;
+mod load;
+mod members;
+mod outside;
+mod serving;
+mod split_votes;
+mod traffic;
+
+pub use self::changes::CHANGES_END;
+pub use self::serving::MEMBERS_SERVE;
+pub use self::split_votes::SPLIT_VOTES;
+
+pub(crate) use self::changes::MemberChanges;
+pub(crate) use self::leftovers::LEFTOVERS;
+pub(crate) use self::traffic::Traffic;
+
+pub(super) use self::duties::Duties;
+pub(super) use self::growing::Newcomer;
+pub(super) use self::load::{Load, MOST_UNCOMMITTED};
+pub(super) use self::traffic::{Queue, SPEEDS};
+
+use self::outside::Others;
+use self::split_votes::Leaderless;
+use super::Draw;
+use super::status::Leadership;
+use crate::base::{NodeId, NodeSet};
+use crate::findings::Finding;
+use crate::subject::{AnyAdapter, Role};
+use crate::world::{Checked, Observer, Simulator};
+
+/// In this many of a million recoveries, nobody writes at first.
+const READS_FIRST_PPM: u32 = 250_000;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Quorum {
+    pub(super) members: NodeSet,
+    /// Nodes without a vote that are no members, and [work normally](crate::schedule::OutsideState::Connected) too.
+    bystanders: NodeSet,
+    /// Other voters that are connected and whose [disk hangs](crate::schedule::OutsideState::HungDisk). One of them may
+    /// lead at first.
+    pub(super) hung: NodeSet,
+    /// The number of [membership changes](crate::world::view::View::membership_changes) that `members` reflects.
+    membership_changes: u64,
+    /// True while a change of members that was not chosen for this quorum may go on.
+    pub(super) has_earlier_change: bool,
+    /// Its leader when it last settled. `None` while it must settle.
+    pub(super) settled_under: Option<Leadership>,
+    /// True once it has run out of time. The run goes on only if that checker is switched off.
+    pub(super) has_stalled: bool,
+    /// True once the writer has asked again because a new leader had not committed its write.
+    pub(super) has_asked_again: bool,
+    /// How many uncommitted entries the leader had when the quorum settled. During a promotion, the number of busy
+    /// writes: a leader may hold them back, and append them all after the load.
+    pub(super) backlog: u64,
+    /// The node that the operator wants to lead. `None` as soon as it does.
+    pub(super) transfer_to: Option<NodeId>,
+    /// True once the operator has asked for the removal of voters. After that, the quorum may only grow.
+    pub(super) has_shrunk: bool,
+    /// The working voter that this removal was about, and the term in which it was asked for.
+    pub(super) dismissed: Option<(NodeId, u64)>,
+    /// `None` unless split votes are counted.
+    leaderless: Option<Leaderless>,
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Chooses the quorum, lets it work normally, and puts all other nodes into their states.
+    pub(super) fn repair_quorum(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+        let members = self.recover_quorum(adapter)?;
+        let Others { words, bystanders, hung } = self.break_others(adapter, members)?;
+        self.links.calm(members.union(bystanders).union(hung).into());
+        self.trace.turning_point(|| format!("RECOVERY PHASE, healthy quorum {members:?}{words}"));
+        self.trace.fold(u64::from(members.0));
+        self.use_bound(self.settles_within_ns(members.union(self.learners_among(adapter, bystanders, members))), 0);
+        self.add_writer(
+            self.cluster.subject.reads_when_idle && self.stream_for(Draw::Start).chance_ppm(READS_FIRST_PPM),
+        );
+        // A leader notices that its disk hangs only when it must write.
+        self.recovery.is_quiet = hung.is_empty() && self.draw_quiet();
+        self.recovery.quorum = Quorum {
+            members,
+            bystanders,
+            hung,
+            membership_changes: self.cluster.view.membership_changes(),
+            has_earlier_change: members.union(hung).iter().any(|node| self.hosts[node].operations > 0),
+            leaderless: self.cluster.subject.asks_for(SPLIT_VOTES).then(Default::default),
+            ..Quorum::default()
+        };
+        Ok(())
+    }
+
+    /// Called after each event. Returns false if no quorum works any more, so that nothing can be expected of it.
+    #[inline]
+    pub(super) fn watch_quorum(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        let quorum = &mut self.recovery.quorum;
+        quorum.transfer_to.take_if(|to| self.cluster.seen(*to).role == Role::Leader);
+        quorum.members.is_empty()
+            || quorum.membership_changes == self.cluster.view.membership_changes()
+            || self.follow_change_of_members(adapter)
+    }
+
+    /// The leader of a quorum that has settled, and has passed its stages so far.
+    pub(super) fn settled_leader(&self) -> Option<Leadership> {
+        self.recovery.quorum.settled_under.filter(|_| !self.recovery.quorum.has_stalled)
+    }
+
+    /// The member that leads the latest term.
+    ///
+    /// # Errors
+    /// If no member leads, or one that votes is in another term.
+    pub(super) fn quorum_leader(&self) -> Result<Leadership, Finding> {
+        let term = |node| self.cluster.seen(node).term_and_vote.term;
+        let leaders = self.recovery.quorum.members.iter().filter(|node| self.cluster.seen(*node).role == Role::Leader);
+        let Some(leader) = leaders.max_by_key(|node| term(*node)) else { return Err(Finding::NoLeader {}) };
+        match self.working_voters(leader).find(|node| term(*node) != term(leader)) {
+            None => Ok((leader, term(leader))),
+            Some(node) => Err(Finding::OtherTerm { leader, term: term(leader), node, own: term(node) }),
+        }
+    }
+
+    /// True if all members are in `term`, and only `leader` leads. A settled quorum is nearly always in this state, and
+    /// this is faster than [`quorum_leader`](Self::quorum_leader).
+    #[inline]
+    pub(super) fn is_led_by(&self, (leader, term): Leadership) -> bool {
+        let is_in_order = |node: NodeId| {
+            let seen = self.cluster.seen(node);
+            seen.term_and_vote.term == term && (seen.role == Role::Leader) == (node == leader)
+        };
+        self.recovery.quorum.members.contains(leader) && self.recovery.quorum.members.iter().all(is_in_order)
+    }
+
+    /// The members and the bystanders.
+    pub(crate) fn working_nodes(&self) -> NodeSet {
+        self.recovery.quorum.members.union(self.recovery.quorum.bystanders)
+    }
+
+    /// The members that vote in the configuration of `leader`. They must keep up with it.
+    pub(super) fn working_voters(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
+        let membership = self.cluster.membership_of(leader);
+        self.recovery.quorum.members.iter().filter(move |node| membership.is_voter(*node))
+    }
+
+    /// Those voters, and then its learners that work normally. They must keep up with it too.
+    pub(super) fn working_members(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
+        let membership = self.cluster.membership_of(leader);
+        self.working_voters(leader).chain(self.working_nodes().iter().filter(move |node| membership.is_learner(*node)))
+    }
+
+    /// False if a change that was asked for during the faults has since given the quorum of `leader` to broken nodes.
+    pub(super) fn has_working_quorum(&self, leader: NodeId) -> bool {
+        self.cluster.membership_of(leader).is_quorum(self.working_nodes())
+    }
+
+    /// Names a member that lacks the log of `leader`, or a request that `leader` has not ended.
+    pub(super) fn find_open_work(&self, leader: NodeId) -> Option<Finding> {
+        let (log, (last_term, last)) =
+            (|node| &self.cluster.view.nodes[node].log, self.cluster.view.last_position(leader));
+        let lacks_last = |node: &NodeId| last > 0 && log(*node).get(last as usize - 1) != log(leader).last();
+        if let Some(node) = self.working_members(leader).find(lacks_last) {
+            return Some(Finding::FollowerStuck { node, leader, last });
+        }
+        // Without an entry of its own term, a leader commits nothing (§5.4.2).
+        let can_commit = last_term == self.cluster.seen(leader).term_and_vote.term;
+        let (id, _) =
+            self.hosts[leader].requests.first().filter(|_| can_commit && self.cluster.subject.ends_requests)?;
+        Some(Finding::RequestStuck { leader, id: *id })
+    }
+
+    /// The log index of a write that has just been answered. If the answer names no `index`, the highest commit index
+    /// of the members takes its place. `None` if there is no quorum, or the answer shows nothing.
+    pub(super) fn index_of_answered_write(&self, index: Option<u64>) -> Option<u64> {
+        let Quorum { members, hung, .. } = self.recovery.quorum;
+        // A command without an `access` may be a read. A leader notices that its disk hangs only when it must write.
+        let may_be_read = |leader| hung.contains(leader) && !self.waits_for_log_write(leader);
+        if members.is_empty() || self.current_leader().is_some_and(may_be_read) {
+            return None;
+        }
+        index.or_else(|| members.iter().map(|node| self.cluster.seen(node).commit_index).max())
+    }
+
+    /// True if `node` is known to have log entries that wait for its disk. Other unfinished writes, such as those of a
+    /// snapshot, hold up no client, so they are no reason to step down.
+    fn waits_for_log_write(&self, node: NodeId) -> bool {
+        let view = &self.cluster.view.nodes[node];
+        // The term stays 0 if the disk does not show its state.
+        view.durable.term > 0 && view.seen.last_index > view.durable_index && !self.hosts[node].writes.is_empty()
+    }
+
+    /// The number of entries that `leader` has not committed.
+    pub(super) fn backlog_of(&self, leader: NodeId) -> u64 {
+        let seen = self.cluster.seen(leader);
+        seen.last_index.saturating_sub(seen.commit_index)
+    }
+
+    /// Requests may queue behind entries from the time of the faults, or from the load of a promotion. As long as such
+    /// a backlog shrinks, the quorum gets more time. Returns until when.
+    pub(super) fn wait_for_backlog(&mut self) -> Option<u64> {
+        let (before, left) = (self.recovery.quorum.backlog, self.backlog_of(self.quorum_leader().ok()?.0));
+        (before > MOST_UNCOMMITTED && left < before).then(|| {
+            self.recovery.quorum.backlog = left;
+            self.end_of_stable_time()
+        })
+    }
+}

@@ -1,0 +1,336 @@
+//! Runs the stages. Once the faults are over, only this file moves the deadline and the time of the next wake-up.
+
+use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
+use super::stages::StageId;
+use super::{Recovery, Reply};
+use crate::base::NodeId;
+use crate::context::RunContext;
+use crate::findings::{Class, Code, Finding};
+use crate::subject::AnyAdapter;
+use crate::trace::advice::Advice;
+use crate::trace::stages::StageCounts;
+use crate::trace::{Source, What};
+use crate::world::{Checked, Observer, Simulator};
+
+/// A stage that has begun. It holds its own state, and tells the runner by a [`Poll`] what comes next.
+pub(crate) trait Stage<O>: Copied<O> + Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
+    /// Called at the time that the stage has asked for, or at the deadline after progress. No event is under way.
+    fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O>;
+
+    /// Called after each event.
+    fn after_event(&mut self, _: &mut Simulator<O>, _: &mut dyn AnyAdapter) -> Poll<O> {
+        Poll::Waiting
+    }
+
+    /// Called in the event in which a client wakes. It may belong to an earlier stage.
+    fn client_wakes(&mut self, _: &mut Simulator<O>, _: &mut dyn AnyAdapter, _client: u16) -> Poll<O> {
+        Poll::Waiting
+    }
+
+    /// Called in the event in which a node answers a request or gives it up. The request may be of any age.
+    fn node_replies(&mut self, _: &mut Simulator<O>, _: &mut dyn AnyAdapter, _: &Reply) -> Poll<O> {
+        Poll::Waiting
+    }
+
+    /// False if the stage has nothing to check in this run, and only lets time pass.
+    fn is_counted(&self, _: &Simulator<O>) -> bool {
+        true
+    }
+
+    /// What the cluster still owes. `None` if the stage is done, or does not wait for work.
+    fn waits_for(&self, _: &Simulator<O>) -> Option<Finding> {
+        None
+    }
+}
+
+/// Runs can be cloned, and so must their stages.
+pub(crate) trait Copied<O> {
+    fn copied(&self) -> Box<dyn Stage<O>>;
+}
+
+impl<O, S: Stage<O> + Clone + 'static> Copied<O> for S {
+    fn copied(&self) -> Box<dyn Stage<O>> {
+        Box::new(self.clone())
+    }
+}
+
+impl<O> Clone for Box<dyn Stage<O>> {
+    fn clone(&self) -> Self {
+        (**self).copied()
+    }
+}
+
+/// What a stage tells the runner. Times are nanoseconds since the start of the run.
+pub(crate) enum Poll<O> {
+    /// Nothing changes.
+    Waiting,
+    /// Its time is up then.
+    WakeAt(u64),
+    /// This stage runs from now on, and its time is up then.
+    Begins(Box<dyn Stage<O>>, u64),
+    /// The next stage of the list begins.
+    Done,
+    /// The run fails. If the checker is switched off, the phase ends.
+    Failed(Box<Finding>),
+    /// The run fails. If the checker is switched off, the next stage begins.
+    Missed(Box<Finding>),
+    /// Instead of beginning: the stage is not meant for this run.
+    NotDue,
+    /// Instead of beginning: the stage is meant for this run, but cannot run for this reason.
+    LeftOut(&'static str),
+}
+
+impl<O> Poll<O> {
+    pub(super) fn begins(stage: impl Stage<O> + 'static, wakes_ns: u64) -> Self {
+        Self::Begins(Box::new(stage), wakes_ns)
+    }
+}
+
+/// Times are nanoseconds.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Runner {
+    /// The position of the next stage in the list.
+    next: usize,
+    /// A stage that runs before the list goes on.
+    put_back: Option<StageId>,
+    /// The time that the cluster has for each step of its recovery.
+    bound_ns: u64,
+    deadline_ns: u64,
+    /// Progress never moves the deadline before this time.
+    earliest_deadline_ns: u64,
+    /// True while a stall is only a warning, and the stall that has ended the phase so.
+    only_warns: bool,
+    warning: Option<Box<Finding>>,
+    counts: StageCounts,
+}
+
+impl<O: Observer> Simulator<O> {
+    // ---- What the simulator calls ----
+
+    /// Called in the event that ends the faults.
+    pub(crate) fn begin_recovery(&mut self, adapter: &mut dyn AnyAdapter) {
+        let Some(plan) = self.cluster.schedule.recovery.clone() else { return };
+        assert!(!self.are_faults_over, "a run has one recovery phase");
+        self.recovery = Recovery { plan, ..Recovery::default() };
+        self.follow(adapter, Poll::Done);
+        self.are_faults_over = true;
+    }
+
+    /// Called after each event of the phase.
+    #[inline(never)]
+    pub(crate) fn check_recovery(&mut self, adapter: &mut dyn AnyAdapter) {
+        self.deliver_replies(adapter);
+        if self.stage.is_some() && !self.watch_quorum(adapter) {
+            return self.end_recovery();
+        }
+        self.call_stage(adapter, |stage, sim, adapter| stage.after_event(sim, adapter));
+    }
+
+    /// Called when the time of the stage is up. Returns true if the run goes on.
+    pub(crate) fn continue_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        self.call_stage(adapter, |stage, sim, adapter| stage.time_is_up(sim, adapter));
+        debug_assert!(
+            self.stage.is_none() || self.failure.is_some() || self.ends_ns > self.cluster.now_ns,
+            "a stage must let time pass: {:?}",
+            self.stage
+        );
+        self.stage.is_some()
+    }
+
+    /// Called when `client` wakes after the faults.
+    pub(crate) fn wake_in_recovery(&mut self, adapter: &mut dyn AnyAdapter, client: u16) {
+        match self.is_writer(client) {
+            true => self.send_next_write(adapter),
+            false => self.call_stage(adapter, |stage, sim, adapter| stage.client_wakes(sim, adapter, client)),
+        }
+    }
+
+    /// Gives the stage the replies that wait. It gets those that it has caused itself once its own call has returned.
+    pub(crate) fn deliver_replies(&mut self, adapter: &mut dyn AnyAdapter) {
+        while self.stage.is_some()
+            && let Some(reply) = self.recovery.prober.replies.pop_front()
+        {
+            self.call_stage(adapter, |stage, sim, adapter| stage.node_replies(sim, adapter, &reply));
+        }
+    }
+
+    /// Called with each finding that would fail the run. Returns it unless it is a stall that is only a warning.
+    pub(crate) fn unless_only_warning(&mut self, finding: Finding) -> Option<Finding> {
+        let is_stall = finding.code().class() == Class::Liveness || finding.code() == Code::SetAside;
+        if !(self.recovery.runner.only_warns && is_stall) {
+            return Some(finding);
+        }
+        self.trace.turning_point(|| format!("WARNING {}", finding.text().lines().next().unwrap_or_default()));
+        self.recovery.runner.warning.get_or_insert(finding.boxed());
+        self.end_recovery();
+        None
+    }
+
+    /// The warning of a run in which a stage has stalled that the user has not declared it for.
+    pub(crate) fn advice_on_stall(&self, seed: u64) -> Option<Advice> {
+        let finding = self.recovery.runner.warning.as_ref()?;
+        Some(Advice::of(finding, seed).with_remedy(self.how_to_declare_voters()))
+    }
+
+    pub(crate) fn stage_counts(&self) -> StageCounts {
+        self.recovery.runner.counts.clone()
+    }
+
+    // ---- From one stage to the next ----
+
+    #[inline]
+    fn call_stage(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        hook: impl FnOnce(&mut dyn Stage<O>, &mut Self, &mut dyn AnyAdapter) -> Poll<O>,
+    ) {
+        let Some(mut stage) = self.stage.take() else { return };
+        let poll = hook(&mut *stage, self, adapter);
+        if self.recovery.runner.warning.is_none() {
+            self.stage = Some(stage);
+            if !matches!(poll, Poll::Waiting) {
+                self.follow(adapter, poll);
+            }
+        }
+    }
+
+    fn follow(&mut self, adapter: &mut dyn AnyAdapter, mut poll: Poll<O>) {
+        loop {
+            match poll {
+                Poll::Waiting => return,
+                Poll::WakeAt(at_ns) => return self.set_wake_up(at_ns),
+                Poll::Begins(stage, at_ns) => {
+                    self.stage = Some(stage);
+                    self.recovery.prober.replies.clear();
+                    return self.set_wake_up(at_ns);
+                }
+                Poll::Failed(_) | Poll::Missed(_) if self.stage.is_some() && self.stop_skipping_busy_waits() => {
+                    return self.note_progress();
+                }
+                Poll::Failed(finding) => {
+                    // The final reads have had their time. If they lack something, that says more.
+                    let _doubt = self.check_workload();
+                    self.fail(*finding);
+                    return self.end_recovery();
+                }
+                Poll::Missed(finding) => self.fail(*finding),
+                Poll::Done | Poll::NotDue | Poll::LeftOut(_) => {}
+            }
+            let Some(id) = self.next_stage() else { return self.end_recovery() };
+            poll = id.begin(self, adapter);
+            match &poll {
+                Poll::NotDue => {}
+                Poll::Begins(stage, _) if !stage.is_counted(self) => {}
+                Poll::LeftOut(why) => self.recovery.runner.counts.note(id.name(), Some(why)),
+                Poll::Waiting | Poll::WakeAt(_) => unreachable!("{id:?} has neither begun nor ended"),
+                _ => self.recovery.runner.counts.note(id.name(), None),
+            }
+        }
+    }
+
+    fn next_stage(&mut self) -> Option<StageId> {
+        let runner = &mut self.recovery.runner;
+        self.stage = None;
+        if self.failure.is_some() || runner.warning.is_some() {
+            return None;
+        }
+        runner.only_warns = false;
+        runner.put_back.take().or_else(|| {
+            runner.next += 1;
+            StageId::ALL.get(runner.next - 1).copied()
+        })
+    }
+
+    /// The run ends before its next event.
+    fn end_recovery(&mut self) {
+        (self.stage, self.recovery.runner.only_warns) = (None, false);
+        self.set_wake_up(self.cluster.now_ns.max(1));
+    }
+
+    fn set_wake_up(&mut self, at_ns: u64) {
+        debug_assert!(at_ns >= self.cluster.now_ns, "{:?} asks for a time in the past", self.stage);
+        self.ends_ns = at_ns;
+    }
+
+    /// Called at a stall. Skipping a busy wait slows a thread down, and it may have been working. Returns true the
+    /// first time that this may explain the stall. Such threads then run at their real speed for a while.
+    pub(in crate::world) fn stop_skipping_busy_waits(&mut self) -> bool {
+        let is_first = RunContext::with(|context| context.busy_waits.stop_skipping());
+        if is_first {
+            self.trace.turning_point(|| "STALLED: busy waits are not skipped for a while".to_owned());
+        }
+        is_first
+    }
+
+    // ---- What stages call ----
+
+    pub(super) fn bound_ns(&self) -> u64 {
+        self.recovery.runner.bound_ns
+    }
+
+    pub(super) fn recovery_deadline_ns(&self) -> u64 {
+        self.recovery.runner.deadline_ns
+    }
+
+    /// From now on, each step has `bound_ns`. The first one has `extra_ns` more, even if progress comes sooner.
+    pub(super) fn use_bound(&mut self, bound_ns: u64, extra_ns: u64) {
+        let runner = &mut self.recovery.runner;
+        runner.bound_ns = bound_ns;
+        runner.earliest_deadline_ns = self.cluster.now_ns.saturating_add(bound_ns).saturating_add(extra_ns);
+        self.note_progress();
+    }
+
+    /// The cluster has done a step. It has its bound for the next one, and the stage's time is up at that deadline.
+    pub(super) fn note_progress(&mut self) {
+        self.allow_bounds(1);
+    }
+
+    /// The same before or after writes that make snapshots larger and disks busier. That doubles the time.
+    pub(super) fn note_progress_with_load(&mut self) {
+        self.allow_bounds(2);
+    }
+
+    fn allow_bounds(&mut self, count: u64) {
+        self.forget_work();
+        let runner = &mut self.recovery.runner;
+        let deadline_ns = self.cluster.now_ns.saturating_add(runner.bound_ns.saturating_mul(count));
+        runner.deadline_ns = deadline_ns.max(runner.earliest_deadline_ns);
+        self.set_wake_up(self.recovery_deadline_ns());
+    }
+
+    /// The time of the stage is up at once, whatever it has asked for.
+    pub(super) fn cut_stage_short(&mut self) {
+        self.set_wake_up(self.cluster.now_ns + 1);
+    }
+
+    /// `id` runs after the current stage, before the list goes on.
+    pub(super) fn put_back(&mut self, id: StageId) {
+        self.recovery.runner.put_back = Some(id);
+    }
+
+    /// The current stage takes all servers for voters. Unless the user has declared that, a stall is only a warning.
+    pub(super) fn assume_all_servers_vote(&mut self) {
+        self.recovery.runner.only_warns = self.cluster.subject.options.all_voters != Some(true);
+    }
+
+    /// Lets a stage act at a time when no event is under way.
+    pub(super) fn in_own_event<T>(&mut self, act: impl FnOnce(&mut Self) -> T) -> T {
+        self.trace.events += 1;
+        self.trace.fold(self.cluster.now_ns);
+        let result = act(self);
+        self.trace.end_event(self.cluster.now_ns);
+        result
+    }
+
+    /// The same for an event that timelines show as a turning point, and in which nodes may be stepped.
+    pub(super) fn in_turning_point(&mut self, says: &str, act: impl FnOnce(&mut Self) -> Checked) {
+        self.trace.events += 1;
+        self.trace.fold(self.cluster.now_ns);
+        self.trace.note(self.cluster.now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
+        self.trace.turning_point(|| says.to_owned());
+        let result = act(self);
+        self.end_event(result);
+    }
+}

@@ -1,0 +1,75 @@
+//! Servers must catch up before any new request, if the subject [promises that](crate::Options::catches_up_when_idle).
+//!
+//! A new write can free a follower that is stuck: it makes the leader send entries again, or compact its log and send a
+//! snapshot. Here the faults and the load stop at once, and the work that is open must end without such help.
+
+use crate::base::HostSet;
+use crate::findings::Finding;
+use crate::subject::AnyAdapter;
+use crate::world::recovery::Draw;
+use crate::world::recovery::runner::{Poll, Stage};
+use crate::world::{Observer, Simulator};
+
+/// This many of a million healthy quorums have the stage.
+const QUIET_PPM: u32 = 400_000;
+
+#[derive(Clone, Debug)]
+struct CatchUp;
+
+pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, _: &mut dyn AnyAdapter) -> Poll<O> {
+    if !sim.recovery.is_quiet {
+        // Servers whose facts show no lag have passed already.
+        return if sim.has_had_to_catch_up() { Poll::Done } else { Poll::NotDue };
+    }
+    if !sim.exposes_raft() {
+        sim.use_bound_of_service();
+    }
+    Poll::begins(CatchUp, sim.recovery_deadline_ns())
+}
+
+impl<O: Observer> Stage<O> for CatchUp {
+    fn after_event(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter) -> Poll<O> {
+        sim.count_leaderless_terms();
+        match sim.find_lag() {
+            None if sim.exposes_raft() => return Poll::Done,
+            // Hosts are told in an event of its own.
+            None => return Poll::WakeAt(sim.cluster.now_ns + 1),
+            Some(_) if sim.take_advance() => sim.note_progress(),
+            Some(_) => {}
+        }
+        Poll::Waiting
+    }
+
+    fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+        match sim.find_lag() {
+            None => Poll::Done,
+            Some(problem) if sim.exposes_raft() => sim.fail_to_settle(adapter, problem),
+            Some(problem) => {
+                let (bound, stall) = (sim.bound_in_words(), sim.stall_in_words(adapter, HostSet::NONE));
+                let more = format!("\nThat is still so after {bound} without faults.{stall}");
+                Poll::Missed(Finding::NotConverged { problem: problem.boxed(), more }.boxed())
+            }
+        }
+    }
+
+    fn waits_for(&self, sim: &Simulator<O>) -> Option<Finding> {
+        sim.find_lag()
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Whether a healthy quorum is to begin with this stage.
+    pub(in crate::world::recovery) fn draw_quiet(&self) -> bool {
+        self.cluster.subject.options.catches_up_when_idle && self.stream_for(Draw::Quiet).chance_ppm(QUIET_PPM)
+    }
+
+    /// Called once all hosts work. Returns true if requests must wait for a server whose facts show that it lags.
+    pub(super) fn must_catch_up_by_facts(&mut self) -> bool {
+        if !self.cluster.subject.options.catches_up_when_idle {
+            return false;
+        }
+        let connected = self.recovery.working.difference(self.links.cut_by_scripts());
+        self.begin_catch_up(connected, self.damaged_servers());
+        self.find_lagging_server().is_some()
+    }
+}

@@ -1,0 +1,22 @@
+//! Machines run the user's own checks, once the condition has held. It is false until they have passed.
+
+use super::condition::Converge;
+use crate::findings::Finding;
+use crate::subject::{AnyAdapter, ToMachine};
+use crate::world::recovery::runner::Poll;
+use crate::world::{Observer, Simulator};
+
+pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    let has_checks = sim.cluster.schedule.settings.deployment.as_ref().is_some_and(|deployment| deployment.has_checks);
+    let Some(condition) = sim.recovery.condition.as_mut().filter(|_| has_checks) else { return Poll::NotDue };
+    (condition.problem, condition.must_stay_true) = (Some(Finding::ChecksNotBegun {}), false);
+    sim.note_progress();
+    let working = sim.recovery.working;
+    sim.in_turning_point("RECOVERED: the checks begin", |sim| {
+        sim.notify_machines(adapter, working, ToMachine::Recovered)
+    });
+    match sim.watch_condition(adapter) {
+        Poll::WakeAt(at_ns) => Poll::begins(Converge, at_ns),
+        _ => Poll::begins(Converge, sim.recovery_deadline_ns()),
+    }
+}

@@ -1,0 +1,86 @@
+//! An operator asks the leader of the settled quorum for the operation of the plan. Whether the leader carries it out
+//! or not, the quorum must then settle once more.
+//!
+//! The list has this stage twice: a server that the first operation has removed may come back with a second one.
+
+use super::settle::Settle;
+use crate::base::{Kind, NodeId, NodeSet};
+use crate::schedule::{Operation, OperationClass};
+use crate::subject::AnyAdapter;
+use crate::trace::{Source, What};
+use crate::world::recovery::runner::Poll;
+use crate::world::{Observer, Simulator};
+
+pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    let (Some((leader, term)), Some(class)) = (sim.settled_leader(), sim.recovery.plan.then.take()) else {
+        return Poll::NotDue;
+    };
+    let growth = if class == OperationClass::ChangeMembership { sim.draw_growth(leader) } else { None };
+    let (newcomer, operation) = match growth {
+        Some((node, operation)) => (Some(node), operation),
+        None if sim.recovery.quorum.has_shrunk => return Poll::NotDue,
+        None => match sim.draw_operation(leader, class) {
+            Some(operation) => (None, operation),
+            None => return Poll::LeftOut("the leader is the only voter that works"),
+        },
+    };
+    let (voters_before, quorum) = (sim.cluster.membership_of(leader).voters, &mut sim.recovery.quorum);
+    (quorum.has_earlier_change, quorum.transfer_to) = (false, None);
+    match operation {
+        Operation::TransferLeadership { to } => quorum.transfer_to = Some(to),
+        Operation::ChangeMembership { .. } if newcomer.is_some() => {}
+        Operation::ChangeMembership { voters, .. } => {
+            let removed = quorum.members.intersection(voters_before).difference(voters);
+            (quorum.has_shrunk, quorum.dismissed) = (true, removed.iter().next().map(|node| (node, term)));
+            sim.recovery.plan.then = Some(class);
+        }
+    }
+    sim.unsettle();
+    sim.note_progress();
+    let settle = sim.in_own_event(|sim| sim.ask_for(adapter, leader, operation, newcomer));
+    Poll::begins(settle, sim.recovery_deadline_ns())
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Returns what the quorum must do next. `newcomer` is the node that gets a vote by the operation.
+    fn ask_for(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        leader: NodeId,
+        operation: Operation,
+        newcomer: Option<NodeId>,
+    ) -> Settle {
+        let number = self.cluster.schedule.operations.len();
+        let asks = || What::Operation { number, says: format!("──▶ {leader}  {operation}"), is_dropped: false };
+        self.trace.note(self.cluster.now_ns, Some(leader), Source::Plan, asks);
+        let load = self.load_transfer(adapter, leader);
+        if self.failure.is_none() {
+            let result = self.step_with_operation(adapter, leader, operation);
+            self.judge(result);
+        }
+        let newcomer = newcomer.map(|node| self.begin_growing(adapter, node));
+        if newcomer.is_none_or(|newcomer| !newcomer.is_idle) {
+            self.send_next_write(adapter);
+        }
+        Settle { load, newcomer }
+    }
+
+    /// An operation that the settled quorum can carry out: a transfer of leadership to another of its voters, or the
+    /// removal of all voters outside of it. Where there are none, one of its own voters is removed. `None` if the
+    /// leader is its only voter.
+    fn draw_operation(&self, leader: NodeId, class: OperationClass) -> Option<Operation> {
+        let membership = self.cluster.membership_of(leader);
+        let others: Vec<NodeId> = self.working_voters(leader).filter(|node| *node != leader).collect();
+        if others.is_empty() {
+            return None;
+        }
+        let other = *self.choices.of_node(Kind::HealOperation, leader).pick(&others);
+        if class == OperationClass::TransferLeadership {
+            return Some(Operation::TransferLeadership { to: other });
+        }
+        let working = self.recovery.quorum.members.intersection(membership.voters);
+        let voters = if working == membership.voters { working.without(other) } else { working };
+        // No voter may be left, since the leader itself need not have a vote.
+        (!voters.is_empty()).then_some(Operation::ChangeMembership { voters, learners: NodeSet::default() })
+    }
+}

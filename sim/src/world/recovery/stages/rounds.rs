@@ -1,0 +1,270 @@
+//! A service that has recovered must not keep failing requests. Real servers do not have this stage.
+//!
+//! Requests are sent in rounds. The service passes once [enough](SUCCESSES) in a row have succeeded. After two failed
+//! rounds, it gets the rest of its bound. Four failed rounds after that fail the run. If a failed round was slow, the
+//! network and the disks become faster, so that they explain no further timeout.
+//!
+//! | The subject has | A round is | It fails if |
+//! |---|---|---|
+//! | client hosts | a request from each client, up to four at once | any of them ends in an error |
+//! | none | one kind of request, to the node that has served last and then to the others | no node carries it out, unless all redirect it |
+
+use std::fmt::Write;
+
+use crate::base::{HostSet, NodeId};
+use crate::findings::Finding;
+use crate::schedule::Clients;
+use crate::subject::{AnyAdapter, AnyNode};
+use crate::world::recovery::kinds::{Goal, OpenProbe};
+use crate::world::recovery::prober::{PAUSES_IN_TIMEOUT, TIMEOUTS_OF_AN_ATTEMPT};
+use crate::world::recovery::runner::{Poll, Stage};
+use crate::world::recovery::{Reply, ResponseKind};
+use crate::world::{Observer, Simulator};
+
+/// So many requests in a row must succeed: before any round has failed, after one has, and after more.
+const SUCCESSES: [usize; 3] = [16, 64, 512];
+/// So many failed rounds after the bound fail the run.
+const MOST_FAILURES: usize = 4;
+/// So many rounds after the bound do not count. They use up the connections that have become stale in the pause.
+const WARM_UP: u32 = 8;
+/// The most requests that client hosts get at once.
+const MOST_AT_ONCE: u16 = 4;
+
+/// Times are nanoseconds.
+#[derive(Clone, Debug)]
+struct Rounds {
+    first_client: u16,
+    longest_response_ns: u64,
+    /// The kinds of commands that have failed, and were not carried out since. They are sent first.
+    goals: Vec<Goal>,
+    /// The node that has carried out a request last.
+    server: NodeId,
+    /// The requests of all rounds that have had no response.
+    open: Vec<OpenProbe>,
+    /// `None` between two rounds.
+    current: Option<Round>,
+    begun: u32,
+    failures: usize,
+    /// Since the last failure.
+    successes: usize,
+    /// The number of rounds that have begun after the bound.
+    begun_late: u32,
+    /// The rounds that have failed after the bound.
+    late: Vec<FailedRound>,
+}
+
+#[derive(Clone, Debug)]
+struct Round {
+    began_ns: u64,
+    /// Without client hosts, the nodes that are still to be asked.
+    unasked: HostSet,
+    /// Each request, with its response.
+    requests: Vec<(OpenProbe, Option<ResponseKind>)>,
+}
+
+/// A round that has failed.
+#[derive(Clone, Debug)]
+struct FailedRound {
+    /// The rounds are numbered from 1.
+    number: u32,
+    /// A request that has failed, and the response to it.
+    request: OpenProbe,
+    response: Option<ResponseKind>,
+    /// The last error on its client host.
+    error: Option<String>,
+}
+
+pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    let subject = &sim.cluster.subject;
+    let Some(served) = sim.recovery.served.as_mut().filter(|_| subject.platform.has_long_recovery) else {
+        return Poll::NotDue;
+    };
+    if subject.may_fail_requests() {
+        return Poll::LeftOut("the service may fail requests");
+    }
+    let mut rounds = Rounds {
+        first_client: served.first_client,
+        longest_response_ns: served.longest_response_ns,
+        goals: std::mem::take(&mut served.refused),
+        server: served.server,
+        open: Vec::new(),
+        current: None,
+        begun: 0,
+        failures: 0,
+        successes: 0,
+        begun_late: 0,
+        late: Vec::new(),
+    };
+    let until_ns = rounds.begin_round(sim, adapter);
+    Poll::begins(rounds, until_ns)
+}
+
+impl<O: Observer> Stage<O> for Rounds {
+    fn node_replies(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter, reply: &Reply) -> Poll<O> {
+        let Some(place) = self.open.iter().position(|probe| probe.id == reply.id) else { return Poll::Waiting };
+        let probe = self.open.swap_remove(place);
+        let response = if probe.kind.is_carried_out_by(reply.kind) { ResponseKind::Done } else { reply.kind };
+        self.longest_response_ns = self.longest_response_ns.max(sim.cluster.now_ns - probe.sent_ns);
+        let Some(round) = &mut self.current else { return Poll::Waiting };
+        let Some((_, known)) = round.requests.iter_mut().find(|(probe, _)| probe.id == reply.id) else {
+            return Poll::Waiting;
+        };
+        *known = Some(response);
+        if round.is_waiting(sim.cluster.subject.client_hosts > 0) { Poll::Waiting } else { wait(sim, 0) }
+    }
+
+    fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+        match self.current.take() {
+            None => Poll::WakeAt(self.begin_round(sim, adapter)),
+            Some(round) => self.continue_round(sim, adapter, round),
+        }
+    }
+}
+
+fn wait<O: Observer>(sim: &Simulator<O>, for_ns: u64) -> Poll<O> {
+    Poll::WakeAt(sim.cluster.now_ns.saturating_add(for_ns.max(1)))
+}
+
+impl Round {
+    fn server(&self) -> Option<NodeId> {
+        self.requests.iter().find(|(_, response)| *response == Some(ResponseKind::Done)).map(|(probe, _)| probe.node)
+    }
+
+    fn is_waiting(&self, needs_all: bool) -> bool {
+        self.requests.iter().any(|(_, response)| response.is_none()) && (needs_all || self.server().is_none())
+    }
+
+    /// The request that makes the round fail.
+    fn failure(&self, needs_all: bool) -> Option<&(OpenProbe, Option<ResponseKind>)> {
+        let has_failed = |response| match response {
+            Some(ResponseKind::Done) => false,
+            Some(ResponseKind::NotLeader) => needs_all,
+            _ => needs_all || self.server().is_none(),
+        };
+        self.requests.iter().find(|(_, response)| has_failed(*response))
+    }
+}
+
+impl Rounds {
+    /// Returns until when it waits for responses.
+    fn begin_round<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> u64 {
+        let nodes = sim.asked_hosts();
+        let mut round = Round { began_ns: sim.cluster.now_ns, unasked: HostSet::default(), requests: Vec::new() };
+        self.begun += 1;
+        let requests: Vec<(u16, NodeId)> = if sim.cluster.subject.client_hosts > 0 {
+            let clients = match sim.cluster.schedule.clients {
+                Clients::Closed { count, .. } => count.min(MOST_AT_ONCE),
+                Clients::Stream { .. } | Clients::Open { .. } => MOST_AT_ONCE,
+            };
+            let hosts: Vec<NodeId> = nodes.iter().collect();
+            (0..clients).zip(hosts.iter().copied().cycle().skip(self.begun as usize)).collect()
+        } else {
+            round.unasked = nodes.without(self.server);
+            vec![(self.server.0.into(), self.server)]
+        };
+        let goal = self.goals.pop();
+        self.send(sim, adapter, round, goal.as_ref(), &requests)
+    }
+
+    fn continue_round<O: Observer>(
+        &mut self,
+        sim: &mut Simulator<O>,
+        adapter: &mut dyn AnyAdapter,
+        mut round: Round,
+    ) -> Poll<O> {
+        let (needs_all, now_ns) = (sim.cluster.subject.client_hosts > 0, sim.cluster.now_ns);
+        if round.server().is_none() && !round.unasked.is_empty() {
+            let others = std::mem::take(&mut round.unasked).iter();
+            let requests: Vec<(u16, NodeId)> = others.map(|node| (node.0.into(), node)).collect();
+            let goal = round.requests[0].0.kind.clone();
+            return Poll::WakeAt(self.send(sim, adapter, round, Some(&goal), &requests));
+        }
+        self.begun_late += u32::from(round.began_ns >= sim.recovery_deadline_ns());
+        self.server = round.server().unwrap_or(self.server);
+        let Some((request, response)) = round.failure(needs_all).cloned() else {
+            self.successes += if needs_all { round.requests.len().max(1) } else { 1 };
+            let needed = SUCCESSES[self.failures.min(SUCCESSES.len() - 1)];
+            return if self.successes < needed || !self.goals.is_empty() { wait(sim, 0) } else { Poll::Done };
+        };
+        (self.failures, self.successes) = (self.failures + 1, 0);
+        self.goals.extend((!needs_all).then(|| request.kind.clone()));
+        if now_ns - round.began_ns >= sim.recovery.plan.election_timeout_ns.0 / 2 {
+            sim.speed_up();
+        }
+        if self.begun_late <= WARM_UP {
+            let rest_ns = sim.recovery_deadline_ns().saturating_sub(now_ns);
+            return wait(sim, if self.failures == 1 { sim.timeout_ns().min(rest_ns) } else { rest_ns });
+        }
+        let has_error = needs_all && response == Some(ResponseKind::GivenUp);
+        let error = sim.cluster.node(adapter, request.node).filter(|_| has_error).and_then(AnyNode::status);
+        self.late.push(FailedRound { number: self.begun, request, response, error });
+        if self.late.len() < MOST_FAILURES { wait(sim, 0) } else { Poll::Failed(self.finding(sim, adapter).boxed()) }
+    }
+
+    /// Sends each of `requests`: from the client with that number, to that node. Their commands are like `goal`. Makes
+    /// `round` the current one, and returns until when it waits for responses.
+    fn send<O: Observer>(
+        &mut self,
+        sim: &mut Simulator<O>,
+        adapter: &mut dyn AnyAdapter,
+        mut round: Round,
+        goal: Option<&Goal>,
+        requests: &[(u16, NodeId)],
+    ) -> u64 {
+        sim.in_own_event(|sim| {
+            for &(client, node) in requests {
+                let client = self.first_client + client;
+                while sim.clients.len() <= client.into() {
+                    sim.add_client();
+                }
+                let id = sim.begin_probe(client);
+                let wanted = goal.and_then(|goal| sim.draw_like(adapter, goal, id));
+                let probe = sim.send_like(adapter, id, node, wanted.zip(goal));
+                self.open.push(probe.clone());
+                round.requests.push((probe, None));
+            }
+        });
+        let attempt_ns = (sim.bound_ns() / 16).max(TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns());
+        let least_ns = match round.unasked.is_empty() {
+            true => attempt_ns.saturating_add(2 * sim.round_trip_ns()),
+            false => sim.timeout_ns() / PAUSES_IN_TIMEOUT,
+        };
+        self.current = Some(round);
+        sim.cluster.now_ns.saturating_add(least_ns.max(self.longest_response_ns.saturating_mul(2)).max(1))
+    }
+
+    /// Describes the rounds that have failed after the bound.
+    fn finding<O: Observer>(&self, sim: &Simulator<O>, adapter: &dyn AnyAdapter) -> Finding {
+        let (rounds, last) = (&self.late, &self.late[MOST_FAILURES - 1]);
+        let span = last.number - rounds[0].number + 1;
+        let is_refused = |round: &FailedRound| round.response == Some(ResponseKind::NoEffect);
+        let (bound, failed) = (sim.bound_in_words(), rounds.len());
+        let mut detail = format!(
+            "\nAfter more than {bound} without faults, requests have failed in {failed} of the last {span} rounds:"
+        );
+        for FailedRound { request, response, error, .. } in rounds {
+            let (node, command) = (request.node, &request.kind.example);
+            let _ = match (error, response) {
+                (Some(error), _) => write!(detail, "\n- on {node}: {error}"),
+                (None, None) => write!(detail, "\n- {node} does not respond to {command}"),
+                (None, Some(ResponseKind::GivenUp)) => write!(detail, "\n- {node} gives up {command}"),
+                (None, Some(ResponseKind::Unclear)) => {
+                    write!(detail, "\n- {node} answers {command} without an outcome")
+                }
+                (None, Some(_)) => write!(detail, "\n- {node} refuses {command}"),
+            };
+        }
+        detail += "\nIf a healthy service may refuse or drop requests, say so: ";
+        detail += match sim.script {
+            Some(_) => "`.options(sim::Options::new().may_fail_requests())`",
+            None => "`const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();`",
+        };
+        let more = detail + &sim.stall_in_words(adapter, HostSet::NONE);
+        match last.response {
+            _ if sim.cluster.subject.client_hosts > 0 => Finding::KeepsFailing { more },
+            None | Some(ResponseKind::GivenUp) => Finding::DropsRequests { node: last.request.node, more },
+            _ if span as usize == rounds.len() && rounds.iter().all(is_refused) => Finding::RefusesOneKind { more },
+            _ => Finding::KeepsFailing { more },
+        }
+    }
+}

@@ -1,0 +1,394 @@
+//! A service must answer new requests. Each node has a client of its own, which sends it probes. The final reads of a
+//! [workload](crate::workload) come first.
+//!
+//! 1. The first probes are drawn like any other requests. Each kind of command among them is a goal: some node must
+//!    carry out a command of that kind. A goal is sent to one node after the other. More goals come from the requests
+//!    during the faults: see `earlier.rs`.
+//! 2. Then all nodes get a probe at once, in a roll call. It finds a node that is stalled while the others do the work.
+
+use std::fmt::Write;
+
+use super::condition::Condition;
+use crate::base::{HostSet, NodeId, PerHost};
+use crate::findings::Finding;
+use crate::schedule::Clients;
+use crate::subject::{AnyAdapter, Command, ConditionKind, RequestId};
+use crate::workload::Progress;
+use crate::world::recovery::kinds::{DRAWS_FOR_RECALLED, Goal, OpenProbe};
+use crate::world::recovery::prober::{PAUSES_IN_TIMEOUT, TIMEOUTS_OF_AN_ATTEMPT};
+use crate::world::recovery::runner::{Poll, Stage};
+use crate::world::recovery::{Reply, Responders, ResponseKind};
+use crate::world::{Observer, Simulator};
+
+/// So many commands are drawn as goals.
+const GOALS: u8 = 8;
+/// How often a command is drawn for a recalled goal once one has come up. The goal must not be lost by chance.
+const DRAWS_FOR_FOUND: u32 = 16 * DRAWS_FOR_RECALLED;
+/// While there is no progress, every node gets its turn about this often within the bound.
+const TURNS_IN_BOUND: u64 = 16;
+
+/// Times are nanoseconds.
+#[derive(Clone, Debug)]
+struct Serve {
+    /// The nodes that get probes, and the number of the client of the first node.
+    nodes: HostSet,
+    first_client: u16,
+    /// True while the final reads of a workload go on.
+    reads_at_end: bool,
+    /// The goals that are not met yet. The first one is being sent.
+    goals: Vec<Goal>,
+    goals_to_draw: u8,
+    /// The goals from the time of the faults that no probe has met yet. They follow the drawn ones.
+    recalled: Vec<Goal>,
+    open: Vec<OpenProbe>,
+    /// The kinds of commands that were carried out, of those that may be refused, and those that were only refused.
+    carried_out: Vec<Goal>,
+    refused: Vec<Goal>,
+    longest_response_ns: u64,
+    /// True once some probe was carried out.
+    has_served: bool,
+    /// The node whose turn it is, and the number of turns since the last progress.
+    turn: (NodeId, u64),
+    /// How long a client waits for the response to its next probe, and until when it waits for the last one.
+    patience: PerHost<(u64, u64)>,
+    /// The nodes that have responded to a probe.
+    responded: HostSet,
+    /// The nodes that have responded in the current roll call. `None` before the first one.
+    present: Option<HostSet>,
+    has_had_last_chance: bool,
+}
+
+/// What the stage leaves for the [rounds](super::rounds) and for reports.
+#[derive(Clone, Debug)]
+pub(in crate::world::recovery) struct Served {
+    pub(super) first_client: u16,
+    /// The longest time in ns that a probe has waited for its response.
+    pub(super) longest_response_ns: u64,
+    /// The kinds of commands that were only refused.
+    pub(super) refused: Vec<Goal>,
+    /// The node that has carried out a request last.
+    pub(super) server: NodeId,
+    /// The nodes that have responded to no probe, although several others have.
+    pub(in crate::world::recovery) silent: HostSet,
+}
+
+/// Begins the stages of a service. A healthy quorum has them only for its conditions, or if a node is busy.
+pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    if sim.exposes_raft() {
+        sim.recovery.working = sim.recovery.quorum.members.into();
+        sim.stop_writer();
+    } else if std::mem::take(&mut sim.recovery.is_quiet) {
+        sim.in_turning_point("CAUGHT UP: requests go on", |sim| {
+            sim.tell_hosts_of_recovery(adapter)?;
+            if sim.taped.is_some() {
+                sim.reset_all_alarms(adapter);
+            }
+            Ok(())
+        });
+    }
+    let busy = sim.busy_nodes(adapter);
+    if sim.exposes_raft() && !sim.cluster.subject.has_conditions() && busy.is_empty() {
+        return Poll::NotDue;
+    }
+    sim.recovery.condition = Some(Condition::new(sim, busy));
+    sim.use_bound_of_service();
+    // A healthy quorum has served requests already, but not the final reads.
+    if !sim.has_clients() || sim.exposes_raft() && sim.history.workload.is_none() {
+        return Poll::NotDue;
+    }
+    Poll::begins(Serve::new(sim), sim.recovery_deadline_ns())
+}
+
+impl<O: Observer> Stage<O> for Serve {
+    /// The first client sends the next probes of all.
+    fn client_wakes(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter, client: u16) -> Poll<O> {
+        if client != self.first_client {
+            return Poll::Waiting;
+        }
+        if !self.is_served() {
+            self.take_turn(sim, adapter);
+        } else if self.continue_roll_call(sim, adapter) {
+            return self.finish(sim);
+        }
+        // The pause doubles with each round without progress.
+        let nodes = self.nodes.len().max(1) as u64;
+        let pause_ns = (sim.timeout_ns() / PAUSES_IN_TIMEOUT).saturating_mul(1 << (self.turn.1 / nodes).min(20));
+        self.turn.1 += 1;
+        sim.wake_client(client, pause_ns.min(sim.bound_ns() / TURNS_IN_BOUND / nodes).max(1));
+        Poll::Waiting
+    }
+
+    fn node_replies(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter, reply: &Reply) -> Poll<O> {
+        match reply.progress {
+            Progress::None => {}
+            Progress::Waits => self.turn.0 = reply.node,
+            _ => (self.reads_at_end, self.turn.1) = (sim.reads_at_end(), 0),
+        }
+        let has_advanced = match self.open.iter().position(|open| open.id == reply.id) {
+            Some(place) => self.take_response(sim, place, reply),
+            // The service is working off the requests that the faults have left, and probes may be waiting behind them.
+            None => reply.kind == ResponseKind::Done && !self.responded.contains(reply.node),
+        };
+        if has_advanced || reply.progress == Progress::Advances {
+            self.has_had_last_chance = false;
+            sim.note_progress();
+        }
+        Poll::Waiting
+    }
+
+    /// The service may have recovered since its last probe, so at the deadline all nodes get one more.
+    fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+        let is_served = self.is_served();
+        if !self.has_had_last_chance {
+            self.present = is_served.then(HostSet::default);
+            sim.in_own_event(|sim| self.nodes.iter().for_each(|node| self.send_to(sim, adapter, node, is_served)));
+            self.has_had_last_chance = true;
+            let attempt_ns = (TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns()).min(sim.bound_ns() / 8);
+            Poll::WakeAt(sim.cluster.now_ns.saturating_add(attempt_ns + sim.round_trip_ns() + 1))
+        } else if !is_served {
+            Poll::Failed(self.no_service(sim, adapter).boxed())
+        } else if self.continue_roll_call(sim, adapter) {
+            self.finish(sim)
+        } else {
+            let (silent, bound) = (self.missing_responses(sim), sim.bound_in_words());
+            let more = format!(
+                "\nThey were sent requests for {bound}. A node that cannot serve a request may refuse it, or give it \
+                 up.{}",
+                sim.stall_in_words(adapter, silent)
+            );
+            Poll::Failed(Finding::SilentNodes { silent, more }.boxed())
+        }
+    }
+
+    fn waits_for(&self, _: &Simulator<O>) -> Option<Finding> {
+        Some(Finding::RequestsWait {})
+    }
+}
+
+impl Serve {
+    fn new<O: Observer>(sim: &mut Simulator<O>) -> Self {
+        let (first_client, count) = (sim.clients.len() as u16, sim.cluster.schedule.nodes);
+        (0..count).for_each(|_| _ = sim.add_client());
+        sim.wake_client(first_client, 0);
+        let attempt_ns = TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns();
+        let patience_ns = match sim.cluster.schedule.clients {
+            Clients::Closed { timeout_ns: own_ns, .. } => own_ns.clamp(attempt_ns, 4 * attempt_ns),
+            Clients::Stream { .. } | Clients::Open { .. } => attempt_ns,
+        };
+        sim.begin_final_reads();
+        Self {
+            nodes: sim.asked_hosts(),
+            first_client,
+            reads_at_end: sim.reads_at_end(),
+            goals: sim.earlier_requests.as_ref().map(|earlier| earlier.first_goals()).unwrap_or_default(),
+            goals_to_draw: GOALS,
+            recalled: sim.earlier_requests.take().map(|earlier| earlier.into_goals()).unwrap_or_default(),
+            open: Vec::new(),
+            carried_out: Vec::new(),
+            refused: Vec::new(),
+            longest_response_ns: 0,
+            has_served: false,
+            turn: (sim.cluster.subject.first_asked(count), 0),
+            patience: PerHost::from_fn(count, |_| (patience_ns, 0)),
+            responded: HostSet::default(),
+            present: None,
+            has_had_last_chance: false,
+        }
+    }
+
+    fn is_served(&self) -> bool {
+        self.goals.is_empty()
+            && self.goals_to_draw == 0
+            && self.recalled.is_empty()
+            && self.has_served
+            && !self.reads_at_end
+    }
+
+    /// Keeps track of the kinds of commands that were only refused.
+    fn note_kind(&mut self, kind: &Goal, is_done: bool) {
+        let is_among = |kinds: &[Goal]| kinds.iter().any(|known| kind.is_met_by(known));
+        if is_among(&self.carried_out) {
+            return;
+        }
+        if is_done {
+            self.refused.retain(|goal| !goal.is_met_by(kind));
+            self.carried_out.push(kind.clone());
+        } else if !is_among(&self.refused) {
+            self.refused.push(kind.clone());
+        }
+    }
+
+    /// The service has done what the probes demand.
+    fn finish<O: Observer>(&mut self, sim: &mut Simulator<O>) -> Poll<O> {
+        sim.note_progress();
+        sim.recovery.served = Some(Served {
+            first_client: self.first_client,
+            longest_response_ns: self.longest_response_ns,
+            refused: std::mem::take(&mut self.refused),
+            server: self.turn.0,
+            silent: if self.responded.len() > 1 { self.nodes.difference(self.responded) } else { HostSet::NONE },
+        });
+        Poll::Done
+    }
+
+    /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
+    fn take_turn<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) {
+        let ((node, turns), first) = (self.turn, sim.cluster.subject.first_asked(sim.cluster.schedule.nodes).0);
+        let size = sim.cluster.schedule.nodes - first;
+        self.turn.0 = NodeId(first + (node.0 - first + 1) % size);
+        // Every third round has random commands. One of them may be what the goal waits for, as a pop waits for a push.
+        let round = turns / u64::from(size);
+        // A random write could hide a lost one, if its key is not read yet.
+        let is_random = round % 3 == 2 && self.goals.iter().all(|goal| goal.name.is_some());
+        if turns > 0 && turns % u64::from(size) == 0 && !is_random && !self.goals.is_empty() {
+            self.goals.rotate_left(1);
+        }
+        if self.nodes.contains(node) && self.patience[node].1 <= sim.cluster.now_ns {
+            self.send_to(sim, adapter, node, is_random);
+        }
+    }
+
+    /// Begins a roll call, or waits for its end. Returns true once all nodes have responded that must respond.
+    fn continue_roll_call<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> bool {
+        let is_over = self.nodes.iter().all(|node| self.patience[node].1 <= sim.cluster.now_ns);
+        let is_late = self.has_had_last_chance && sim.cluster.now_ns >= sim.ends_ns;
+        if self.nodes.is_within(self.responded)
+            || self.present.is_some() && (is_over || is_late) && self.missing_responses(sim).is_empty()
+        {
+            return true;
+        }
+        if self.present.is_none() || is_over && !is_late {
+            self.present = Some(HostSet::default());
+            self.nodes.iter().for_each(|node| self.send_to(sim, adapter, node, true));
+        }
+        false
+    }
+
+    /// The nodes that must respond to a probe, and have not.
+    ///
+    /// In some protocols only the leader responds, and the others ignore clients. So a node must respond only if the
+    /// subject promises that, if the node has refused requests before, or if it has responded before and two others
+    /// respond now.
+    fn missing_responses<O: Observer>(&self, sim: &Simulator<O>) -> HostSet {
+        let Responders { any, refusing, .. } = sim.responders;
+        let needed = match self.present.unwrap_or_default().len() {
+            _ if sim.cluster.subject.ends_requests => self.nodes,
+            0 | 1 => refusing,
+            _ => any,
+        };
+        needed.intersection(self.nodes).difference(self.responded)
+    }
+
+    /// Sends `node` a command of the first goal, or any command if `is_random`.
+    fn send_to<O: Observer>(
+        &mut self,
+        sim: &mut Simulator<O>,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        is_random: bool,
+    ) {
+        let id = sim.begin_probe(self.first_client + u16::from(node.0));
+        let wanted = if is_random || self.reads_at_end { None } else { self.draw_for_goal(sim, adapter, id) };
+        let is_new_goal = wanted.is_none() && self.goals_to_draw > 0 && !self.reads_at_end;
+        let probe = sim.send_like(adapter, id, node, wanted.zip(self.goals.first()));
+        if is_new_goal {
+            self.goals_to_draw -= 1;
+            self.goals.push(probe.kind.clone());
+        }
+        self.open.push(probe);
+        let (patience_ns, waits_until_ns) = &mut self.patience[node];
+        if *waits_until_ns > 0 {
+            *patience_ns = patience_ns.saturating_mul(2);
+        }
+        *waits_until_ns = sim.cluster.now_ns.saturating_add(*patience_ns);
+    }
+
+    /// Draws commands until one is of the first goal. If its key does not come up again, any key will do. If its name
+    /// does not either, the goal is dropped. `None` if no goal is left.
+    fn draw_for_goal<O: Observer>(
+        &mut self,
+        sim: &mut Simulator<O>,
+        adapter: &mut dyn AnyAdapter,
+        id: RequestId,
+    ) -> Option<Command> {
+        loop {
+            if self.goals.is_empty() && self.goals_to_draw == 0 {
+                self.goals.append(&mut self.recalled);
+            }
+            let goal = self.goals.first_mut()?;
+            if let Some(command) = sim.draw_like(adapter, goal, id) {
+                if goal.most_draws == DRAWS_FOR_RECALLED {
+                    goal.most_draws = DRAWS_FOR_FOUND;
+                    goal.example.clear();
+                }
+                if goal.example.is_empty() {
+                    goal.example = adapter.describe_command(&command);
+                }
+                return Some(command);
+            }
+            if goal.key.take().is_none() {
+                // A word that does not come up again is data, and so are probably the others of its sort.
+                if let Some(unfound) = self.goals.remove(0).word {
+                    self.goals.retain(|goal| {
+                        goal.most_draws == DRAWS_FOR_FOUND
+                            || goal.word.as_ref().is_none_or(|word| word.is_quoted != unfound.is_quoted)
+                    });
+                }
+            } else if goal.most_draws == DRAWS_FOR_RECALLED {
+                // There are too many keys, so the search for the others would be wasted too.
+                let unfound = self.goals.iter_mut().filter(|goal| goal.most_draws == DRAWS_FOR_RECALLED);
+                unfound.for_each(|goal| goal.key = None);
+            }
+        }
+    }
+
+    /// Takes the `reply` to the open probe at `place`. Returns true if that is progress.
+    fn take_response<O: Observer>(&mut self, sim: &Simulator<O>, place: usize, reply: &Reply) -> bool {
+        let (&Reply { node, id, kind: response, .. }, OpenProbe { kind, sent_ns, .. }) =
+            (reply, self.open.remove(place));
+        self.longest_response_ns = self.longest_response_ns.max(sim.cluster.now_ns - sent_ns);
+        self.responded = self.responded.with(node);
+        self.present = self.present.map(|present| present.with(node));
+        if id.number + 1 == sim.clients[usize::from(id.client)].requests() {
+            self.patience[node].1 = 0;
+        }
+        let before = (self.goals.len(), self.recalled.len(), self.has_served);
+        let is_done = kind.is_carried_out_by(response);
+        self.has_served |= is_done;
+        let is_refused = response == ResponseKind::NoEffect;
+        if kind.may_be_refused && (is_done || is_refused) {
+            self.note_kind(&kind, is_done);
+        }
+        let is_accepted = is_done || is_refused && kind.may_be_refused;
+        let is_allowed_error = response == ResponseKind::GivenUp && sim.cluster.subject.may_fail_requests();
+        let is_met = |goal: &Goal| (is_accepted || is_allowed_error && goal.word.is_some()) && goal.is_met_by(&kind);
+        self.goals.retain(|goal| !is_met(goal));
+        self.recalled.retain(|goal| !is_met(goal));
+        // A service that refuses everything makes no progress.
+        let has_advanced = before != (self.goals.len(), self.recalled.len(), self.has_served) && self.has_served;
+        if has_advanced {
+            self.turn = (node, 0);
+        }
+        has_advanced
+    }
+
+    /// No node carries out the probes.
+    fn no_service<O: Observer>(&self, sim: &Simulator<O>, adapter: &dyn AnyAdapter) -> Finding {
+        let like = self.goals.iter().find(|goal| !goal.example.is_empty());
+        let like = like.map_or(String::new(), |goal| format!(" like {}", goal.example));
+        let mut detail = format!("\nAll nodes were sent requests{like} for {}.", sim.bound_in_words());
+        let silent: HostSet = self.nodes.iter().filter(|node| self.patience[*node].1 > 0).collect();
+        if !silent.is_empty() {
+            let _ = write!(detail, " There is no answer from {silent:?}.");
+        }
+        if sim.cluster.subject.platform.explains_stalls {
+            // Its condition knows why requests fail: a wrong port, for example.
+            if let Err(problem) = adapter.condition(ConditionKind::Eventually, sim.cluster.all(), sim.cluster.now_ns) {
+                let _ = write!(detail, "\n{problem}");
+            }
+        } else if self.responded.is_empty() && sim.cluster.subject.client_hosts == 0 {
+            detail += " If the protocol has no clients, write `type Command = sim::NoClients`.";
+        }
+        Finding::NoService { more: detail + &sim.stall_in_words(adapter, silent) }
+    }
+}

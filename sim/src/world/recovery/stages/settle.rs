@@ -1,0 +1,128 @@
+//! A healthy quorum must settle within its bound: after the faults, and again after each stage that disturbs it.
+//!
+//! It has settled when one of its members leads, the others agree on the term, a new write is answered, and all members
+//! have committed that. Its leader must then [last](super::stable_leader).
+
+use super::StageId;
+use crate::findings::Finding;
+use crate::subject::AnyAdapter;
+use crate::world::recovery::quorum::{Load, Newcomer};
+use crate::world::recovery::runner::{Poll, Stage};
+use crate::world::{Observer, Simulator};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Settle {
+    /// The steady writes during a recovery or a transfer. The quorum does not settle before they end.
+    pub(super) load: Option<Load>,
+    /// The node that an operator has asked a vote for. `None` as soon as it votes.
+    pub(super) newcomer: Option<Newcomer>,
+}
+
+pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    if !sim.exposes_raft() || sim.recovery.quorum.has_stalled {
+        return Poll::NotDue;
+    }
+    let was_quiet = std::mem::take(&mut sim.recovery.is_quiet);
+    sim.note_progress();
+    sim.unsettle();
+    sim.send_next_write(adapter);
+    let load = if was_quiet { None } else { sim.load_recovery() };
+    Poll::begins(Settle { load, newcomer: None }, sim.recovery_deadline_ns())
+}
+
+impl<O: Observer> Stage<O> for Settle {
+    fn after_event(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter) -> Poll<O> {
+        self.newcomer = self.newcomer.and_then(|newcomer| sim.watch_newcomer(newcomer));
+        sim.count_leaderless_terms();
+        let may_settle = sim.answered_write().is_some() && self.load.is_none() && self.newcomer.is_none();
+        if !may_settle || self.waits_for(sim).is_some() {
+            return Poll::Waiting;
+        }
+        sim.recovery.quorum.settled_under = sim.leadership();
+        // The first leader has lasted already. So this one need not, if it has only replaced that.
+        if sim.recovery.stopped.is_empty() {
+            sim.put_back(StageId::StableLeader);
+        }
+        Poll::Done
+    }
+
+    fn client_wakes(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter, client: u16) -> Poll<O> {
+        self.newcomer.iter().for_each(|newcomer| sim.send_busy_write(adapter, newcomer, client));
+        self.load = self.load.filter(|load| sim.continue_load(adapter, load, client));
+        Poll::Waiting
+    }
+
+    fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+        let Some(problem) = self.waits_for(sim) else { return Poll::Done };
+        // Some settings let a node get only one entry in each round trip. Then the busy client stops.
+        let is_overrun = self.newcomer.take_if(|newcomer| !sim.keeps_up(newcomer)).is_some();
+        if is_overrun || sim.needs_another_write() {
+            sim.note_progress();
+            sim.start_writer();
+            sim.in_own_event(|sim| sim.send_next_write(adapter));
+            return Poll::Waiting;
+        }
+        match self.newcomer.is_none().then(|| sim.wait_for_backlog()).flatten() {
+            Some(until_ns) => Poll::WakeAt(until_ns),
+            None => sim.fail_to_settle(adapter, problem),
+        }
+    }
+
+    fn waits_for(&self, sim: &Simulator<O>) -> Option<Finding> {
+        let leader = match sim.quorum_leader() {
+            Ok((leader, _)) => leader,
+            Err(problem) => return Some(problem),
+        };
+        let promotion = self.newcomer.map(|newcomer| newcomer.waits_under(leader));
+        if sim.only_reads() {
+            return Some(Finding::NoRead { leader });
+        }
+        if self.newcomer.is_some_and(|newcomer| newcomer.is_idle) {
+            return promotion;
+        }
+        let Some(write) = sim.answered_write() else { return Some(Finding::NoWrite { leader }) };
+        if sim.cluster.membership_of(leader).is_joint() {
+            return Some(Finding::EndlessChange { leader });
+        }
+        if let Some(problem) = promotion.or_else(|| sim.find_unmet_goal(self.load.as_ref()?)) {
+            return Some(problem);
+        }
+        let committed = |node| sim.cluster.seen(node).commit_index;
+        let last = committed(leader);
+        if last < write {
+            return Some(Finding::WriteNotCommitted { leader, committed: last, write });
+        }
+        let behind = sim.working_members(leader).find(|node| committed(*node) != last);
+        behind.map(|node| Finding::FollowerBehind { node, own: committed(node), leader, committed: last })
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// The healthy quorum must settle anew, and for that answer another write. The caller sends or schedules it.
+    pub(super) fn unsettle(&mut self) {
+        (self.recovery.quorum.settled_under, self.recovery.quorum.backlog) = (None, 0);
+        self.start_writer();
+    }
+
+    /// True, once in a run, if a new leader has not committed the answered write. A Raft need not begin its terms with
+    /// an entry of its own. Without one, a leader commits earlier entries only with its next write (§5.4.2).
+    fn needs_another_write(&mut self) -> bool {
+        let is_behind = |(leader, _)| Some(self.cluster.seen(leader).commit_index) < self.answered_write();
+        self.quorum_leader().is_ok_and(is_behind) && !std::mem::replace(&mut self.recovery.quorum.has_asked_again, true)
+    }
+
+    /// The healthy quorum has run out of time with this `problem`.
+    pub(super) fn fail_to_settle(&mut self, adapter: &dyn AnyAdapter, problem: Finding) -> Poll<O> {
+        self.recovery.quorum.has_stalled = true;
+        self.stop_writer();
+        if !self.recovery.stopped.is_empty() {
+            return self.fail_to_fail_over(&format!(": {}.", problem.text()));
+        }
+        let members = self.recovery.quorum.members;
+        let memberships = self.cluster.view.current_memberships(members);
+        let holders = self.cluster.holders(adapter);
+        let verdict = self.damage_budget.verdict(members, &memberships, holders, self.can_elect(members)).boxed();
+        let livelock = self.livelock_in_words();
+        Poll::Missed(Finding::NoProgress { problem: problem.boxed(), verdict, livelock }.boxed())
+    }
+}

@@ -1,0 +1,104 @@
+//! What stages can know of a cluster. Nodes expose the state of a Raft, or state facts in their log lines, or neither.
+
+use crate::base::{HostSet, NodeId};
+use crate::findings::Finding;
+use crate::world::{Observer, Simulator};
+
+/// A leader, and its term.
+pub(super) type Leadership = (NodeId, u64);
+
+impl<O: Observer> Simulator<O> {
+    /// True if the nodes expose their roles, logs and voters, and get the requests of clients. A quorum of them can
+    /// then be chosen to recover alone.
+    pub(crate) fn exposes_raft(&self) -> bool {
+        self.cluster.view.shows_roles && self.cluster.subject.has_clients && self.cluster.subject.client_hosts == 0
+    }
+
+    /// True if the servers are a Raft that is known only by its facts.
+    pub(super) fn states_raft(&self) -> bool {
+        self.cluster.subject.options.has_raft_facts && !self.exposes_raft()
+    }
+
+    /// True if the run has had clients, so that there are commands to probe with.
+    pub(super) fn has_clients(&self) -> bool {
+        !self.clients.is_empty()
+    }
+
+    /// The working hosts that get requests: the client hosts, if there are any.
+    pub(super) fn asked_hosts(&self) -> HostSet {
+        if self.exposes_raft() {
+            return self.recovery.quorum.members.into();
+        }
+        let servers = HostSet::all(self.cluster.subject.first_asked(self.cluster.schedule.nodes).0);
+        self.recovery.working.difference(servers)
+    }
+
+    /// The working server that leads, as far as that is known.
+    pub(super) fn leadership(&self) -> Option<Leadership> {
+        if self.exposes_raft() { self.quorum_leader().ok() } else { self.stated_leadership() }
+    }
+
+    /// Says that the leadership is no longer `before`. Facts may be missing, so of them only a later leader counts.
+    #[inline]
+    pub(super) fn find_change_of_leader(&self, before: Leadership) -> Option<Finding> {
+        let (leader, term) = match self.exposes_raft() {
+            true if self.is_led_by(before) => return None,
+            true => match self.quorum_leader() {
+                Ok(now) => Some(now).filter(|now| *now != before)?,
+                Err(problem) => return Some(problem),
+            },
+            false => self.stated_leadership().filter(|(_, term)| *term > before.1)?,
+        };
+        Some(Finding::OtherLeader { leader, term, before: before.0, before_term: before.1 })
+    }
+
+    /// Names a working server that has not caught up with what the others have.
+    pub(super) fn find_lag(&self) -> Option<Finding> {
+        match self.exposes_raft() {
+            true => self.quorum_leader().map_or_else(Some, |(leader, _)| self.find_open_work(leader)),
+            false => self.find_lagging_server(),
+        }
+    }
+
+    /// The servers whose disks a fault has damaged. They may refuse to work.
+    pub(super) fn damaged_servers(&self) -> HostSet {
+        let damages = self.cluster.schedule.faults().filter(|fault| fault.effect.loses_durable_data());
+        damages.fold(HostSet::NONE, |hosts, fault| hosts.union(fault.hosts))
+    }
+
+    /// Why the facts of this run cannot be taken for those of one group of equal voters. `None` if they can.
+    pub(super) fn why_voters_are_unknown(&self) -> Option<&'static str> {
+        if self.cluster.subject.options.all_voters == Some(false) {
+            Some("all_voters is false")
+        } else if self.stated_groups() > 1 {
+            Some("the servers have several Raft groups")
+        } else if !self.hosts_broken_by_scripts().is_empty() {
+            Some("a script has not ended its faults")
+        } else {
+            None
+        }
+    }
+
+    /// The servers of the Raft, as far as facts show them: all hosts of each role in which one has stated a fact.
+    pub(super) fn presumed_voters(&self) -> HostSet {
+        let (schedule, stating) = (&self.cluster.schedule, self.stating_servers());
+        let Some(layout) = schedule.settings.layout() else {
+            return HostSet::all(schedule.nodes - self.cluster.subject.client_hosts);
+        };
+        let roles = layout.roles.iter().filter(|role| !role.hosts.intersection(stating).is_empty());
+        roles.fold(HostSet::NONE, |all, role| all.union(role.hosts))
+    }
+
+    /// The end of the warning about a stall in a stage that takes all servers for voters.
+    pub(super) fn how_to_declare_voters(&self) -> String {
+        let how = match self.cluster.schedule.settings.layout() {
+            _ if self.cluster.subject.platform.has_kernel => "write `all_voters = true` in the table `raft`",
+            Some(_) => "call `all_voters(true)` on the `Test`",
+            None => "call `all_voters(true)` on the `Options`",
+        };
+        format!(
+            "This is only a warning, since facts do not name the voters. If all servers are voters that clients can \
+             use, {how}, and such a run fails. With `false`, this is not checked"
+        )
+    }
+}

@@ -1,0 +1,81 @@
+//! Counts the log lines of servers, so that a report can quote those that keep coming. No verdict depends on them.
+
+use std::cmp::Reverse;
+
+use litemap::LiteMap;
+
+use crate::base::{Fingerprint, NodeId, sort_by_key};
+
+/// With this many kinds of lines, the rare ones are forgotten.
+const MOST_KINDS: usize = 1_000;
+/// Lines are compared whole, and quoted up to here.
+const QUOTED_CHARS: usize = 200;
+/// A line keeps coming if it has come this often.
+pub(super) const LEAST_REPEATS: u64 = 10;
+/// A report has at most this many lines.
+const SHOWN: usize = 8;
+
+/// Lines that differ only in their digits are of one kind. Each kind has its count and its latest line.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lines(LiteMap<u64, (u64, String)>);
+
+impl Lines {
+    pub(super) fn add(&mut self, node: NodeId, text: &str) {
+        if self.0.len() >= MOST_KINDS {
+            let mut room = MOST_KINDS / 2;
+            self.0.retain(|_, (count, _)| {
+                let is_kept = *count >= LEAST_REPEATS && room > 0;
+                room -= usize::from(is_kept);
+                is_kept
+            });
+        }
+        let kind = text.replace(|one: char| one.is_ascii_digit(), "");
+        let (count, latest) = self.0.entry(Fingerprint::of(&kind)).or_default();
+        (*count, *latest) = (*count + 1, format!("{node}: "));
+        latest.extend(text.chars().take(QUOTED_CHARS).map(|one| if one.is_control() { ' ' } else { one }));
+    }
+
+    /// Those that keep coming, the most frequent first.
+    fn frequent(&self) -> Vec<&(u64, String)> {
+        let mut kinds: Vec<_> = self.0.values().filter(|(count, _)| *count >= LEAST_REPEATS).collect();
+        sort_by_key(&mut kinds, |(count, _)| Reverse(*count));
+        kinds
+    }
+
+    pub(super) fn most_frequent_one(&self) -> Option<String> {
+        self.frequent().first().map(|(_, line)| line.clone())
+    }
+
+    /// Further lines for a report. Empty if no line keeps coming.
+    pub(super) fn most_frequent(&self) -> String {
+        let kinds = self.frequent();
+        let head = if kinds.is_empty() { "" } else { "\nThe most frequent lines of all servers together:" };
+        let rows = kinds.iter().take(SHOWN).map(|(count, line)| format!("\n| {count} times like {line}"));
+        rows.fold(head.to_owned(), |text, row| text + &row)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lines_of(rounds: u64, round: fn(u64) -> Vec<String>) -> Lines {
+        let mut lines = Lines::default();
+        (0..rounds).flat_map(round).for_each(|text| lines.add(NodeId(1), &text));
+        lines
+    }
+
+    #[test]
+    fn lines_that_differ_in_numbers_are_shown_once() {
+        let lines = lines_of(50, |n| vec![format!("08:00:{n:02} replays entry {n}")]);
+        assert!(lines.most_frequent().ends_with(":\n| 50 times like n2: 08:00:49 replays entry 49"));
+        assert_eq!(lines_of(9, |_| vec!["rare".to_owned()]).most_frequent(), "");
+    }
+
+    #[test]
+    fn a_frequent_line_is_found_among_any_number_of_others() {
+        let lines = lines_of(5_000, |n| vec!["a".repeat(n as usize % 2_000), "again".to_owned()]);
+        assert_eq!(lines.most_frequent_one().as_deref(), Some("n2: again"));
+        assert!(lines.0.len() <= MOST_KINDS);
+    }
+}

@@ -1,0 +1,108 @@
+//! How far each server has come by its facts, and which ones lag behind the goal of a stage of the recovery.
+
+use litemap::LiteMap;
+
+use crate::base::{HostSet, NodeId};
+use crate::findings::Finding;
+use crate::raft_facts::{Fact, Kind};
+use crate::world::{Observer, Simulator};
+
+#[derive(Clone, Debug, Default)]
+struct Group {
+    /// The highest index that was applied, and by which server. A snapshot does not count, since it may end with an
+    /// entry that servers apply silently.
+    latest: Option<(u64, NodeId)>,
+    /// What that was when the stage began.
+    goal: Option<(u64, NodeId)>,
+    /// Each server that has stated any fact, with the last index that it has applied or installed.
+    reached: LiteMap<NodeId, u64>,
+    /// The servers whose index is that of an earlier process.
+    restarted: HostSet,
+    /// The highest index that each has reached since the stage began.
+    highest: LiteMap<NodeId, u64>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Indexes {
+    groups: LiteMap<Option<String>, Group>,
+    /// The servers that have stated `applied`.
+    applying: HostSet,
+    /// The servers that must reach the goal.
+    servers: HostSet,
+    has_advanced: bool,
+}
+
+impl Indexes {
+    /// Called when the process of `node` has ended.
+    pub(super) fn note_end(&mut self, node: NodeId) {
+        self.groups.iter_mut().for_each(|(_, group)| group.restarted = group.restarted.with(node));
+    }
+
+    pub(super) fn note(&mut self, node: NodeId, fact: &Fact) {
+        let group = self.groups.entry(fact.group.clone()).or_default();
+        let reached = group.reached.entry(node).or_default();
+        if let (Kind::Applied | Kind::Snapshot, Some(index)) = (fact.kind, fact.index) {
+            // A server that restarts may begin anew. A snapshot of its own is behind what it has applied.
+            let is_anew = fact.kind == Kind::Applied || group.restarted.contains(node);
+            *reached = if is_anew { index } else { index.max(*reached) };
+            group.restarted = group.restarted.without(node);
+            if fact.kind == Kind::Applied {
+                (group.latest, self.applying) = (group.latest.max(Some((index, node))), self.applying.with(node));
+            }
+            if let Some((goal, _)) = group.goal {
+                let highest = group.highest.entry(node).or_default();
+                self.has_advanced |= *highest < index.min(goal);
+                *highest = index.max(*highest);
+            }
+        }
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// From now on, `servers` lag until they have reached what any server has applied by now.
+    pub(in crate::world) fn set_goal_of(&mut self, servers: HostSet) {
+        let Some(indexes) = self.stated.as_mut().map(|stated| &mut stated.indexes) else { return };
+        (indexes.servers, indexes.has_advanced) = (servers, false);
+        indexes.groups.iter_mut().for_each(|(_, group)| (group.goal, group.highest) = (group.latest, LiteMap::new()));
+    }
+
+    /// Called when the faults have ended, if the `connected` servers must catch up. The `damaged` ones need not.
+    pub(in crate::world) fn begin_catch_up(&mut self, connected: HostSet, damaged: HostSet) {
+        self.set_goal_of(connected.difference(damaged));
+        let Some(stated) = &mut self.stated else { return };
+        let is_tested = |it: &Group| it.goal.is_some() && it.reached.keys().any(|node| connected.contains(*node));
+        stated.checker.results.counts.catch_ups = stated.indexes.groups.values().any(is_tested).into();
+    }
+
+    pub(in crate::world) fn has_had_to_catch_up(&self) -> bool {
+        self.stated.as_ref().is_some_and(|stated| stated.checker.results.counts.catch_ups > 0)
+    }
+
+    pub(in crate::world) fn applying_servers(&self) -> HostSet {
+        self.stated.as_ref().map_or(HostSet::NONE, |stated| stated.indexes.applying)
+    }
+
+    pub(in crate::world) fn stated_groups(&self) -> usize {
+        self.stated.as_ref().map_or(0, |stated| stated.indexes.groups.len())
+    }
+
+    /// True if a server has come closer to the goal than ever in this stage. It is true once for each advance.
+    pub(in crate::world) fn take_advance(&mut self) -> bool {
+        self.stated.as_mut().is_some_and(|stated| std::mem::take(&mut stated.indexes.has_advanced))
+    }
+
+    /// True if all servers of each group have stated the same index.
+    pub(in crate::world) fn have_servers_caught_up(&self) -> bool {
+        let is_level = |group: &Group| group.reached.values().min() == group.reached.values().max();
+        self.stated.as_ref().is_none_or(|stated| stated.indexes.groups.values().all(is_level))
+    }
+
+    pub(in crate::world) fn find_lagging_server(&self) -> Option<Finding> {
+        let Indexes { groups, servers, .. } = &self.stated.as_ref()?.indexes;
+        groups.values().find_map(|Group { goal, reached, .. }| {
+            let (index, other) = (*goal)?;
+            let (&node, &applied) = reached.iter().find(|(node, own)| servers.contains(**node) && **own < index)?;
+            Some(Finding::LagsWhenIdle { node, applied, other, index })
+        })
+    }
+}

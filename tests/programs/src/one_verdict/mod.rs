@@ -1,0 +1,159 @@
+//! One bug of liveness gets one verdict behind `sim::raft`, behind a `Test`, and as real servers.
+
+mod raft;
+mod service;
+mod state_machine;
+
+use std::fs;
+use std::panic::catch_unwind;
+use std::path::Path;
+use std::process::Command;
+
+use proptest::prelude::{Just, Strategy, any};
+use proptest::test_runner::TestRunner;
+use sim::raft::{Node, Raft};
+use sim::story::Story;
+use sim::strategies::{any_plan, check_plan, config};
+use sim::{Failure, FaultClass, Nemesis, Outside, Plan, Scenario, Subject, Test};
+
+use self::raft::Variant;
+use self::state_machine::Server;
+
+const SEEDS: u64 = 20;
+const PARTITIONS: &[FaultClass] = &[FaultClass::Partition];
+
+/// Each bug, and the change that plants it in the Python Raft of the examples.
+const BUGS: [(Variant, [&str; 2]); 3] = [
+    (
+        Variant::NoFailover,
+        [
+            "else:\n            self.start_election()",
+            "else:\n            self.reset_election_timer() if self.leader else self.start_election()",
+        ],
+    ),
+    (Variant::AllAcks, ["[-self.quorum]", "[0]"]),
+    (Variant::EndlessElections, ["\"follower\", leader\n        self.reset_election_timer()", "\"follower\", leader"]),
+];
+
+fn first_failure<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> Option<Failure> {
+    (0..seeds).find_map(|seed| sim::run_seed(scenario, seed).expect("the plan is valid").failure)
+}
+
+fn failure_of_test(test: &Test, seeds: u64) -> Option<String> {
+    first_failure(&test.scenario("hosts"), seeds).map(|failure| failure.signature)
+}
+
+fn real_servers(variant: Variant, [old, new]: [&str; 2]) -> Scenario<sim_exec::Server> {
+    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/real-servers");
+    let read = |name| fs::read_to_string(examples.join(name)).expect(name);
+    let (program, file) = (read("raft.py"), read("raft.toml").replace("\"python3", "\"/usr/bin/python3"));
+    assert!(program.contains(old), "raft.py no longer has `{old}`");
+    let folder = std::env::current_exe().expect("a test").with_file_name(format!("one-verdict-{variant:?}"));
+    fs::create_dir_all(&folder).expect("the folder is writable");
+    fs::write(folder.join("raft.py"), program.replacen(old, new, 1)).expect("the folder is writable");
+    fs::write(folder.join("raft.toml"), file).expect("the folder is writable");
+    sim_exec::scenario(folder.join("raft.toml")).expect("the file is valid")
+}
+
+#[test]
+fn each_bug_fails_liveness_behind_each_interface() {
+    for (variant, change) in BUGS {
+        let failures = [
+            ("sim::raft", first_failure(&state_machine::scenario(variant), SEEDS)),
+            ("Test", first_failure(&service::test(variant, PARTITIONS).all_voters(true).scenario("hosts"), SEEDS)),
+            ("real servers", first_failure(&real_servers(variant, change), SEEDS)),
+        ];
+        for (interface, failure) in failures {
+            let checker = failure.as_ref().map(|failure| failure.checker.as_str());
+            assert_eq!(checker, Some("liveness"), "{variant:?} behind {interface}: {failure:?}");
+        }
+    }
+}
+
+#[test]
+fn the_correct_raft_passes_behind_each_interface() {
+    assert_eq!(first_failure(&state_machine::scenario(Variant::Correct), SEEDS), None);
+    assert_eq!(failure_of_test(&service::test(Variant::Correct, PARTITIONS).all_voters(true), SEEDS), None);
+    assert_eq!(first_failure(&real_servers(Variant::Correct, ["", ""]), 2), None);
+}
+
+#[test]
+fn a_stall_fails_only_if_all_servers_are_declared_to_be_voters() {
+    let test = service::test(Variant::NoFailover, PARTITIONS);
+    assert_eq!([failure_of_test(&test, 2), failure_of_test(&test.clone().all_voters(false), 2)], [None, None]);
+    assert!(failure_of_test(&test.all_voters(true), 2).is_some_and(|it| it.contains("the loss of a minority")));
+}
+
+#[test]
+fn no_server_is_stopped_if_hosts_are_spared_or_no_fault_is_an_outage() {
+    let spared = service::test(Variant::AllAcks, PARTITIONS).spare_majority("raft");
+    for test in [spared, service::test(Variant::AllAcks, &[FaultClass::Loss])] {
+        assert_eq!(failure_of_test(&test.all_voters(true), 2), None);
+    }
+}
+
+#[test]
+fn a_handover_is_no_instability_if_the_leader_states_it() {
+    let failure = |says_so| failure_of_test(&service::test(Variant::TakesTurns(says_so), &[]).all_voters(true), 2);
+    assert_eq!([failure(true), failure(false)], [None, Some("liveness: after the faults, no leader lasts".to_owned())]);
+}
+
+#[test]
+fn the_checks_after_a_run_come_before_the_failover() {
+    let test = service::test(Variant::NoFailover, PARTITIONS).all_voters(true).after(|| Err("it is called".into()));
+    let run = sim::run_seed(&test.scenario("hosts"), 1).expect("the plan is valid");
+    assert!(run.failure.is_some_and(|failure| failure.detail.contains("it is called")));
+}
+
+/// So does the plan in a tape from before that stage.
+#[test]
+fn a_plan_that_does_not_ask_for_the_failover_has_none() {
+    let scenario = service::test(Variant::NoFailover, PARTITIONS).all_voters(true).scenario("hosts");
+    let mut plan = scenario.plan(1);
+    plan.heal.iter_mut().for_each(|heal| heal.outside = vec![Outside::Recovered]);
+    fn run<S: Subject>(_: &Scenario<S>, plan: &Plan<S::Settings>) -> Option<Failure> {
+        sim::run_plan::<S>(plan, 1).expect("the plan is valid").failure
+    }
+    assert!(run(&scenario, &plan).is_none() && run(&scenario, &scenario.plan(1)).is_some());
+}
+
+#[test]
+fn the_seeds_of_a_story_fail_if_their_runs_differ() {
+    let play = |variant| {
+        catch_unwind(|| {
+            Story::new::<Node<Server>>(variant, Server::RULES).play(|s| {
+                s.crash("n3");
+                s.try_seeds(1);
+            });
+        })
+    };
+    assert!(play(Variant::Correct).is_ok());
+    let text = play(Variant::GlobalState).expect_err("the runs differ").downcast::<String>().expect("a text");
+    assert!(text.contains("replay (divergence)"), "{text}");
+}
+
+fn check_cases(plans: impl Strategy<Value = Plan<Variant>>) {
+    let check = |(plan, seed)| check_plan::<Node<Server>>(&plan, seed);
+    TestRunner::new(config(20)).run(&(plans, any::<u64>()), check).expect("the Raft is correct");
+}
+
+#[test]
+fn cases_without_a_recovery_phase_pass() {
+    check_cases(any_plan(Just(Variant::Correct)));
+}
+
+#[test]
+fn cases_with_a_recovery_phase_pass() {
+    check_cases(sim::raft::any_plan::<Node<Server>>(Nemesis::raft(), Variant::Correct));
+}
+
+#[test]
+fn a_property_test_that_cannot_check_progress_says_so_once() {
+    let warnings = |test: &str| {
+        let mut command = Command::new(std::env::current_exe().expect("a test"));
+        let output = command.args(["--exact", &format!("one_verdict::{test}")]).output().expect("it starts");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"));
+        String::from_utf8_lossy(&output.stderr).matches("sim::raft::any_plan").count()
+    };
+    assert_eq!(["cases_without_a_recovery_phase_pass", "cases_with_a_recovery_phase_pass"].map(warnings), [1, 0]);
+}
