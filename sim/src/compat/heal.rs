@@ -64,6 +64,9 @@ pub enum Outside {
     Recovered,
     /// No state either. For a Raft with [facts](crate::Options::with_raft_facts): each server that states `applied`
     /// must follow the writes of the recovery.
+    ///
+    /// A scenario decides by itself which of its plans have this variant and the next two. They are for tapes, and for
+    /// plans that you run yourself.
     Following,
     /// No state either. For a Raft with facts: a leader must last for ten timeouts. A healthy quorum always has this.
     StableLeader,
@@ -129,14 +132,14 @@ impl<Settings> Plan<Settings> {
         self.heal.iter_mut().for_each(|heal| heal.outside.retain(|it| !REQUESTS[1..].contains(it)));
     }
 
-    /// Makes the recovery phase ask for the stages that suit the run of `seed`. Chance does not decide how many runs of
-    /// a short test have them. `classes` are the fault classes of the scenario.
-    pub(crate) fn ask_for_stages(&mut self, seed: u64, has_facts: bool, classes: &[FaultClass]) {
+    /// Makes the recovery phase ask for the stages that suit its run. `turn` rises by one from seed to seed, so chance
+    /// does not decide how many runs of a short test have them. `classes` are the fault classes of the scenario.
+    pub(crate) fn ask_for_stages(&mut self, turn: u64, has_facts: bool, classes: &[FaultClass]) {
         use FaultClass::{Crash, Isolation, Partition, Pause, ProcessCrash};
         let Some(heal) = &mut self.heal else { return };
         let (is_drawn, has_outage) = match has_facts {
             true => (
-                seed % FAILOVER_ONE_IN == 1,
+                turn.is_multiple_of(FAILOVER_ONE_IN),
                 [Crash, ProcessCrash, Pause, Partition, Isolation].iter().any(|class| classes.contains(class)),
             ),
             // Only the quorums that can spare their leader get one.

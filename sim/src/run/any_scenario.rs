@@ -312,7 +312,9 @@ impl RunSource {
         plan.ask_for_no_stages();
         if !is_long {
             let has_facts = plan.subject().options.has_raft_facts;
-            plan.ask_for_stages(seed, has_facts, self.fixed.classes().as_deref().unwrap_or(&self.faults));
+            // The runs that campaigns repeat are among those that have all stages.
+            let turn = seed.wrapping_sub(self.subject.platform.first_repeated);
+            plan.ask_for_stages(turn, has_facts, self.fixed.classes().as_deref().unwrap_or(&self.faults));
         }
         plan
     }

@@ -158,7 +158,9 @@ impl<O: Observer> Simulator<O> {
 
     /// Called with each finding that would fail the run. Returns it unless it is a stall that is only a warning.
     pub(crate) fn unless_only_warning(&mut self, finding: Finding) -> Option<Finding> {
-        let is_stall = finding.code().class() == Class::Liveness || finding.code() == Code::SetAside;
+        // A server may exit on purpose once it has lacked a leader for long.
+        let is_exit = finding.code() == Code::Stops && !self.recovery.stopped.is_empty();
+        let is_stall = finding.code().class() == Class::Liveness || finding.code() == Code::SetAside || is_exit;
         if !(self.recovery.runner.only_warns && is_stall) {
             return Some(finding);
         }

@@ -79,11 +79,14 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// The servers of the Raft, as far as facts show them: all hosts of each role in which one has stated a fact.
+    /// The servers of the Raft, as far as facts show them: all hosts of each role in which one has stated a fact. A
+    /// machine may have several roles, and then the narrowest one counts.
     pub(super) fn presumed_voters(&self) -> HostSet {
         let (schedule, stating) = (&self.cluster.schedule, self.stating_servers());
         let Some(layout) = schedule.settings.layout() else {
-            return HostSet::all(schedule.nodes - self.cluster.subject.client_hosts);
+            let roles = schedule.settings.roles().iter().map(|(_, machines)| machines.iter().copied().collect());
+            let narrowest = roles.filter(|machines| stating.is_within(*machines)).min_by_key(|machines| machines.len());
+            return narrowest.unwrap_or(HostSet::all(schedule.nodes - self.cluster.subject.client_hosts));
         };
         let roles = layout.roles.iter().filter(|role| !role.hosts.intersection(stating).is_empty());
         roles.fold(HostSet::NONE, |all, role| all.union(role.hosts))

@@ -5,6 +5,7 @@ mod service;
 mod state_machine;
 
 use std::fs;
+use std::ops::Range;
 use std::panic::catch_unwind;
 use std::path::Path;
 use std::process::Command;
@@ -20,6 +21,8 @@ use self::raft::Variant;
 use self::state_machine::Server;
 
 const SEEDS: u64 = 20;
+/// Real servers are slow, so they get only the first seed that has all stages.
+const REAL_SEEDS: Range<u64> = 3..4;
 const PARTITIONS: &[FaultClass] = &[FaultClass::Partition];
 
 /// Each bug, and the change that plants it in the Python Raft of the examples.
@@ -35,12 +38,12 @@ const BUGS: [(Variant, [&str; 2]); 3] = [
     (Variant::EndlessElections, ["\"follower\", leader\n        self.reset_election_timer()", "\"follower\", leader"]),
 ];
 
-fn first_failure<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> Option<Failure> {
-    (0..seeds).find_map(|seed| sim::run_seed(scenario, seed).expect("the plan is valid").failure)
+fn first_failure<S: Subject>(scenario: &Scenario<S>, mut seeds: Range<u64>) -> Option<Failure> {
+    seeds.find_map(|seed| sim::run_seed(scenario, seed).expect("the plan is valid").failure)
 }
 
 fn failure_of_test(test: &Test, seeds: u64) -> Option<String> {
-    first_failure(&test.scenario("hosts"), seeds).map(|failure| failure.signature)
+    first_failure(&test.scenario("hosts"), 0..seeds).map(|failure| failure.signature)
 }
 
 fn real_servers(variant: Variant, [old, new]: [&str; 2]) -> Scenario<sim_exec::Server> {
@@ -59,9 +62,9 @@ fn real_servers(variant: Variant, [old, new]: [&str; 2]) -> Scenario<sim_exec::S
 fn each_bug_fails_liveness_behind_each_interface() {
     for (variant, change) in BUGS {
         let failures = [
-            ("sim::raft", first_failure(&state_machine::scenario(variant), SEEDS)),
-            ("Test", first_failure(&service::test(variant, PARTITIONS).all_voters(true).scenario("hosts"), SEEDS)),
-            ("real servers", first_failure(&real_servers(variant, change), SEEDS)),
+            ("sim::raft", first_failure(&state_machine::scenario(variant), 0..SEEDS)),
+            ("Test", first_failure(&service::test(variant, PARTITIONS).all_voters(true).scenario("hosts"), 0..SEEDS)),
+            ("real servers", first_failure(&real_servers(variant, change), REAL_SEEDS)),
         ];
         for (interface, failure) in failures {
             let checker = failure.as_ref().map(|failure| failure.checker.as_str());
@@ -72,49 +75,59 @@ fn each_bug_fails_liveness_behind_each_interface() {
 
 #[test]
 fn the_correct_raft_passes_behind_each_interface() {
-    assert_eq!(first_failure(&state_machine::scenario(Variant::Correct), SEEDS), None);
+    assert_eq!(first_failure(&state_machine::scenario(Variant::Correct), 0..SEEDS), None);
     assert_eq!(failure_of_test(&service::test(Variant::Correct, PARTITIONS).all_voters(true), SEEDS), None);
-    assert_eq!(first_failure(&real_servers(Variant::Correct, ["", ""]), 2), None);
+    assert_eq!(first_failure(&real_servers(Variant::Correct, ["", ""]), REAL_SEEDS), None);
 }
 
 #[test]
 fn a_stall_fails_only_if_all_servers_are_declared_to_be_voters() {
     let test = service::test(Variant::NoFailover, PARTITIONS);
-    assert_eq!([failure_of_test(&test, 2), failure_of_test(&test.clone().all_voters(false), 2)], [None, None]);
-    assert!(failure_of_test(&test.all_voters(true), 2).is_some_and(|it| it.contains("the loss of a minority")));
+    assert_eq!([failure_of_test(&test, 1), failure_of_test(&test.clone().all_voters(false), 1)], [None, None]);
+    assert!(failure_of_test(&test.all_voters(true), 1).is_some_and(|it| it.contains("the loss of a minority")));
 }
 
 #[test]
 fn no_server_is_stopped_if_hosts_are_spared_or_no_fault_is_an_outage() {
     let spared = service::test(Variant::AllAcks, PARTITIONS).spare_majority("raft");
     for test in [spared, service::test(Variant::AllAcks, &[FaultClass::Loss])] {
-        assert_eq!(failure_of_test(&test.all_voters(true), 2), None);
+        assert_eq!(failure_of_test(&test.all_voters(true), 1), None);
     }
 }
 
 #[test]
 fn a_handover_is_no_instability_if_the_leader_states_it() {
-    let failure = |says_so| failure_of_test(&service::test(Variant::TakesTurns(says_so), &[]).all_voters(true), 2);
+    let failure = |says_so| failure_of_test(&service::test(Variant::TakesTurns(says_so), &[]).all_voters(true), 1);
     assert_eq!([failure(true), failure(false)], [None, Some("liveness: after the faults, no leader lasts".to_owned())]);
 }
 
 #[test]
 fn the_checks_after_a_run_come_before_the_failover() {
     let test = service::test(Variant::NoFailover, PARTITIONS).all_voters(true).after(|| Err("it is called".into()));
-    let run = sim::run_seed(&test.scenario("hosts"), 1).expect("the plan is valid");
+    let run = sim::run_seed(&test.scenario("hosts"), 0).expect("the plan is valid");
     assert!(run.failure.is_some_and(|failure| failure.detail.contains("it is called")));
+}
+
+#[test]
+fn a_condition_is_not_called_while_a_server_is_stopped() {
+    let all_answer = async || {
+        assert!(service::do_all_answer().await, "a server is gone");
+        Ok(())
+    };
+    let test = service::test(Variant::Correct, PARTITIONS).eventually("all-answer", all_answer);
+    assert_eq!(failure_of_test(&test.all_voters(true), 5), None);
 }
 
 /// So does the plan in a tape from before that stage.
 #[test]
 fn a_plan_that_does_not_ask_for_the_failover_has_none() {
     let scenario = service::test(Variant::NoFailover, PARTITIONS).all_voters(true).scenario("hosts");
-    let mut plan = scenario.plan(1);
+    let mut plan = scenario.plan(0);
     plan.heal.iter_mut().for_each(|heal| heal.outside = vec![Outside::Recovered]);
     fn run<S: Subject>(_: &Scenario<S>, plan: &Plan<S::Settings>) -> Option<Failure> {
-        sim::run_plan::<S>(plan, 1).expect("the plan is valid").failure
+        sim::run_plan::<S>(plan, 0).expect("the plan is valid").failure
     }
-    assert!(run(&scenario, &plan).is_none() && run(&scenario, &scenario.plan(1)).is_some());
+    assert!(run(&scenario, &plan).is_none() && run(&scenario, &scenario.plan(0)).is_some());
 }
 
 #[test]

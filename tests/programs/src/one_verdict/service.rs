@@ -81,3 +81,16 @@ async fn call(server: &Cell<u8>, key: &str, value: Option<&str>) -> io::Result<O
     server.set((to + 1) % SERVERS);
     Err(io::Error::other("no leader has answered"))
 }
+
+/// True if each server replies to a read, if only with a refusal.
+pub(super) async fn do_all_answer() -> bool {
+    let request = serde_json::to_vec(&Packet::Request(Command { key: 0, value: None })).expect("it is plain data");
+    for id in 0..SERVERS {
+        let socket = UdpSocket::bind("0.0.0.0:0").await.expect("a port is free");
+        socket.send_to(&request, address(id)).await.expect("the host is known");
+        if timeout(10 * TIMEOUTS.1, socket.recv(&mut [0; 200])).await.is_err() {
+            return false;
+        }
+    }
+    true
+}

@@ -7,7 +7,7 @@ use crate::schedule::OutsideState;
 use crate::subject::AnyAdapter;
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, ResponseKind};
-use crate::world::{Checked, Observer, Simulator};
+use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
 /// In this many of a million runs, the leader is among the servers that stop.
 const LEADER_PPM: u32 = 800_000;
@@ -104,9 +104,10 @@ impl<O: Observer> Simulator<O> {
         ];
         let obstacle = obstacles.iter().find_map(|(is_there, why)| is_there.then_some(*why));
         self.why_voters_are_unknown().or(obstacle).map_or(Ok(()), Err)?;
-        let (leader, _) = self.leadership().ok_or("no server has stated that it leads")?;
         // A host without facts may be no server of the Raft.
-        let mut followers: Vec<NodeId> = self.stating_servers().without(leader).iter().collect();
+        let (stating, leader) = (self.stating_servers(), self.leadership().map(|(leader, _)| leader));
+        let leader = leader.or(stating.first()).ok_or("no server has stated a fact")?;
+        let mut followers: Vec<NodeId> = stating.without(leader).iter().collect();
         let mut choice = self.stream_for(Draw::Failover);
         let size = choice.within((1, (followers.len() as u64 / 2).max(1))) as usize;
         let has_leader = choice.chance_ppm(LEADER_PPM) || followers.is_empty();
@@ -120,6 +121,9 @@ impl<O: Observer> Simulator<O> {
     fn stop_for_good(&mut self, adapter: &mut dyn AnyAdapter, state: OutsideState) -> Checked {
         // Summaries count this as a stage. Its class of faults may not be among those of the run.
         let counts = self.counts;
+        // The user's conditions have passed, and may expect all servers.
+        let conditions = self.cluster.schedule.settings.layout().map_or(HostSet::NONE, |layout| layout.conditions);
+        conditions.iter().for_each(|node| self.pause(node, FOR_GOOD));
         let result = self.recovery.stopped.iter().try_for_each(|node| self.break_for_good(adapter, node, state));
         self.counts = counts;
         if self.exposes_raft() {

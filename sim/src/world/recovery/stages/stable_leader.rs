@@ -73,7 +73,7 @@ impl<O: Observer> Stage<O> for StableLeader {
             return Poll::Waiting;
         }
         self.changes += 1;
-        if !is_late {
+        if !is_late || self.changes == 1 {
             // A slow message or sync must not explain the next change.
             sim.speed_up();
             return Poll::WakeAt(sim.end_of_stable_time());

@@ -22,7 +22,7 @@ mod lines;
 
 use self::commits::Commits;
 use self::lines::Lines;
-use crate::base::{NodeId, PerHost};
+use crate::base::{Fingerprint, NodeId, PerHost};
 use crate::context::RunContext;
 use crate::findings::Finding;
 use crate::raft_facts::{Fact, Kind};
@@ -75,8 +75,8 @@ struct ServerWork {
 /// A fact, and how often in a row it has come.
 #[derive(Clone, Debug, Default)]
 struct Repeats {
-    /// Its index and its term.
-    entry: (Option<u64>, Option<u64>),
+    /// Its index, its term, and a hash of its group.
+    entry: [Option<u64>; 3],
     count: u64,
     /// The line, from its second time on.
     line: String,
@@ -113,7 +113,8 @@ impl Work {
         let place = [Kind::Snapshot, Kind::Appended, Kind::Applied].iter().position(|kind| *kind == fact.kind);
         let Some((work, place)) = self.servers.as_mut().zip(place) else { return };
         let repeats = &mut work.repeats[node][place];
-        let is_same = std::mem::replace(&mut repeats.entry, (fact.index, fact.term)) == repeats.entry;
+        let entry = [fact.index, fact.term, fact.group.as_ref().map(Fingerprint::of)];
+        let is_same = std::mem::replace(&mut repeats.entry, entry) == entry;
         repeats.count = if is_same { repeats.count + 1 } else { 1 };
         if repeats.count == 2 {
             repeats.line = format!("{node}: {line}");
