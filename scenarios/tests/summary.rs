@@ -83,8 +83,10 @@ fn list_defines_each_counter_of_a_verbose_summary() {
     }
     let defined = [all("faults"), all("counters"), all("features"), all("marks")].concat();
     let text = printed("summary-verbose", "raft-sim fuzz --count 3 --verbose");
-    let counts =
-        text.lines().skip_while(|line| !line.starts_with("  faults")).take_while(|line| !line.contains("hash"));
+    let counts = text
+        .lines()
+        .skip_while(|line| !line.starts_with("  faults"))
+        .take_while(|line| !line.starts_with("  recovery") && !line.contains("hash"));
     let names = counts.flat_map(|line| line[14..].split_whitespace().step_by(2));
     let labels = ["events", "elections", "commits", "recoveries", "histories", "states"];
     let names: Vec<&str> = names.chain(labels).chain(FIGURE_3).collect();

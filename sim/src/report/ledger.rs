@@ -118,8 +118,8 @@ impl<'a> Ledger<'a> {
 }
 
 fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool, all: &mut Conclusion) {
-    const NOT_ASKED: &str =
-        "servers state facts of Raft. With raft = \"facts\" in the file, faults aim at their leader";
+    const NOT_ASKED: &str = "servers state facts of Raft. With raft = { all_voters = true } in the file, faults aim at \
+        their leader, and the others must fail over";
     const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested";
     let settings = scenario.plan(0).settings;
     let SubjectInfo { options, platform, .. } = *settings.subject;

@@ -216,6 +216,9 @@ fn faults(records: &[Record], events: &[u64]) -> Vec<Row> {
         rows.push(Row { text: if is_lull(record) { says.clone() } else { format!("FAULT {says}") }, ..row });
         rows.extend(end.map(|end| Row::at(end, Kind::Fault, format!("ENDS {what}"))));
     }
+    let failover = records.iter().rfind(|record| !record.details.stopped.is_empty());
+    let stops = |record: &Record| format!("THE FAILOVER stops {:?} for good", record.details.stopped);
+    rows.extend(failover.map(|record| Row::at(record, Kind::Fault, stops(record))));
     let healed = records.iter().find(|record| is_any_open && matches!(record.what, What::Heals));
     rows.extend(healed.map(|record| Row::at(record, Kind::Fault, "ENDS every fault that is left".to_owned())));
     sort_by_key(&mut rows, |row| row.event);

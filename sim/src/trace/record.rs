@@ -82,6 +82,8 @@ pub(crate) struct Details {
     pub(crate) is_only_operation: bool,
     /// True if the event is the order of a script.
     pub(crate) is_by_script: bool,
+    /// The servers that the failover stops in this event.
+    pub(crate) stopped: HostSet,
     /// True if a fault has taken effect inside a node, as a fault point does that returns true.
     pub(crate) has_inner_fault: bool,
     /// The node and its system call, if faults have waited for that call.

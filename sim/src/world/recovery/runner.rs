@@ -172,7 +172,11 @@ impl<O: Observer> Simulator<O> {
 
     /// The warning of a run in which a stage has stalled that the user has not declared it for.
     pub(crate) fn advice_on_stall(&self, seed: u64) -> Option<Advice> {
-        let finding = self.recovery.runner.warning.as_ref()?;
+        // The cluster may well have recovered.
+        let finding = match self.recovery.runner.warning.as_deref()? {
+            Finding::NotConverged { problem, .. } => problem,
+            finding => finding,
+        };
         Some(Advice::of(finding, seed).with_remedy(self.how_to_declare_voters()))
     }
 

@@ -29,6 +29,8 @@ pub(super) struct Stated {
     stating: HostSet,
     /// The latest term whose leader has stated that it hands over.
     handed_over: Option<u64>,
+    /// The latest term that had a leader, and that leader.
+    latest_leader: Option<(u64, NodeId)>,
 }
 
 #[derive(Clone, Debug)]
@@ -74,7 +76,15 @@ impl Stated {
             };
             let servers = PerHost::from_fn(schedule.nodes, |_| server.clone());
             let (checker, indexes, stating) = Default::default();
-            Box::new(Self { checker, servers, first_group: None, indexes, stating, handed_over: None })
+            Box::new(Self {
+                checker,
+                servers,
+                first_group: None,
+                indexes,
+                stating,
+                handed_over: None,
+                latest_leader: None,
+            })
         })
     }
 }
@@ -129,6 +139,7 @@ impl<O: Observer> Simulator<O> {
             _ => {}
         }
         let (leads, commits) = (server.leads, server.commit_index > committed);
+        stated.latest_leader = stated.latest_leader.max(leads.map(|term| (term, node)));
         if self.trace.is_recording() {
             server.lane.learn_name(fact);
             let is_candidate = |other: &NodeId| stated.servers[*other].lane.gets_vote(*other, fact);
@@ -167,6 +178,11 @@ impl<O: Observer> Simulator<O> {
         let servers = &self.stated.as_ref()?.servers;
         let up = self.cluster.all().iter().filter(|node| self.hosts[*node].downed_by.is_none());
         up.filter_map(|node| Some((node, servers[node].leads?))).max_by_key(|(_, term)| *term)
+    }
+
+    /// The same, or else the last server that has led.
+    pub(super) fn latest_stated_leadership(&self) -> Option<(NodeId, u64)> {
+        self.stated_leadership().or(self.stated.as_ref()?.latest_leader.map(|(term, leader)| (leader, term)))
     }
 
     pub(super) fn stated_leader(&self) -> Option<NodeId> {

@@ -102,6 +102,12 @@ fn a_handover_is_no_instability_if_the_leader_states_it() {
 }
 
 #[test]
+fn a_leader_that_steps_down_needs_a_successor() {
+    let failure = failure_of_test(&service::test(Variant::Abdicates, &[]).all_voters(true), 1);
+    assert_eq!(failure.as_deref(), Some("liveness: after the faults, no leader lasts"));
+}
+
+#[test]
 fn the_checks_after_a_run_come_before_the_failover() {
     let test = service::test(Variant::NoFailover, PARTITIONS).all_voters(true).after(|| Err("it is called".into()));
     let run = sim::run_seed(&test.scenario("hosts"), 0).expect("the plan is valid");

@@ -21,6 +21,8 @@ pub(super) enum Variant {
     AllAcks,
     /// Heartbeats do not reset the election timer.
     EndlessElections,
+    /// A leader that has had no request for a while steps down, and nobody campaigns once there has been a leader.
+    Abdicates,
     /// Heartbeats depend on a counter that all runs share.
     GlobalState,
     /// Correct: each leader hands over after a few timeouts, and states that if the field is true.
@@ -68,6 +70,7 @@ pub(super) struct Raft<Client> {
     pub(super) now: Duration,
     pub(super) timeout: Duration,
     elected: Duration,
+    proposed: Duration,
     /// For a candidate, its voters. For a leader, the last index that each server has accepted.
     matched: BTreeMap<u8, u64>,
     next: BTreeMap<u8, u64>,
@@ -94,6 +97,7 @@ impl<Client> Raft<Client> {
             now,
             timeout,
             elected,
+            proposed: Duration::ZERO,
             matched,
             next,
             clients,
@@ -127,8 +131,12 @@ impl<Client> Raft<Client> {
                 self.replicate();
                 self.send((self.id + 1) % SERVERS, Message::TimeoutNow);
             }
+            (Role::Leader, Variant::Abdicates) if self.now > self.proposed + 8 * TIMEOUTS.1 => {
+                info!("raft-fact: follower term={} :end", self.state.term);
+                self.role = Role::Follower;
+            }
             (Role::Leader, _) => self.replicate(),
-            (_, Variant::NoFailover) if self.leader.is_some() => self.reset_timer(),
+            (_, Variant::NoFailover | Variant::Abdicates) if self.leader.is_some() => self.reset_timer(),
             _ => self.campaign(),
         }
     }
@@ -144,6 +152,7 @@ impl<Client> Raft<Client> {
 
     /// Only for a leader.
     pub(super) fn propose(&mut self, command: Option<Command>, client: Option<Client>) {
+        self.proposed = self.now;
         self.state.log.push((self.state.term, command));
         self.clients.extend(client.map(|client| (self.state.log.len() as u64, client)));
         self.replicate();

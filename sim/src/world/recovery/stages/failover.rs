@@ -1,9 +1,10 @@
 //! The last stage stops the leader, or another minority, for good. The other servers must then serve a write.
 
 use super::settle::Settle;
+use super::stable_leader::{NO_LEADER, OTHER_SEEDS};
 use crate::base::{HostSet, NodeId};
 use crate::findings::Finding;
-use crate::schedule::OutsideState;
+use crate::schedule::{AskedStages, OutsideState};
 use crate::subject::AnyAdapter;
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, ResponseKind};
@@ -20,9 +21,12 @@ struct Failover {
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
     if !sim.recovery.plan.asks_for.failover {
-        // Both are drawn for the same runs.
-        let lacks_outage = sim.recovery.plan.asks_for.stable_leader && sim.states_raft();
-        return if lacks_outage { Poll::LeftOut("the fault classes have no outage") } else { Poll::NotDue };
+        return match sim.recovery.plan.asks_for {
+            AskedStages { following: true, stable_leader, .. } if sim.states_raft() => {
+                Poll::LeftOut(if stable_leader { "the fault classes have no outage" } else { OTHER_SEEDS })
+            }
+            _ => Poll::NotDue,
+        };
     }
     let minority = match sim.settled_leader() {
         Some((leader, _)) => sim.spare_leader(adapter, leader),
@@ -38,7 +42,9 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     if !sim.exposes_raft() {
         sim.assume_all_servers_vote();
     }
-    sim.in_turning_point(&format!("FAILOVER: {stopped:?} stop for good"), |sim| sim.stop_for_good(adapter, state));
+    sim.in_turning_point(&format!("FAILOVER, which stops {stopped:?} for good"), |sim| {
+        sim.stop_for_good(adapter, state)
+    });
     sim.add_writer(false);
     sim.start_writer();
     sim.schedule_next_write();
@@ -63,8 +69,8 @@ impl<O: Observer> Stage<O> for Failover {
 
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         let leader = match sim.leadership() {
-            Some((leader, term)) => format!("{leader} has stated that it leads term {term}"),
-            None => "No working server has stated that it leads".to_owned(),
+            Some((leader, term)) => format!("By its facts, {leader} leads term {term}"),
+            None => "By their facts, none of them leads now".to_owned(),
         };
         sim.fail_to_fail_over(&format!(". {leader}.{}", sim.stall_in_words(adapter, HostSet::NONE)))
     }
@@ -104,10 +110,9 @@ impl<O: Observer> Simulator<O> {
         ];
         let obstacle = obstacles.iter().find_map(|(is_there, why)| is_there.then_some(*why));
         self.why_voters_are_unknown().or(obstacle).map_or(Ok(()), Err)?;
+        let (leader, _) = self.latest_stated_leadership().ok_or(NO_LEADER)?;
         // A host without facts may be no server of the Raft.
-        let (stating, leader) = (self.stating_servers(), self.leadership().map(|(leader, _)| leader));
-        let leader = leader.or(stating.first()).ok_or("no server has stated a fact")?;
-        let mut followers: Vec<NodeId> = stating.without(leader).iter().collect();
+        let mut followers: Vec<NodeId> = self.stating_servers().without(leader).iter().collect();
         let mut choice = self.stream_for(Draw::Failover);
         let size = choice.within((1, (followers.len() as u64 / 2).max(1))) as usize;
         let has_leader = choice.chance_ppm(LEADER_PPM) || followers.is_empty();
@@ -120,14 +125,15 @@ impl<O: Observer> Simulator<O> {
 
     fn stop_for_good(&mut self, adapter: &mut dyn AnyAdapter, state: OutsideState) -> Checked {
         // Summaries count this as a stage. Its class of faults may not be among those of the run.
-        let counts = self.counts;
+        let (counts, stopped) = (self.counts, self.recovery.stopped);
+        self.trace.note_details(|details| details.stopped = stopped);
         // The user's conditions have passed, and may expect all servers.
         let conditions = self.cluster.schedule.settings.layout().map_or(HostSet::NONE, |layout| layout.conditions);
         conditions.iter().for_each(|node| self.pause(node, FOR_GOOD));
-        let result = self.recovery.stopped.iter().try_for_each(|node| self.break_for_good(adapter, node, state));
+        let result = stopped.iter().try_for_each(|node| self.break_for_good(adapter, node, state));
         self.counts = counts;
         if self.exposes_raft() {
-            self.shrink_quorum_to(self.recovery.quorum.members.difference(self.recovery.stopped.narrow()));
+            self.shrink_quorum_to(self.recovery.quorum.members.difference(stopped.narrow()));
         }
         result
     }

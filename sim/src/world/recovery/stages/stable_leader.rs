@@ -17,6 +17,10 @@ use crate::world::{Observer, Simulator};
 /// How long the leader must last, in longest timeouts.
 pub(in crate::world::recovery) const STABLE_FOR: u64 = 10;
 
+/// Reasons for which this stage and the failover are left out.
+pub(super) const NO_LEADER: &str = "no server has stated a fact `leader`";
+pub(super) const OTHER_SEEDS: &str = "only every fourth seed has it";
+
 #[derive(Clone, Debug)]
 struct StableLeader {
     leadership: Leadership,
@@ -24,6 +28,8 @@ struct StableLeader {
     duties: Option<Duties>,
     /// How many leaders have not lasted.
     changes: u64,
+    /// True if its time was over, and by the facts nobody led.
+    is_vacant: bool,
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
@@ -33,10 +39,14 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
         sim.trace.turning_point(|| format!("SETTLED {leader} leads t{term}"));
         sim.stop_writer();
         let duties = Some(Duties::begin(sim, adapter, leader, write));
-        return Poll::begins(StableLeader { leadership, duties, changes: 0 }, sim.end_of_stable_time());
+        return Poll::begins(
+            StableLeader { leadership, duties, changes: 0, is_vacant: false },
+            sim.end_of_stable_time(),
+        );
     }
-    if !sim.recovery.plan.asks_for.stable_leader || !sim.states_raft() {
-        return Poll::NotDue;
+    let asked = sim.recovery.plan.asks_for;
+    if !sim.states_raft() || !asked.stable_leader {
+        return if sim.states_raft() && asked.following { Poll::LeftOut(OTHER_SEEDS) } else { Poll::NotDue };
     }
     if let Some(why) = sim.why_voters_are_unknown() {
         return Poll::LeftOut(why);
@@ -45,13 +55,11 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     if !is_timely(&schedule.network, &schedule.disk, sim.recovery.plan.election_timeout_ns) {
         sim.speed_up();
     }
-    let Some(leadership @ (leader, term)) = sim.leadership() else {
-        return Poll::LeftOut("no server has stated that it leads");
-    };
+    let Some(leadership) = sim.latest_stated_leadership() else { return Poll::LeftOut(NO_LEADER) };
     sim.assume_all_servers_vote();
     sim.note_progress();
-    sim.in_turning_point(&format!("RECOVERED: {leader} leads t{term}, and a leader must last"), |_| Ok(()));
-    Poll::begins(StableLeader { leadership, duties: None, changes: 0 }, sim.end_of_stable_time())
+    sim.in_turning_point("RECOVERED: now a leader must last", |_| Ok(()));
+    Poll::begins(StableLeader { leadership, duties: None, changes: 0, is_vacant: false }, sim.end_of_stable_time())
 }
 
 impl<O: Observer> Stage<O> for StableLeader {
@@ -69,8 +77,9 @@ impl<O: Observer> Stage<O> for StableLeader {
             return Poll::begins(Settle::default(), sim.recovery_deadline_ns());
         }
         self.leadership = sim.leadership().unwrap_or(self.leadership);
+        let was_vacant = std::mem::take(&mut self.is_vacant);
         if sim.has_stated_handover(term) {
-            return Poll::Waiting;
+            return if was_vacant { Poll::Done } else { Poll::Waiting };
         }
         self.changes += 1;
         if !is_late || self.changes == 1 {
@@ -100,7 +109,7 @@ impl<O: Observer> Stage<O> for StableLeader {
     }
 
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-        let Some(duties) = &mut self.duties else { return Poll::Done };
+        let Some(duties) = &mut self.duties else { return self.end_by_facts(sim, adapter) };
         match duties.check(sim, adapter) {
             Ok(true) => Poll::Done,
             Ok(false) => Poll::WakeAt(sim.cluster.now_ns + sim.timeout_ns().max(1)),
@@ -109,6 +118,28 @@ impl<O: Observer> Stage<O> for StableLeader {
                 None => sim.fail_to_settle(adapter, *problem),
             },
         }
+    }
+}
+
+impl StableLeader {
+    /// No later leader has come. If this one has stepped down, the cluster must elect another, and gets writes for that.
+    fn end_by_facts<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+        if sim.leadership().is_some() || !sim.has_clients() {
+            return Poll::Done;
+        }
+        if std::mem::replace(&mut self.is_vacant, true) {
+            let ((leader, term), bound) = (self.leadership, sim.bound_in_words());
+            let stall = sim.stall_in_words(adapter, HostSet::NONE);
+            let more = format!("\n{leader} no longer leads term {term}, and none has followed it in {bound}.{stall}");
+            return Poll::Failed(Finding::NoStableLeader { more }.boxed());
+        }
+        if self.changes == 0 {
+            sim.note_progress();
+        }
+        sim.add_writer(false);
+        sim.start_writer();
+        sim.schedule_next_write();
+        Poll::WakeAt(sim.recovery_deadline_ns().max(sim.end_of_stable_time()))
     }
 }
 
