@@ -152,6 +152,7 @@ fn the_seeds_of_a_story_fail_if_their_runs_differ() {
 }
 
 fn check_cases(plans: impl Strategy<Value = Plan<Variant>>) {
+    let plans = plans.prop_filter("the Raft has three servers", |plan| plan.nodes == raft::SERVERS);
     let check = |(plan, seed)| check_plan::<Node<Server>>(&plan, seed);
     TestRunner::new(config(20)).run(&(plans, any::<u64>()), check).expect("the Raft is correct");
 }
