@@ -210,7 +210,7 @@ fn a_stall_that_only_skipped_busy_waits_cause_is_no_failure() {
     let Some(project) = project() else { return };
     for (habit, code) in [("poll", 0), ("poll-endless", 3)] {
         describe(&project, habit, LIGHT);
-        fuzz(&project, "--count 1", code);
+        project.run("./raft-sim replay 0 --cluster chatty.toml", code);
     }
 }
 
