@@ -86,11 +86,11 @@ impl StateMachine {
 
     /// Undoes or forgets the last setback, before the log's time advances to `time_ms`.
     pub(super) fn review_setback(&mut self, time_ms: u64) {
-        let Some(Setback { by_ms, until_ms }) = self.setback else { return };
+        let Some(Setback { by_ms, .. }) = self.setback else { return };
         if self.undoes_setback(time_ms) {
             self.set_time(self.now_ms().saturating_add(by_ms).min(time_ms));
             self.setback = None;
-        } else if time_ms >= until_ms {
+        } else if self.forgets_setback(time_ms) {
             REMEMBERED_MS.note_reached();
             self.setback = None;
         }
@@ -102,6 +102,11 @@ impl StateMachine {
         let jump_ms = time_ms.saturating_sub(self.now_ms());
         self.setback
             .is_some_and(|Setback { by_ms, .. }| jump_ms.saturating_add(SLACK_MS) >= by_ms && jump_ms / 2 <= by_ms)
+    }
+
+    /// Whether an entry with this time comes after the time for which the setback is remembered.
+    pub(crate) fn forgets_setback(&self, time_ms: u64) -> bool {
+        self.setback.is_some_and(|Setback { until_ms, .. }| time_ms >= until_ms)
     }
 
     /// When a leader must advance the log's time: for a key that is due, or so that a quiet time does not look like a jump.

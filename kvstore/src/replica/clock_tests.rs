@@ -97,6 +97,19 @@ fn a_single_server_follows_a_clock_that_is_put_right_after_its_start() {
 }
 
 #[test]
+fn a_single_server_keeps_its_keys_if_its_clock_returns_while_an_entry_that_ends_the_setback_is_written() {
+    let mut cluster = Cluster::start(&[0], false);
+    cluster.ask(&format!("SET month 1 PX {}", 30 * DAY));
+    cluster.servers[0].error_ms = -YEAR;
+    cluster.pass_ms(1_000);
+    cluster.now_ms += DAY.unsigned_abs();
+    cluster.submit("DEL other");
+    cluster.servers[0].error_ms = 0;
+    cluster.pass_ms(11_000);
+    assert_eq!(cluster.ask("GET month"), "1");
+}
+
+#[test]
 fn keys_outlive_a_start_with_all_clocks_behind_and_a_snapshot() {
     for count in [1, 3] {
         let mut cluster = with_session(&vec![0; count]);

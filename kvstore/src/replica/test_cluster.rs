@@ -138,17 +138,22 @@ impl Cluster {
         }
     }
 
-    /// Sends a command to the leader, and returns its reply.
-    pub(crate) fn ask(&mut self, line: &str) -> String {
+    /// Gives the leader a command. What it then writes is not durable before the cluster's next step.
+    pub(crate) fn submit(&mut self, line: &str) {
         let mut words = line.split(' ');
         let call = Call::new(words.next().expect("a name").as_bytes(), words.map(Bytes::from).collect());
         let task = Task::Transaction(Transaction::new(Vec::new(), vec![call.expect("a command")]).into());
+        let (leader, mut outputs) = (self.leader(), Vec::new());
+        let clock = self.clock(leader);
+        self.next_request += 1;
+        self.servers[leader].replica.submit(clock, self.next_request, 0, task, &mut outputs);
+        self.flush(leader, outputs);
+    }
+
+    /// Sends a command to the leader, and returns its reply.
+    pub(crate) fn ask(&mut self, line: &str) -> String {
         for _ in 0..100 {
-            let (leader, mut outputs) = (self.leader(), Vec::new());
-            let clock = self.clock(leader);
-            self.next_request += 1;
-            self.servers[leader].replica.submit(clock, self.next_request, 0, task.clone(), &mut outputs);
-            self.flush(leader, outputs);
+            self.submit(line);
             self.settle();
             match self.answer.take() {
                 Some(answer) => return answer,

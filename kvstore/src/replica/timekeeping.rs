@@ -102,7 +102,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 let mut agreement = keeping.clocks.agree(now_ms, (self.raft.id(), own), of_log, self.raft.membership());
                 // The state machine keeps all keys through such a jump, so there is no reason to wait. But entries that it has
                 // not applied yet may replace the setback.
-                if agreement.is_alone && self.has_applied_own_term() && self.machine.undoes_setback(clock.wall_ms) {
+                if agreement.is_alone && self.has_applied_own_term() && self.may_return_to(clock.wall_ms, keeping) {
                     keeping.clocks.confirm(own);
                     agreement.offset = own;
                 }
@@ -128,7 +128,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let is_ahead = stamps - agreed > FAR_MS;
         // With no other clock to confirm it, a jump may be a mistake, and must not end any key.
         let skips =
-            agreement.is_alone && agreed - stamps > FAR_MS && !self.machine.undoes_setback(wall_ms(agreed, now));
+            agreement.is_alone && agreed - stamps > FAR_MS && !self.may_return_to(wall_ms(agreed, now), keeping);
         keeping.stamps = Some((term, if is_ahead || skips { stamps } else { agreed }));
         if !is_ahead && !skips {
             return agreed;
@@ -141,6 +141,12 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let correction = Correction { from_ms: wall_ms(stamps, now), to_ms: wall_ms(agreed, now) };
         self.proposals.push((CORRECTION, correction.encode()));
         stamps.min(agreed)
+    }
+
+    /// Whether a jump to `time_ms` undoes a setback, also after the entries that this leader has stamped so far.
+    fn may_return_to(&self, time_ms: u64, keeping: &Timekeeping) -> bool {
+        let ends_setback = |(_, stamps)| self.machine.forgets_setback(wall_ms(stamps, self.clock.now));
+        self.machine.undoes_setback(time_ms) && !keeping.stamps.is_some_and(ends_setback)
     }
 
     /// Whether the state machine has all entries of earlier leaders.
