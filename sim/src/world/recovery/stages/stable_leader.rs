@@ -122,7 +122,7 @@ impl<O: Observer> Stage<O> for StableLeader {
 }
 
 impl StableLeader {
-    /// No later leader has come. If this one has stepped down, the cluster must elect another, and gets writes for that.
+    /// No later leader has come. If this one has stepped down, the cluster gets writes, and must elect another.
     fn end_by_facts<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         if sim.leadership().is_some() || !sim.has_clients() {
             return Poll::Done;
