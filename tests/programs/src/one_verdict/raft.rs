@@ -77,9 +77,12 @@ pub(super) struct Raft<Client> {
     clients: BTreeMap<u64, Client>,
     /// The host sends these once `state` is durable. That holds for the messages to the server itself too.
     pub(super) outbox: Vec<(u8, (u64, Message))>,
-    /// Each with its command and the value of its key, or `None` if the outcome is unknown.
-    pub(super) replies: Vec<(Client, Option<(Command, Option<u64>)>)>,
+    /// `None` if the outcome is unknown.
+    pub(super) replies: Vec<(Client, Option<Outcome>)>,
 }
+
+/// A command that has been carried out, and the value of its key.
+type Outcome = (Command, Option<u64>);
 
 impl<Client> Raft<Client> {
     pub(super) fn new(variant: Variant, id: u8, state: Durable, deadline: Duration) -> Self {
