@@ -356,7 +356,8 @@ impl Test {
     }
 
     /// Declares whether all hosts of the roles that state facts are voters that the workload can use. With `true`, a
-    /// Raft that cannot fail over fails the test. [`Options::all_voters`] has the details.
+    /// Raft that cannot fail over fails the test, and so does one that states no [facts](Self::raft_facts).
+    /// [`Options::all_voters`] has the details.
     pub fn all_voters(self, are_voters: bool) -> Self {
         Self { all_voters: Some(are_voters), ..self }
     }
@@ -513,7 +514,7 @@ fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     info.workload = test.rules;
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
-    info.options.has_raft_facts |= test.raft_patterns.is_some();
+    info.options.has_raft_facts |= test.raft_patterns.is_some() || test.all_voters == Some(true);
     info.options.all_voters = test.all_voters.or(options.all_voters);
     info.platform =
         if has_scripts || !test.after.is_empty() { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };

@@ -40,6 +40,7 @@ const HASHICORP: Table = &[
     ("candidate", r#"entering candidate state(?:.*?\bterm\\?"?[=:] ?(?<term>\d+))?"#),
     ("candidate", r"entering Candidate state(?: in term (?<term>\d+))?"),
     ("follower", "entering [fF]ollower state"),
+    ("handover", "starting leadership transfer"),
 ];
 
 const LIBRARIES: [(&str, &[Table]); 4] = [

@@ -37,7 +37,7 @@ impl Pattern {
         for (number, name) in regex.capture_names().enumerate() {
             fields.extend(name.map(|name| form.field(name)).transpose()?.map(|field| (field, number)));
         }
-        let may_inherit_term = matches!(form.kind, Kind::Role(_) | Kind::Voted);
+        let may_inherit_term = matches!(form.kind, Kind::Role(_) | Kind::Voted | Kind::Handover);
         let has = |needed: &str| needed == "term" && may_inherit_term || fields.iter().any(|it| it.0 == needed);
         if let Some(field) = form.needed.iter().find(|needed| !has(needed)) {
             return Err(format!("`{}` needs a group (?<{field}>...)", form.name));

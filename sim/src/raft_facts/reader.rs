@@ -133,6 +133,8 @@ impl Reader {
                 fact.is_unproven = role == Role::Leader && asked_with.is_none() && self.patterns.has(Kind::Asks);
                 fact.term = earlier.term.filter(|_| self.has_all_lines).or(fact.term);
             }
+            // Without a term, it means the one that the server leads.
+            Kind::Handover => {}
             _ => fact.check_needed(form)?,
         }
         Ok(fact)

@@ -134,7 +134,7 @@ impl<O: Observer> Simulator<O> {
         server.process = Some(process);
         match fact.kind {
             Kind::Role(role) => server.leads = fact.term.filter(|_| role == Role::Leader),
-            Kind::Handover => stated.handed_over = stated.handed_over.max(fact.term),
+            Kind::Handover => stated.handed_over = stated.handed_over.max(fact.term.or(server.leads)),
             Kind::Committed | Kind::Applied => server.commit_index = committed.max(fact.index.unwrap_or(0)),
             _ => {}
         }

@@ -111,8 +111,9 @@ impl<O: Observer> Simulator<O> {
         let obstacle = obstacles.iter().find_map(|(is_there, why)| is_there.then_some(*why));
         self.why_voters_are_unknown().or(obstacle).map_or(Ok(()), Err)?;
         let (leader, _) = self.latest_stated_leadership().ok_or(NO_LEADER)?;
-        // A host without facts may be no server of the Raft.
-        let mut followers: Vec<NodeId> = self.stating_servers().without(leader).iter().collect();
+        // Without the declaration, a host without facts may be no server of the Raft.
+        let servers = if self.cluster.subject.options.all_voters.is_some() { voters } else { self.stating_servers() };
+        let mut followers: Vec<NodeId> = servers.without(leader).iter().collect();
         let mut choice = self.stream_for(Draw::Failover);
         let size = choice.within((1, (followers.len() as u64 / 2).max(1))) as usize;
         let has_leader = choice.chance_ppm(LEADER_PPM) || followers.is_empty();

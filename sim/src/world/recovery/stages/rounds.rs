@@ -4,10 +4,9 @@
 //! rounds, it gets the rest of its bound. Four failed rounds after that fail the run. If a failed round was slow, the
 //! network and the disks become faster, so that they explain no further timeout.
 //!
-//! | The subject has | A round is | It fails if |
-//! |---|---|---|
-//! | client hosts | a request from each client, up to four at once | any of them ends in an error |
-//! | none | one kind of request, to the node that has served last and then to the others | no node carries it out, unless all redirect it |
+//! - With client hosts, a round is a request from each client, up to four at once. It fails if any ends in an error.
+//! - Without them, a round is one kind of request, to the node that has served last and then to the others. It fails if
+//!   no node carries it out, unless all redirect it.
 
 use std::fmt::Write;
 
