@@ -1,10 +1,11 @@
 //! What a script can assert.
 
+use super::script::Asked;
 use super::steps::names;
 use super::{Request, Script};
 use crate::base::{HostSet, MAX_NODES, NodeId};
 use crate::linearizability::{Outcome, Verb};
-use crate::subject::Role;
+use crate::subject::{LogEntry, Role};
 
 const NAMES: [&str; MAX_NODES] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 
@@ -84,20 +85,22 @@ impl Script<'_> {
     #[must_use]
     #[track_caller]
     pub fn holds(&self, server: &str, request: Request) -> bool {
-        self.has_entry(self.node(server), request)
+        self.find_in(&self.world.cluster().view.nodes[self.node(server)].log, request).is_some()
     }
 
-    /// The index at which the server that was asked has appended the entry of `request`, if it has.
+    /// The index at which the server that was asked has appended the entry of `request`, if it has. For a relayed
+    /// proposal, that is its index in the committed log, or else in any log.
     #[must_use]
     pub fn index(&self, request: Request) -> Option<u64> {
-        self.requests[request.0].entry.map(|(index, _)| index)
+        let (cluster, own) = (self.world.cluster(), self.requests[request.0].entry.map(|(index, _)| index));
+        own.or_else(|| self.find_in(cluster.view.committed.log(), request))
+            .or_else(|| cluster.all().iter().find_map(|node| self.find_in(&cluster.view.nodes[node].log, request)))
     }
 
     /// True if any server has ever committed the entry of `request`.
     #[must_use]
     pub fn is_committed(&self, request: Request) -> bool {
-        let committed = &self.world.cluster().view.committed;
-        self.requests[request.0].entry.is_some_and(|(index, entry)| committed.at(index) == Some(entry))
+        self.find_in(self.world.cluster().view.committed.log(), request).is_some()
     }
 
     /// The answer to a proposal or a read. `None` while the client does not know what has become of it.
@@ -122,6 +125,17 @@ impl Script<'_> {
         self.is_running(node) && self.world.cluster().seen(node).role == Role::Leader
     }
 
+    /// The index of the entry of `request` in `log`. Any leader may have appended a command, since it can be relayed.
+    fn find_in(&self, log: &[LogEntry], request: Request) -> Option<u64> {
+        let Asked { command, entry, .. } = self.requests[request.0];
+        let own = entry.filter(|(index, entry)| log.get(*index as usize - 1) == Some(entry)).map(|(index, _)| index);
+        own.or_else(|| {
+            let (.., digest) = command?;
+            (1..).zip(log).find(|(_, entry)| entry.digest == digest).map(|(index, _)| index)
+        })
+    }
+
+    /// True if `node` has the entry that the server which was asked has appended.
     pub(super) fn has_entry(&self, node: NodeId, request: Request) -> bool {
         let log = &self.world.cluster().view.nodes[node].log;
         self.requests[request.0].entry.is_some_and(|(index, entry)| log.get(index as usize - 1) == Some(&entry))

@@ -28,7 +28,8 @@ impl Script<'_> {
     }
 
     /// It runs until a leader has brought all its members up to date, except those that are down or cut off from it.
-    /// They must be a quorum. Returns that leader.
+    /// They must be a quorum. The leader has then committed its log, unless a disk is stalled or the last entry is of an
+    /// earlier term. Returns that leader.
     #[track_caller]
     pub fn settle(&mut self) -> &'static str {
         self.begin("settle".to_owned());
@@ -43,7 +44,12 @@ impl Script<'_> {
                 };
                 let there: HostSet = members.members().iter().filter(is_there).collect();
                 let has_mail = script.hand.mail.iter().any(|parcel| !parcel.is_held && parcel.sent_ns <= began_ns);
+                let seen = cluster.seen(leader);
+                let may_commit = cluster.view.last_position(leader).0 == seen.term_and_vote.term
+                    && !script.stalled.contains(leader)
+                    && members.is_quorum(there.difference(script.stalled).narrow());
                 !has_mail
+                    && !(may_commit && seen.commit_index < seen.last_index)
                     && members.is_quorum(there.narrow())
                     && there.iter().all(|node| script.has_caught_up(node, leader))
             })

@@ -82,6 +82,7 @@ const CLASSICS: &[Classic] = classics! {
     replication::leader_before_its_write, 3 of 3, [], "dissertation §10.2.1";
     reads::stale_leader_reads, 3 of 3, [], "paper §8; etcd#741";
     reads::new_leader_reads, 3 of 3, [], "paper §8";
+    reads::late_reply_and_a_read, 3 of 3, [], "dissertation §6.4";
     snapshots::snapshot_over_a_conflicting_log, 3 of 3, [Snapshots, SmallKnobs], "paper, Figure 13";
     snapshots::late_snapshot, 3 of 3, [Snapshots, SmallKnobs], "paper §7";
     snapshots::lost_snapshot, 3 of 3, [Snapshots, SmallKnobs], "dissertation §5.1";
