@@ -90,7 +90,11 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if let Some(why) = checkers.without_progress.take() {
         println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
     }
-    println!("{name}: {}{}{unsupported}{UNCONTROLLED}", checkers.summary(true), stages_of(&report));
+    let untried = match scenario.source.untried.join(", ") {
+        all if all.is_empty() => all,
+        all => format!("\nNot tried: {all}."),
+    };
+    println!("{name}: {}{}{untried}{unsupported}{UNCONTROLLED}", checkers.summary(true), stages_of(&report));
     Ok(report)
 }
 

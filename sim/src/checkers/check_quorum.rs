@@ -2,7 +2,7 @@
 //! can then turn to a leader that has been elected since, or will be.
 //!
 //! This is judged whenever the leader handles a deadline, by the messages that were delivered to it and by its own
-//! clock. What the leader itself counts as a sign of life makes no difference. No other checker notices a leader that
+//! timers. What the leader itself counts as a sign of life makes no difference. No other checker notices a leader that
 //! goes on for ever, since that violates no other property of Raft.
 
 use std::hash::{Hash, Hasher};
@@ -119,8 +119,13 @@ impl Observer for Checker {
 
     #[inline]
     fn delivered(&mut self, cluster: &Cluster, envelope: &Envelope) {
+        self.taken_up(cluster, envelope.from, envelope.to);
+    }
+
+    #[inline]
+    fn taken_up(&mut self, cluster: &Cluster, from: NodeId, node: NodeId) {
         if let Some(contacts) = &mut self.contacts {
-            contacts.heard(envelope.to, envelope.from, cluster.now_ns);
+            contacts.heard(node, from, cluster.moment(node));
         }
     }
 
@@ -131,9 +136,10 @@ impl Observer for Checker {
             return Ok(());
         }
         let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
-        let Some(silent_since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns) else { return Ok(()) };
-        let silent_since_ns = cluster.clocks[node].world_ns(silent_since_ns);
-        let membership = (cluster.view.nodes[node].configuration, cluster.membership_of(node));
-        contacts.check_goes_on(node, seen.term_and_vote.term, membership, silent_since_ns, cluster.now_ns)
+        let Some(silent_since_ns) = cluster.moment_before(node, check_quorum_ns) else { return Ok(()) };
+        // A leader may use one timer for this and for the end of a transfer, so each transfer starts the time anew.
+        let changes = cluster.view.nodes[node].configuration + cluster.view.asked_transfers.len() as u64;
+        let membership = (changes, cluster.membership_of(node));
+        contacts.check_goes_on(node, seen.term_and_vote.term, membership, silent_since_ns, cluster.moment(node))
     }
 }

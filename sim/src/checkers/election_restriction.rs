@@ -84,8 +84,8 @@ impl Observer for Checker {
             return check_votes(node, request.candidate, request.candidacy, request.own_last);
         }
         let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
-        match cluster.view.vote_request.as_ref() {
-            Some(request) if (request.voter, request.candidate, request.candidacy.term) == (node, candidate, term) => {
+        match cluster.vote_request_of(node) {
+            Some(request) if (request.candidate, request.candidacy.term) == (candidate, term) => {
                 check_would_vote(node, candidate, request.candidacy, request.own_last)
             }
             _ => Ok(()),

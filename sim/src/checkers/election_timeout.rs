@@ -2,7 +2,7 @@
 //! (§5.2). If it campaigns earlier, it disturbs a leader that works. If it campaigns later, the cluster has no leader
 //! although it could have one.
 //!
-//! This is judged by the messages that were delivered to the server, by its own clock, and by when it asks to be woken,
+//! This is judged by the messages that were delivered to the server, by its own timers, and by when it asks to be woken,
 //! since only a deadline can make it campaign. The timeout starts anew after the events that Figure 2 names. Two events
 //! are left open there, and after these it may start anew or not: the end of a role, and a vote that is given to the
 //! same candidate once more. A candidate whose own vote is not durable yet has lost no election, and may wait anew too.
@@ -250,8 +250,10 @@ pub(crate) struct Checker {
     handed_over: PerNode<Option<u64>>,
     /// True once a disk has shown a term and vote.
     sees_disks: bool,
-    /// True in a step for a deadline, if the timer of the subject is not exact.
-    is_woken: bool,
+    /// By node: true in a step for a deadline, if the timer of the subject is not exact.
+    is_woken: PerNode<bool>,
+    /// By node: the time of the first tick in its current step.
+    first_tick_ns: PerNode<Option<u64>>,
 }
 
 /// The hash ignores everything: a search has no times to judge by.
@@ -284,18 +286,24 @@ impl Checker {
             Role::Candidate if self.timeouts.timers[node].term == term => self.is_asked_to_campaign(node, term + 1),
             Role::Candidate | Role::Leader => self.is_asked_to_campaign(node, term),
         };
-        self.timeouts.check_turns(node, (role, term), is_asked_to, cluster.local_ns(node))
+        self.timeouts.check_turns(node, (role, term), is_asked_to, cluster.timer_ns(node))?;
+        // A node that catches up on its ticks may have campaigned at the first of them.
+        if let (Some(first_ns), (Since::Campaigned, at_ns)) =
+            (self.first_tick_ns[node], &mut self.timeouts.timers[node].must_wait)
+        {
+            *at_ns = first_ns.min(*at_ns);
+        }
+        Ok(())
     }
 
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
     #[cold]
     fn judge_sleep(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
         self.note_leader(cluster, node);
-        let now_ns = cluster.local_ns(node);
+        let now_ns = cluster.timer_ns(node);
         // `vote_request_handled` is called only after this, so a vote that the node gives in this very step is not
         // recorded yet.
-        let request = cluster.view.vote_request.as_ref().filter(|request| request.voter == node);
-        if request.is_some_and(|request| request.is_granted(cluster.seen(node).term_and_vote)) {
+        if cluster.vote_request_of(node).is_some_and(|request| request.is_granted(cluster.seen(node).term_and_vote)) {
             self.timeouts.may_wait(node, now_ns);
         }
         // A node whose disk has lost a part of the log may have to stop for ever.
@@ -309,13 +317,14 @@ impl Checker {
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
         let node = start.node;
+        (self.is_woken[node], self.first_tick_ns[node]) = (false, None);
         self.sees_disks |= start.disk.state().term_and_vote.is_some();
         // In a run that plays a tape, a node may notice its deadline a little early.
         let widened = |(shortest_ns, longest_ns): (u64, u64)| {
             (shortest_ns.saturating_sub(cluster.early_ns), longest_ns.saturating_add(cluster.early_ns))
         };
         let range_ns = cluster.rules[node].election_timeout_ns.filter(|_| cluster.keeps_time);
-        self.timeouts.started(node, range_ns.map(widened), cluster.local_ns(node));
+        self.timeouts.started(node, range_ns.map(widened), cluster.timer_ns(node));
         Ok(())
     }
 
@@ -326,7 +335,7 @@ impl Observer for Checker {
 
     fn stopped(&mut self, cluster: &Cluster, node: NodeId) {
         // The node will never campaign again. That is no violation of its own, since the run fails because of the stop.
-        self.timeouts.started(node, None, cluster.local_ns(node));
+        self.timeouts.started(node, None, cluster.timer_ns(node));
     }
 
     fn claimed(&mut self, _: &Cluster, _: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
@@ -340,9 +349,9 @@ impl Observer for Checker {
         let (voter, now) = (request.voter, cluster.seen(request.voter).term_and_vote);
         if request.is_granted(now) {
             if request.before == now {
-                self.timeouts.may_wait(voter, cluster.local_ns(voter));
+                self.timeouts.may_wait(voter, cluster.timer_ns(voter));
             } else {
-                self.timeouts.must_wait(voter, Since::Voted, cluster.local_ns(voter));
+                self.timeouts.must_wait(voter, Since::Voted, cluster.timer_ns(voter));
             }
         }
         Ok(())
@@ -358,9 +367,19 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
-        if !cluster.subject.options.has_exact_timer && !std::mem::take(&mut self.is_woken) {
-            self.timeouts.may_wait(node, cluster.local_ns(node));
+    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, mut deadline_ns: Option<u64>) -> Checked {
+        let options = &cluster.subject.options;
+        if !options.has_exact_timer && !std::mem::take(&mut self.is_woken[node]) {
+            self.timeouts.may_wait(node, cluster.timer_ns(node));
+        }
+        // It may not campaign before it knows which members its committed entries have.
+        if options.applies_members && cluster.seen(node).applied_index < cluster.seen(node).commit_index {
+            self.timeouts.may_wait(node, cluster.timer_ns(node));
+        }
+        // However long a node sleeps that counts ticks, only one more tick passes for it.
+        if let Some(tick_ns) = options.tick_ns {
+            self.first_tick_ns[node] = None;
+            deadline_ns = deadline_ns.map(|_| cluster.timer_ns(node).saturating_add(tick_ns));
         }
         if self.timeouts.may_sleep(node, deadline_ns.unwrap_or(u64::MAX)) {
             return Ok(());
@@ -368,14 +387,19 @@ impl Observer for Checker {
         self.judge_sleep(cluster, node, deadline_ns)
     }
 
+    fn ticked(&mut self, cluster: &Cluster, node: NodeId) {
+        self.first_tick_ns[node].get_or_insert(cluster.timer_ns(node));
+        self.woken(cluster, node);
+    }
+
     fn woken(&mut self, cluster: &Cluster, node: NodeId) {
         let seen = cluster.seen(node);
-        self.is_woken = !cluster.subject.options.has_exact_timer;
+        self.is_woken[node] = !cluster.subject.options.has_exact_timer;
         if matches!(seen.role, Role::PreCandidate | Role::Candidate) {
-            self.timeouts.deadline_noticed(node, cluster.rules[node].has_pre_vote, cluster.local_ns(node));
+            self.timeouts.deadline_noticed(node, cluster.rules[node].has_pre_vote, cluster.timer_ns(node));
         }
         if seen.role == Role::Candidate && self.sees_disks && cluster.view.nodes[node].durable != seen.term_and_vote {
-            self.timeouts.may_wait(node, cluster.local_ns(node));
+            self.timeouts.may_wait(node, cluster.timer_ns(node));
         }
     }
 }

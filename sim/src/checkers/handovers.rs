@@ -14,7 +14,7 @@ pub use super::promised::handovers::*;
 use crate::base::{Membership, NodeId};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim};
-use crate::world::{Checked, Cluster, Observer};
+use crate::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "handovers";
 
@@ -72,6 +72,11 @@ pub(crate) struct Checker {
 }
 
 impl Observer for Checker {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
+        self.doubtful.retain(|(sender, ..)| *sender != start.node);
+        Ok(())
+    }
+
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::HandsOver { term, to } = claim
             && check(cluster, node, term, to).is_err()
@@ -82,10 +87,11 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn step_ended(&mut self, cluster: &Cluster, _: NodeId, _: Option<u64>) -> Checked {
+    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, _: Option<u64>) -> Checked {
         if self.doubtful.is_empty() {
             return Ok(());
         }
-        self.doubtful.drain(..).try_for_each(|(node, term, to)| check(cluster, node, term, to))
+        let mut own = self.doubtful.extract_if(.., |(sender, ..)| *sender == node);
+        own.try_for_each(|(node, term, to)| check(cluster, node, term, to))
     }
 }

@@ -67,7 +67,9 @@ impl Observer for Checker {
     #[inline]
     fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let leader = answered.node;
-        if !answered.is_read || !cluster.keeps_time || cluster.seen(leader).role != Role::Leader {
+        // Ticks do not tell when a voter listens again.
+        let is_timed = cluster.keeps_time && cluster.subject.options.tick_ns.is_none();
+        if !answered.is_read || !is_timed || cluster.seen(leader).role != Role::Leader {
             return Ok(());
         }
         let vouchers_at = |world_ns| answered.subject.lease_vouchers(cluster.clocks[leader].local_ns(world_ns));

@@ -12,12 +12,12 @@ use std::hash::{Hash, Hasher};
 
 use super::About;
 pub use super::promised::membership::*;
-use crate::base::{Membership, NodeId, PerNode};
+use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
 use crate::subject::{AnyNode, LogEntry, Observation, Role};
 use crate::world::facts::Change;
 pub use crate::world::view::Configurations as Memberships;
-use crate::world::{Appended, Checked, Cluster, Observer};
+use crate::world::{Appended, Checked, Cluster, Observer, Start};
 
 const NAME: &str = "membership";
 
@@ -262,8 +262,9 @@ pub(crate) struct Checker {
     /// By node: the number of [changes](Memberships::changes) up to which the node is known to use the last
     /// configuration in its log.
     checked: PerNode<u64>,
-    /// During the step of a candidate whose deadline has come: whether it has sent a message.
-    has_spoken: Option<bool>,
+    /// The candidates that are handling a deadline, and those of them that have sent a message.
+    woken: NodeSet,
+    have_spoken: NodeSet,
 }
 
 /// The hash ignores when a node was last checked.
@@ -271,22 +272,43 @@ impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
+impl Checker {
+    /// Returns true if `node` is a candidate that has sent a message at its deadline.
+    fn end_deadline(&mut self, node: NodeId) -> bool {
+        let has_spoken = self.have_spoken.contains(node);
+        (self.woken, self.have_spoken) = (self.woken.without(node), self.have_spoken.without(node));
+        has_spoken
+    }
+}
+
 impl Observer for Checker {
     #[inline]
     fn woken(&mut self, cluster: &Cluster, node: NodeId) {
-        self.has_spoken = is_campaigning(cluster.seen(node)).then_some(false);
+        if is_campaigning(cluster.seen(node)) {
+            self.woken = self.woken.with(node);
+        }
+    }
+
+    fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
+        if !cluster.is_large() {
+            self.end_deadline(start.node);
+        }
+        Ok(())
     }
 
     #[inline(always)]
-    fn speaks(&mut self, _: &Cluster, _: NodeId, _: NodeId) {
-        self.has_spoken = self.has_spoken.and(Some(true));
+    fn speaks(&mut self, _: &Cluster, from: NodeId, _: NodeId) {
+        if !self.woken.is_empty() && self.woken.contains(from) {
+            self.have_spoken = self.have_spoken.with(from);
+        }
     }
 
     /// A new round of pre-votes changes neither role nor term.
     #[inline]
     fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Checked {
         let now = cluster.seen(node);
-        if self.has_spoken.take() == Some(true)
+        if !self.woken.is_empty()
+            && self.end_deadline(node)
             && is_campaigning(now)
             && let Some(membership) = now.membership
             && !cluster.view.configurations.may_be_needed(node, now.commit_index)
@@ -365,7 +387,8 @@ impl Observer for Checker {
             return Ok(());
         }
         // A leader may notice its removal only when it applies that entry.
-        let noticed = if now.applied_index > 0 { now.applied_index } else { now.commit_index };
+        let shows_applied = now.applied_index > 0 || cluster.shows_applied_index();
+        let noticed = if shows_applied { now.applied_index } else { now.commit_index };
         cluster.view.configurations.check_leads(node, noticed)
     }
 

@@ -44,6 +44,7 @@ mod promised;
 pub mod promises;
 pub mod read_confirmation;
 mod relayed_reads;
+mod repeated_puts;
 mod restarts;
 pub mod same_state;
 pub mod silence;
@@ -65,8 +66,8 @@ use crate::base::{Fingerprint, NodeId, RUNAWAY};
 use crate::findings::Finding;
 use crate::schedule::PlanError;
 use crate::subject::{
-    AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId, SubjectInfo,
-    TermAndVote,
+    AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId,
+    SubjectInfo, TermAndVote,
 };
 use crate::trace::advice::Advice;
 use crate::trace::{History, MarkCounts, Stamp};
@@ -196,6 +197,7 @@ checkers! {
     linearizable_reads
     acknowledged
     linearizability
+    repeated_puts
     leases
     read_confirmation
     check_quorum

@@ -1,18 +1,22 @@
 //! A server promises nothing that a crash could make it forget: it votes and acknowledges entries only after both are
 //! durable (Figure 2: "updated on stable storage before responding to RPCs").
+//!
+//! A candidate may ask for votes while it writes its term, or while it writes its last entry, but not both. After a
+//! crash it could campaign in the same term with a shorter log, and count the votes that the longer one has won.
 
 use super::About;
 pub use super::promised::promises::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Claim, Disk, DiskState, LogEntry, Promise, TermAndVote};
+use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, Disk, DiskState, LogEntry, Promise, TermAndVote};
 use crate::world::{Checked, Cluster, Observer};
 
 pub(super) const NAME: &str = "promises";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a server persists a vote or log entry before it sends the vote or acknowledges the entry",
+    property: "a server persists a vote or log entry before it sends the vote or acknowledges the entry, and a \
+               candidate persists its term or its last entry before it asks for votes",
 }];
 
 /// Checks that a crash cannot take back what `node` has promised in a message. `disk` is its disk when it sent the
@@ -91,6 +95,17 @@ impl Observer for Checker {
         // The step is not observed yet, and may have written a later term.
         let view = &cluster.view.nodes[node];
         check(node, promise, entry, view.seen.term_and_vote.term.max(view.durable.term), disk)
+    }
+
+    fn asks_for_votes(&mut self, node: NodeId, candidacy: Candidacy, disk: &dyn AnyDisk) -> Checked {
+        let (Candidacy { term, last: (last_term, last) }, state) = (candidacy, disk.state());
+        let is_held = last <= state.snapshot_index || disk.entry(last).is_some_and(|entry| entry.term >= last_term);
+        match state.term_and_vote {
+            Some(durable) if durable.term < term && !is_held => {
+                Err(Finding::CandidacyNotDurable { node, term, last, last_term }.boxed())
+            }
+            _ => Ok(()),
+        }
     }
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {

@@ -82,11 +82,11 @@ impl Observer for Checker {
         };
         let Some(stickiness_ns) = cluster.stickiness_ns(node).filter(|_| cluster.keeps_time) else { return Ok(()) };
         let asked = cluster.view.open_votes.behind(node, claim);
-        if cluster.local_ns(node) >= asked.map_or_else(|| cluster.sticks_until_ns(node), |asked| asked.free_from_ns) {
+        if cluster.timer_ns(node) >= asked.map_or_else(|| cluster.sticks_until_ns(node), |asked| asked.free_from_ns) {
             return Ok(());
         }
         let contacts = &cluster.view.leader_contacts;
-        contacts.check_listens(node, candidate, term, how, cluster.local_ns(node), stickiness_ns)
+        contacts.check_listens(node, candidate, term, how, cluster.timer_ns(node), stickiness_ns)
     }
 
     fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {

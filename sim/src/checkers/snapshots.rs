@@ -103,6 +103,15 @@ pub(super) fn check_restarted(node: NodeId, durable: u64, found: u64) -> Checked
     Err(Finding::RestartsFromOlderSnapshot { node, found, durable }.boxed())
 }
 
+/// False if no leader can have counted the copy of the entry at `index` that the node of `change` had.
+fn is_relied_on(cluster: &Cluster, change: &Change, index: u64) -> bool {
+    let (node, view) = (change.node, &cluster.view);
+    let Some(entry) = view.nodes[node].log.get(index as usize - 1).filter(|_| view.makes_promises) else { return true };
+    index <= change.before.commit_index
+        || index <= view.nodes[node].acknowledged.since_term(entry.term)
+        || view.leaders.iter().any(|(term, leader)| *term >= entry.term && *leader == node)
+}
+
 /// Remembers which nodes are installing a snapshot.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
@@ -127,7 +136,12 @@ impl Observer for Checker {
             self.is_installing[*node] = true;
             return Ok(());
         }
-        check_followed(*node, index, before.last_index, now.last_index)
+        match check_followed(*node, index, before.last_index, now.last_index) {
+            Err(_) if !is_relied_on(cluster, change, index + 1) => {
+                Err(Finding::SnapshotDropsSpareLog { node: *node, last: before.last_index, index }.boxed())
+            }
+            result => result,
+        }
     }
 
     #[inline]

@@ -121,7 +121,7 @@ impl Observer for Checker {
     #[inline]
     fn followed(&mut self, cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64) {
         if let Some(answers) = &mut self.answers {
-            answers.followed(leader, follower, term, cluster.now_ns);
+            answers.followed(leader, follower, term, cluster.moment(leader));
         }
     }
 
@@ -162,8 +162,8 @@ impl Observer for Checker {
         if cluster.schedule.disk.write_ns.1 >= check_quorum_ns / 2 || cluster.schedule.engine != Engine::Time {
             return Ok(());
         }
-        let Some(since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns / 2) else { return Ok(()) };
+        let Some(since_ns) = cluster.moment_before(node, check_quorum_ns / 2) else { return Ok(()) };
         let term = before.term_and_vote.term;
-        answers.check_steps_down(node, term, cluster.membership_of(node), cluster.clocks[node].world_ns(since_ns))
+        answers.check_steps_down(node, term, cluster.membership_of(node), since_ns)
     }
 }

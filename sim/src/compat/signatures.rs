@@ -102,6 +102,7 @@ pub(super) const SIGNATURES: &[(Code, &str)] = &[
     (SnapshotBeyondCommit, "{node} has a snapshot of # entries, and only # are committed"),
     (SnapshotOfOtherTerm, "{node} takes the last entry of its snapshot, #, for one of term #, not #"),
     (SnapshotDropsLog, "{node} drops its entries up to # for a snapshot of # that matches its log"),
+    (SnapshotDropsSpareLog, "{node} drops its entries up to # for a snapshot of # that matches its log"),
     (CompactsUnapplied, "{node} has compacted its log up to # and applied only #"),
     (DurableSnapshotFalls, "the snapshot on {node}'s disk falls from # to #"),
     (SnapshotLosesAcknowledged, "{node}'s disk has a snapshot of # and ends at #, after it acknowledged #"),

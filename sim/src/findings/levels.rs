@@ -10,6 +10,7 @@ impl Code {
             || matches!(self, CampaignsTooSoon | SleepsTooLong | SplitVotes)
             || matches!(self, LeadsAlone | LeadsWithoutQuorum | StepsDownNeedlessly | LeaderWouldVote | LateHeartbeat)
             || matches!(self, HandoverToNonVoter | EarlyHandover | FailedTransfer | FalseHint)
+            || matches!(self, SnapshotDropsSpareLog | NextBelowMatch)
     }
 
     /// True if the harm is done: a client or a state machine has got something wrong, or a property of Figure 3 is

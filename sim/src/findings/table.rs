@@ -209,6 +209,9 @@ findings! {
             "{node} gives {candidate} its vote in term {term}, and its disk does not know",
         VoteLostInCrash { node: Host, candidate: Host, term: Term, known: Term }
             "{node} gives {candidate} its vote in term {term}, and after a crash it would be in term {known}",
+        CandidacyNotDurable { node: Host, term: Term, last: Index, last_term: Term }
+            "{node} asks for votes in term {term} with entry {last} of term {last_term}, and its disk has neither \
+             that term nor that entry. After a crash, it could win the term with a shorter log",
         AcknowledgedNotDurable { node: Host, index: Index, term: Term, disk: Part }
             "{node} acknowledges entry {index} in term {term}, which its disk does not hold: {disk}",
         DiskIsBehind { durable: Term, last: Index } "it is in term {durable} and ends at {last}",
@@ -224,6 +227,9 @@ findings! {
             "{node} takes the last entry of its snapshot, {index}, for one of term {term}, not {right}",
         SnapshotDropsLog { node: Host, last: Index, index: Number }
             "{node} drops its entries up to {last} for a snapshot of {index} that matches its log",
+        SnapshotDropsSpareLog { node: Host, last: Index, index: Number }
+            "{node} drops its entries up to {last} for a snapshot of {index} that matches its log, and has not \
+             acknowledged them yet",
         CompactsUnapplied { node: Host, index: Index, applied: Number }
             "{node} has compacted its log up to {index} and applied only {applied}",
         DurableSnapshotFalls { node: Host, before: Index, now: Index }
@@ -315,6 +321,8 @@ findings! {
         OtherOutcome { id: Request, verb: Name, now: Name, before: Name }
             "client {id.client}'s request {id.number}, {verb}, was asked for again and answered with {now}, after \
              {before}",
+        PutCommittedTwice { value: Number, first: Index, index: Index }
+            "the put of the value {value} is committed twice, at {first} and at {index}",
         OtherOutput { id: Request, now: Foreign, before: Foreign }
             "client {id.client}'s request {id.number} was asked for again and answered with {now}, after {before}",
     }
@@ -374,6 +382,11 @@ findings! {
         OpenTransfer { to: Host } "{to} does not lead yet",
         FailedTransfer { to: Host, leader: Host }
             "{to} was to be given the leadership after the healthy quorum had settled, and {leader} leads it",
+        TransferNeverSucceeds { to: Host, leader: Host, attempts: Number }
+            "the operator has asked the settled quorum {attempts} times for a transfer to {to}, and {leader} still leads",
+        ChangeNeverSucceeds { voters: Hosts, leader: Host, now: Members, attempts: Number }
+            "the operator has asked the settled quorum {attempts} times for the voters {voters}, and its leader \
+             {leader} still has {now}",
         UnansweredFinalRequest { node: Host, id: Request }
             "{node} was given request {id.number} after the healthy quorum had settled, and never answered it",
         RefusedFinalWrite { node: Host, id: Request }

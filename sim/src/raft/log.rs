@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::fmt::{self, Debug};
 
-use crate::base::{Membership, NodeId};
+use crate::base::{Choice, Membership, NodeId};
 use crate::subject::{self, LogEntry, TermAndVote};
 
 /// The persistent state of a server (Figure 2), in memory or on its disk.
@@ -26,11 +26,18 @@ pub trait Log {
 /// What survives a crash. The simulator owns it. Each run begins with the default. That may have a snapshot of up to
 /// 100,000 entries, which counts as committed.
 pub trait Disk: Log + Clone + Default + Debug {
-    /// One write. After a crash, the disk has all of it or nothing.
+    /// One write. After a crash, the disk has all of it, nothing, or its [`torn`](Self::torn) part.
     type Write: Clone + Debug;
 
     /// Applies a write, which is durable from now on.
     fn write(&mut self, write: &Self::Write);
+
+    /// What is left of `write` if a crash [tears it](crate::FaultClass::TornWrite), such as some of its first entries.
+    /// By default nothing is left.
+    fn torn(write: &Self::Write, random: &mut Choice) -> Option<Self::Write> {
+        let _ = (write, random);
+        None
+    }
 }
 
 /// What the checkers must know of a log entry.
@@ -145,6 +152,10 @@ impl<D: Disk> subject::Disk for Stored<D> {
 
     fn write(&mut self, write: &Self::Write) {
         self.0.write(&write.write);
+    }
+
+    fn torn(write: &Self::Write, choice: &mut Choice) -> Option<Self::Write> {
+        Some(Write { write: D::torn(&write.write, choice)?, ..*write })
     }
 
     fn changes_log_from(write: &Self::Write) -> Option<u64> {

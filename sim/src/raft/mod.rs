@@ -8,12 +8,13 @@
 //! checker off, call [`Scenario::without`](crate::Scenario::without) on the [`scenario`].
 //!
 //! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
-//! yourself for leases, for your own commands, or for torn writes.
+//! yourself for leases, for your own commands, or for a disk with a page cache.
 
 mod backtracking;
 mod log;
 mod messages;
 mod node;
+mod relays;
 mod rules;
 mod steps;
 mod testing;
@@ -33,6 +34,7 @@ pub use self::steps::{Input, Outputs, Reply, Start};
 #[cfg(feature = "proptest")]
 pub use self::testing::any_plan;
 pub use self::testing::{Connected, check, scenario};
+use crate::base::Choice;
 #[doc(no_inline)]
 pub use crate::subject::{ChangeOutcome, Membership, NodeId, NodeSet, RequestId, Role};
 
@@ -40,7 +42,8 @@ pub use crate::subject::{ChangeOutcome, Membership, NodeId, NodeSet, RequestId, 
 ///
 /// Its state machine maps keys to values. Log indexes count from 1.
 pub trait Raft: Sized {
-    /// What tests can configure, the same on all servers. Usually `()`.
+    /// What tests can configure, the same on all servers. Usually `()`. They can
+    /// [vary with the seed](crate::Scenario::with_settings).
     type Settings: Clone + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
     /// What servers send each other.
     type Message: Clone + Debug;
@@ -54,6 +57,11 @@ pub trait Raft: Sized {
 
     /// Makes a server from its disk: at the start of a run, when the disk is the default, and after each crash.
     fn start(start: Start<'_, Self::Settings>, disk: &Self::Disk) -> Self;
+
+    /// Lets a server that has just started write and send before its first input. A lone voter may elect itself here.
+    fn after_start(&mut self, now: Duration, out: &mut Outputs<Self>) {
+        let _ = (now, out);
+    }
 
     /// Handles one input. `now` is the time on the server's own clock, which may drift, stop or jump.
     fn step(&mut self, now: Duration, input: Input<Self::Message>, out: &mut Outputs<Self>);
@@ -84,6 +92,23 @@ pub trait Raft: Sized {
     /// For a leader: the match index of each follower.
     fn match_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
         std::iter::empty()
+    }
+
+    /// For a leader: the next index of each follower. It is advice to keep that above the match index.
+    fn next_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        std::iter::empty()
+    }
+
+    /// The sizes of its tables, such as `("open reads", 2)`. They must level off in
+    /// [long runs](crate::Scenario::with_long_runs), and some must [come down to 0](Rules::empty_when_idle).
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
+    /// Other settings, with which one server restarts in a [rolling upgrade](crate::FaultClass::RollingUpgrade).
+    fn upgraded(settings: &Self::Settings, random: &mut Choice) -> Option<Self::Settings> {
+        let _ = (settings, random);
+        None
     }
 
     /// The size of `message`, if it has [lasting faults](Rules::lasting_faults). It is enough to count entries and

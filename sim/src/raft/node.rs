@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::backtracking::{BACKTRACKING, Backtracking};
 use super::log::{LogCopy, Stored, Write, entry_at, term_and_vote};
 use super::messages::KINDS;
+use super::relays::Relays;
 use super::rules::{FEATURES, Feature};
 use super::steps::Output;
 use super::{Disk, Entry, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
@@ -37,6 +38,8 @@ pub struct Node<R: Raft> {
     /// The log of that disk, and the compacted entries that no observation has had.
     written: LogCopy,
     backtracking: Backtracking,
+    /// Empty unless its retries must succeed.
+    relays: Relays,
 }
 
 /// A put or a get.
@@ -89,6 +92,9 @@ impl<R: Raft> Node<R> {
                     {
                         out.imply(ImplicitClaim::GrantsPreVote { candidate, term });
                     }
+                    if meaning == Meaning::Other {
+                        self.relays.sends();
+                    }
                     out.send(to, message);
                 }
                 Output::Write(write) => {
@@ -99,14 +105,19 @@ impl<R: Raft> Node<R> {
                     });
                     out.write(Write { write, log_from, is_snapshot });
                 }
-                Output::Reply(id, Reply::Unknown) => out.give_up(id),
-                Output::Reply(id, Reply::NotLeader(leader)) => out.respond(id, Response::NotLeader { leader }),
-                Output::Reply(id, answer) => {
-                    if answer != Reply::Stored {
-                        out.exercised(Feature::ReadIndex as u8);
+                Output::Reply(id, reply) => match (reply, self.relays.ends(id)) {
+                    (Reply::Unknown, _) => out.give_up(id),
+                    // For `members_serve`, a redirect would count as a success.
+                    (Reply::NotLeader(_), true) => out.respond(id, Response::NoEffect),
+                    (Reply::NotLeader(leader), false) => out.respond(id, Response::NotLeader { leader }),
+                    (answer, _) => {
+                        if answer != Reply::Stored {
+                            out.exercised(Feature::ReadIndex as u8);
+                        }
+                        out.respond(id, Response::Done { answer, index: None });
                     }
-                    out.respond(id, Response::Done { answer, index: None });
-                }
+                },
+                Output::Tick => out.tick(),
                 Output::EndChange(outcome) => {
                     if outcome == ChangeOutcome::Done {
                         out.exercised(Feature::Members as u8);
@@ -167,7 +178,12 @@ impl<R: Raft> Subject for Node<R> {
         let (shown, shown_snapshot) = (LogCopy::of(raft.log()), raft.log().snapshot().1);
         let (coming_disk, written) = (Some(disk.0.clone()), LogCopy::of(&disk.0));
         let (outputs, backtracking) = (Outputs(Vec::new()), Backtracking::default());
-        Ok(Self { raft, outputs, shown, shown_snapshot, coming_disk, written, backtracking })
+        Ok(Self { raft, outputs, shown, shown_snapshot, coming_disk, written, backtracking, relays: Relays::default() })
+    }
+
+    fn after_start(&mut self, now_ns: u64, out: &mut impl subject::Outputs<Self>) {
+        self.raft.after_start(Duration::from_nanos(now_ns), &mut self.outputs);
+        self.carry_out(None, out);
     }
 
     fn step(&mut self, now_ns: u64, input: subject::Input<Self>, out: &mut impl subject::Outputs<Self>) {
@@ -188,8 +204,12 @@ impl<R: Raft> Subject for Node<R> {
                 }
                 Input::Message(from, message)
             }
-            subject::Input::Request { id, command } if command.is_get => Input::Get(id, command.key),
-            subject::Input::Request { id, command } => Input::Put(id, command.key, command.number),
+            subject::Input::Request { id, command } => {
+                if R::RULES.retries_succeed && self.led_term().is_none() {
+                    self.relays.arrives(id);
+                }
+                if command.is_get { Input::Get(id, command.key) } else { Input::Put(id, command.key, command.number) }
+            }
             subject::Input::Operate { operation: Operation::ChangeMembership { voters, learners } } => {
                 Input::ChangeMembers(Membership { voters, learners, ..Membership::default() })
             }
@@ -200,8 +220,12 @@ impl<R: Raft> Subject for Node<R> {
             subject::Input::Written => Input::Written,
             subject::Input::DeadlineReached => Input::Deadline,
         };
-        let led = if matches!(input, Input::Deadline) { self.led_term() } else { None };
+        let is_deadline = matches!(input, Input::Deadline);
+        let led = if is_deadline { self.led_term() } else { None };
         self.raft.step(Duration::from_nanos(now_ns), input, &mut self.outputs);
+        if R::RULES.tick_ns.is_some() && !is_deadline && matches!(self.outputs.0.first(), Some(Output::Tick)) {
+            out.stop("it calls Outputs::tick, which is only for a step with Input::Deadline".to_owned());
+        }
         if led.is_some() && self.led_term() != led {
             out.exercised(Feature::CheckQuorum as u8);
         }
@@ -271,7 +295,18 @@ impl<R: Raft> Subject for Node<R> {
     }
 
     fn observe_progress(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
-        self.raft.match_indexes().map(|(follower, index)| (follower, index, index.saturating_add(1)))
+        self.raft.match_indexes().map(|(follower, index)| {
+            let next = self.raft.next_indexes().find(|(other, _)| *other == follower);
+            (follower, index, next.map_or(index.saturating_add(1), |(_, next)| next))
+        })
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        self.raft.sizes()
+    }
+
+    fn upgraded(settings: &R::Settings, _: NodeId, choice: &mut Choice) -> Option<R::Settings> {
+        R::upgraded(settings, choice)
     }
 
     // ---- Messages ----
@@ -357,7 +392,12 @@ fn as_value(number: u64) -> Value {
 /// What the author of a [`Raft`] has in place of an item of [`Subject`].
 fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
     Some(match item {
-        "Subject::patience_ns" | "Subject::silence" if rules.counts_ticks => return None,
+        "Subject::election_timeout_ns" | "Subject::patience_ns" | "Subject::silence" if rules.hides_timers() => {
+            "Rules::reports_ticks"
+        }
+        "Subject::takes_effect_once" => "Rules::puts_once",
+        "Subject::sizes" => "Raft::sizes",
+        "Options::empty_when_idle" => "Rules::empty_when_idle",
         "Subject::log_membership" if rules.has(Feature::Members) => "a run with an Entry::members",
         "Nemesis::operations" if rules.has(Feature::Members) => "more seeds, to change members",
         "Observation::snapshot_index" if rules.has(Feature::Snapshots) => "a run that compacts a log",

@@ -30,11 +30,17 @@ pub struct Rules {
     pub(crate) is_sticky: bool,
     pub(super) has_fast_backtracking: bool,
     has_exact_timer: bool,
-    pub(super) counts_ticks: bool,
+    counts_ticks: bool,
+    /// The length of a tick, if it reports them.
+    pub(super) tick_ns: Option<u64>,
     changes_one_member: bool,
     pub(super) applies_members: bool,
     has_leader_hints: bool,
     has_lasting_faults: bool,
+    has_small_clusters: bool,
+    has_puts_once: bool,
+    pub(super) retries_succeed: bool,
+    empty_when_idle: &'static [&'static str],
     is_strict: bool,
 }
 
@@ -74,10 +80,15 @@ impl Rules {
             has_fast_backtracking: false,
             has_exact_timer: false,
             counts_ticks: false,
+            tick_ns: None,
             changes_one_member: false,
             applies_members: false,
             has_leader_hints: false,
             has_lasting_faults: false,
+            has_small_clusters: false,
+            has_puts_once: false,
+            retries_succeed: false,
+            empty_when_idle: &[],
             is_strict: false,
         }
     }
@@ -163,7 +174,8 @@ impl Rules {
         Self { has_fast_backtracking: true, ..self }
     }
 
-    /// A leader sends each member a message at least this often, also while it waits for its disk.
+    /// A leader sends each member a message at least this often, also while it writes. Under
+    /// [`Synchronous`](crate::subject::Synchronous), the time in which it waits for its disk is excused.
     #[must_use]
     pub const fn heartbeats(self, interval: Duration) -> Self {
         Self { heartbeat_ns: Some(nanos(interval)), ..self }
@@ -176,11 +188,47 @@ impl Rules {
         Self { has_exact_timer: true, ..self }
     }
 
-    /// A server measures its timeouts in ticks. It may lose ticks in a pause, or catch up on them. So the lengths of
-    /// its election timeouts, of CheckQuorum and of leader stickiness are not checked.
+    /// A server measures its timeouts in ticks of this `length`, and [reports](super::Outputs::tick) each one. It may
+    /// lose ticks in a pause, or catch up on them. So its election timeouts, CheckQuorum and leader stickiness are
+    /// judged by its ticks, and not by its clock.
+    #[must_use]
+    pub const fn reports_ticks(self, length: Duration) -> Self {
+        Self { tick_ns: Some(nanos(length)), ..self }
+    }
+
+    /// Like [`reports_ticks`](Self::reports_ticks), for a server that cannot report them. The lengths of those timeouts
+    /// are then not checked.
     #[must_use]
     pub const fn counts_ticks(self) -> Self {
         Self { counts_ticks: true, ..self }
+    }
+
+    /// A cluster may have one server, or two. One run in six then has such a cluster, unless the test has chosen other
+    /// [sizes](Nemesis::nodes) than the default.
+    #[must_use]
+    pub const fn small_clusters(self) -> Self {
+        Self { has_small_clusters: true, ..self }
+    }
+
+    /// No put is committed twice, even if a relayed one is duplicated. By default that is only a warning, since the
+    /// state machine may skip the second entry.
+    #[must_use]
+    pub const fn puts_once(self) -> Self {
+        Self { has_puts_once: true, ..self }
+    }
+
+    /// After the faults, one of five attempts succeeds: at a transfer, at a change of voters that keeps the leader, and
+    /// at a request that a follower relays. By default, a server may refuse each of them for ever.
+    #[must_use]
+    pub const fn retries_succeed(self) -> Self {
+        Self { retries_succeed: true, ..self }
+    }
+
+    /// The [sizes](super::Raft::sizes) with these `names` measure work in progress. Each must
+    /// [come down to 0](Options::empty_when_idle) once the cluster has recovered and is idle.
+    #[must_use]
+    pub const fn empty_when_idle(self, names: &'static [&'static str]) -> Self {
+        Self { empty_when_idle: names, ..self }
     }
 
     /// Some runs end with a long time under load, in which [faults last](Options::with_lasting_faults). What
@@ -214,8 +262,18 @@ impl Rules {
         declared.map(|(_, name)| *name).collect()
     }
 
-    /// `nemesis` with the operations of these rules.
-    pub(crate) fn fit(self, nemesis: Nemesis) -> Nemesis {
+    /// What the runs of a [fitted](Self::fit) `nemesis` leave out, each with the method that declares it.
+    pub(super) fn untried(self, nemesis: &Nemesis) -> Vec<&'static str> {
+        let has_small = self.has_small_clusters || nemesis.nodes.iter().any(|(size, _)| *size <= 2);
+        let small = (!has_small).then_some("clusters of 1 or 2 (Rules::small_clusters)");
+        small.into_iter().chain((!self.retries_succeed).then_some("retries (Rules::retries_succeed)")).collect()
+    }
+
+    /// `nemesis` with the operations and the sizes of these rules.
+    pub(crate) fn fit(self, mut nemesis: Nemesis) -> Nemesis {
+        if self.has_small_clusters && nemesis.nodes == Nemesis::raft().nodes {
+            nemesis.nodes.extend([(1, 1), (2, 1)]);
+        }
         let operations_ppm = nemesis.operations_ppm.max(Nemesis::raft().operations_ppm);
         Nemesis { operations: self.operations(), operations_ppm, message_kinds: KINDS.len() as u8, ..nemesis }
     }
@@ -233,7 +291,12 @@ impl Rules {
     }
 
     pub(super) const fn options(self) -> Options {
-        let mut options = Options::new().catches_up_when_idle().relays_reads();
+        let mut options = Options::new().catches_up_when_idle().relays_reads().keeps_next_above_match();
+        options.tick_ns = self.tick_ns;
+        options.retries_succeed = self.retries_succeed;
+        options.empty_when_idle = self.empty_when_idle;
+        options.has_puts_once = self.has_puts_once;
+        options.shows_applied_index = true;
         options.has_exact_timer = self.has_exact_timer;
         options.rare_messages = rare_messages(self);
         options.has_learners = self.has(Feature::Learners);
@@ -246,18 +309,22 @@ impl Rules {
         options
     }
 
+    pub(super) fn hides_timers(self) -> bool {
+        self.counts_ticks && self.tick_ns.is_none()
+    }
+
     pub(super) fn checked_timeout_ns(self) -> Option<(u64, u64)> {
-        (!self.counts_ticks).then_some(self.election_timeout_ns)
+        (!self.hides_timers()).then_some(self.election_timeout_ns)
     }
 
     /// A leader that looks back once in each timeout notices silence after up to two of them. `steady_leader` lets it
     /// step down after half of this time, which must be less than its timeout.
     pub(super) fn patience_ns(self) -> Option<u64> {
-        self.check_quorum_ns.filter(|_| !self.counts_ticks).map(|timeout_ns| timeout_ns.saturating_mul(2).max(2) - 2)
+        self.check_quorum_ns.filter(|_| !self.hides_timers()).map(|timeout_ns| timeout_ns.saturating_mul(2).max(2) - 2)
     }
 
     pub(super) fn stickiness(self) -> Option<Silence> {
         let for_ns = self.election_timeout_ns.0;
-        (self.is_sticky && !self.counts_ticks).then_some(Silence { for_ns, outlives_restart: false })
+        (self.is_sticky && !self.hides_timers()).then_some(Silence { for_ns, outlives_restart: false })
     }
 }

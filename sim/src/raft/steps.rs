@@ -67,6 +67,7 @@ pub(super) enum Output<Message, Write> {
     Write(Write),
     Reply(RequestId, Reply),
     EndChange(ChangeOutcome),
+    Tick,
 }
 
 impl<R: Raft> Outputs<R> {
@@ -88,6 +89,12 @@ impl<R: Raft> Outputs<R> {
     /// Ends a change of members. Each must end once, unless the server crashes.
     pub fn end_change(&mut self, outcome: ChangeOutcome) {
         self.0.push(Output::EndChange(outcome));
+    }
+
+    /// Says that it counts one tick, if it [reports ticks](super::Rules::reports_ticks). That can happen only in a step
+    /// for [`Input::Deadline`].
+    pub fn tick(&mut self) {
+        self.0.insert(0, Output::Tick);
     }
 }
 

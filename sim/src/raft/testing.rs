@@ -34,9 +34,10 @@ pub fn check<S: Connected<Settings: Default>>(seeds: u64) -> CampaignReport {
 /// The scenario of [`check`] with other faults or settings. The operations of the [`Rules`] replace those of `nemesis`.
 #[must_use]
 pub fn scenario<S: Connected>(nemesis: Nemesis, settings: S::Settings) -> Scenario<S> {
-    let rules = S::RULES;
-    let scenario = Scenario::standard("faults", rules.fit(nemesis), settings, rules.election_timeout_ns);
-    scenario.warning_of_unused(rules.feature_names())
+    let (rules, nemesis) = (S::RULES, S::RULES.fit(nemesis));
+    let untried = rules.untried(&nemesis);
+    let scenario = Scenario::standard("faults", nemesis, settings, rules.election_timeout_ns);
+    scenario.warning_of_unused(rules.feature_names()).leaving_out(untried)
 }
 
 /// A strategy for proptest: any plan of `nemesis`, with the operations of the [`Rules`]. Run it with

@@ -583,7 +583,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         let kind = Goal::name_of(adapter, &command);
         let is_known = !Goal::is_opaque(adapter, &command) || adapter.command_kind(&command).is_some();
         add(Part::Kinds, is_known || *first_kind.get_or_insert(kind.clone()) != kind);
-        add(Part::Once, command.takes_effect_once);
+        add(Part::Once, command.takes_effect_once || subject.options.has_puts_once);
         add(Part::ConfirmedReads, command.is_confirmed_read);
     }
 }

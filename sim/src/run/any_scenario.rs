@@ -53,6 +53,8 @@ pub(crate) struct RunSource {
     pub(crate) needs_all_features: bool,
     /// Features that a passing test warns of, if no run has used them.
     pub(crate) declared_features: Vec<&'static str>,
+    /// What its runs leave out, since a Raft has not declared it.
+    pub(crate) untried: Vec<&'static str>,
     /// `None` unless the user has said that runs [can be copied](crate::Scenario::with_copies).
     pub(crate) with_copies: Option<WithCopies>,
 }
@@ -92,6 +94,7 @@ impl AnyScenario {
                 fixed: Fixed::default(),
                 needs_all_features: subject.platform.needs_all_features,
                 declared_features: Vec::new(),
+                untried: Vec::new(),
                 with_copies: None,
             },
         }
@@ -168,6 +171,19 @@ impl AnyScenario {
             plan
         };
         self.source.draw = Arc::new(draw);
+        self
+    }
+
+    pub(crate) fn with_settings(mut self, settings: Arc<dyn Fn(&mut Choice) -> AnySettings + Send + Sync>) -> Self {
+        let draw = self.source.draw;
+        self.source.draw = Arc::new(move |choice| {
+            let mut plan = draw(choice);
+            plan.settings = settings(choice);
+            if plan.settings.trusts_clocks() {
+                plan.keep_only(&Vec::from_iter(FaultClass::ALL.iter().copied().filter(|class| !class.breaks_clocks())));
+            }
+            plan
+        });
         self
     }
 

@@ -46,6 +46,12 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
+    /// A passing test names these things as not tried.
+    pub(crate) fn leaving_out(mut self, untried: Vec<&'static str>) -> Self {
+        self.source.untried = untried;
+        self
+    }
+
     /// The same scenario without the type of its subject.
     pub(crate) fn erased(&self) -> AnyScenario {
         let (faults, features, marks) = (self.faults.clone(), self.features.clone(), self.marks.clone());
@@ -244,6 +250,19 @@ impl<S: Subject> Scenario<S> {
         Self::of(self.erased().with_late_messages(meetings))
     }
 
+    /// Lets each seed `draw` its settings, in place of those of the scenario. A tape stores the settings of its run.
+    ///
+    /// ```
+    /// # fn test<S: sim::Subject<Settings = u64>>(scenario: sim::Scenario<S>) {
+    /// let with_any_batch = scenario.with_settings(|random| *random.pick(&[1, 8, 1000]));
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn with_settings(self, draw: impl Fn(&mut Choice) -> S::Settings + Send + Sync + 'static) -> Self {
+        let draw = erasing_settings(SubjectInfo::of::<S>(), draw);
+        Self::of(self.erased().with_settings(Arc::new(draw)))
+    }
+
     /// Lets guided campaigns continue copies of a run. Otherwise they repeat its beginning each time, which takes
     /// longer. A clone of a node must share nothing that changes with the original.
     #[doc(hidden)]
@@ -285,6 +304,13 @@ fn erasing<Settings: Clone + Debug + Serialize + Send + Sync + 'static>(
         let plan = draw(choice);
         plan.with_settings(AnySettings::new(subject, plan.settings.clone()))
     }
+}
+
+fn erasing_settings<Settings: Debug + Serialize + Send + Sync + 'static>(
+    subject: &'static SubjectInfo,
+    draw: impl Fn(&mut Choice) -> Settings + Send + Sync + 'static,
+) -> impl Fn(&mut Choice) -> AnySettings + Send + Sync + 'static {
+    move |choice| AnySettings::new(subject, draw(choice))
 }
 
 impl<S: Subject> Clone for Scenario<S> {

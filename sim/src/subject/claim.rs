@@ -83,8 +83,7 @@ pub struct Candidacy {
     pub last: (u64, u64),
 }
 
-/// What a reply of a [`Raft`](crate::raft::Raft) means, where the message alone makes no [`Claim`]. Users cannot name
-/// this type.
+/// What a wrapper knows of a step, and the messages alone do not say. Users cannot name this type.
 #[derive(Clone, Copy, Debug)]
 pub enum ImplicitClaim {
     /// The node, which is in `term`, tells `to` the term and the index of its last entry.
@@ -93,4 +92,9 @@ pub enum ImplicitClaim {
     GrantsPreVote { candidate: NodeId, term: u64 },
     /// The node gets a pre-vote that names no election. It may count it for `term`, its next one.
     GetsPreVote { voter: NodeId, term: u64 },
+    /// The step goes on when the next write is durable.
+    Waits,
+    /// The node handles a message that has waited for the end of an earlier step. The last two fields are the results
+    /// of `says_of_leader` and `follows_leader_of`.
+    TakesUp { from: NodeId, says: Option<LeadershipMessage>, follows: Option<u64> },
 }

@@ -1,5 +1,7 @@
 //! The options that a [`Subject`](super::Subject) and a [`Program`](crate::Program) share.
 
+use std::time::Duration;
+
 use crate::plan::RareMessage;
 
 /// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in `OPTIONS`.
@@ -27,6 +29,9 @@ pub struct Options {
     pub(crate) all_voters: Option<bool>,
     pub(crate) has_lasting_faults: bool,
     pub(crate) definitions: &'static [(&'static str, &'static str)],
+    /// The length of a tick. `None` if nodes report none.
+    pub(crate) tick_ns: Option<u64>,
+    pub(crate) retries_succeed: bool,
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
     pub(crate) has_exact_timer: bool,
@@ -42,6 +47,10 @@ pub struct Options {
     pub(crate) has_leader_hints: bool,
     /// True if clients only put and get, and each committed put takes effect.
     pub(crate) has_plain_puts: bool,
+    /// True if a put that is committed twice fails the run.
+    pub(crate) has_puts_once: bool,
+    /// True if the applied index 0 means that nothing is applied.
+    pub(crate) shows_applied_index: bool,
     /// `None` if every finding fails its run. Otherwise those that cost only time are advice, and so are those of these
     /// own checkers.
     pub(crate) advice: Option<&'static [&'static str]>,
@@ -67,6 +76,8 @@ impl Options {
             all_voters: None,
             has_lasting_faults: false,
             definitions: &[],
+            tick_ns: None,
+            retries_succeed: false,
             has_exact_timer: true,
             rare_messages: &[],
             has_learners: true,
@@ -74,6 +85,8 @@ impl Options {
             applies_members: false,
             has_leader_hints: true,
             has_plain_puts: false,
+            has_puts_once: false,
+            shows_applied_index: false,
             advice: None,
         }
     }
@@ -155,6 +168,22 @@ impl Options {
         Self { has_lasting_faults: true, ..self }
     }
 
+    /// For a Raft that measures its timeouts in ticks of this `length`, and may lose some in a pause. It calls
+    /// [`Outputs::tick`](crate::Outputs::tick) for each one that it counts. Its election timeouts, CheckQuorum and
+    /// leader stickiness are then judged by the sum of its ticks, and not by its clock.
+    #[must_use]
+    pub const fn reports_ticks(self, length: Duration) -> Self {
+        let tick_ns = if length.as_nanos() > u64::MAX as u128 { u64::MAX } else { length.as_nanos() as u64 };
+        Self { tick_ns: Some(tick_ns), ..self }
+    }
+
+    /// For a Raft whose settled leader accepts any transfer, and any change of voters that keeps the leader. After the
+    /// faults, the operator then repeats an operation that has not taken effect. The fifth failure fails `liveness`.
+    #[must_use]
+    pub const fn retries_succeed(self) -> Self {
+        Self { retries_succeed: true, ..self }
+    }
+
     /// For a protocol whose followers may pass a read on to another server, and its answer back to the client. Such a
     /// follower need not have applied what is committed, if it has since heard from a server that has
     /// (`linearizable_reads`).
@@ -176,13 +205,13 @@ impl Options {
 
     /// For a Raft with [facts](Self::with_raft_facts), which do not name its voters. `true` declares that all servers
     /// are voters that clients can use. A run then fails if, after the faults, a server does not follow the writes, no
-    /// leader lasts, or the others serve no write while a minority is down.
+    /// leader lasts, or the others serve no write while a minority is down. So `true` also switches the facts on.
     ///
     /// Without this call, these are warnings. With `false`, they are not checked: use that for a cluster with learners,
     /// removed servers, or one server through which all requests must go.
     #[must_use]
     pub const fn all_voters(self, are_voters: bool) -> Self {
-        Self { all_voters: Some(are_voters), ..self }
+        Self { all_voters: Some(are_voters), has_raft_facts: self.has_raft_facts || are_voters, ..self }
     }
 
     /// Says what the [coverage goals](crate::Subject::FEATURES) of a protocol count. Each pair has the name of a goal,

@@ -55,7 +55,18 @@ pub trait Outputs<S: Subject> {
         let _ = term;
     }
 
-    /// Only `sim::raft` calls this.
+    /// For a Raft that [reports ticks](crate::Options::reports_ticks): it counts one. Call this only in a step for
+    /// [`Input::DeadlineReached`](super::Input::DeadlineReached).
+    fn tick(&mut self) {}
+
+    /// Only [`Synchronous`](super::Synchronous) calls this, at the end of a step that has waited or that another
+    /// follows at once.
+    #[doc(hidden)]
+    fn end_step(&mut self, node: &mut S) {
+        self.show(node);
+    }
+
+    /// Only `sim::raft` and [`Synchronous`](super::Synchronous) call this.
     #[doc(hidden)]
     fn imply(&mut self, claim: ImplicitClaim) {
         let _ = claim;

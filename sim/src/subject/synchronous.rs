@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use super::{
-    ChangeOutcome, Disk, ImplicitClaim, Input, LogEntry, Observation, Outputs, RequestId, Response, Role, Setup,
-    Subject, delegate_to_inner,
+    ChangeOutcome, Disk, ImplicitClaim, Input, LeadershipMessage, LogEntry, Observation, Outputs, RequestId, Response,
+    Role, Setup, Silence, Subject, delegate_to_inner,
 };
 use crate::base::NodeId;
 use crate::schedule::WriteError;
@@ -21,6 +21,9 @@ use crate::schedule::WriteError;
 /// see the state from before the step. But others may see a part of the step earlier: an answer to a client, a
 /// [snapshot](Disk::stores_snapshot), or a message of a Raft. The checkers then see the state after the step, but
 /// without the commits of entries that are [still to be written](Disk::changes_log_from).
+///
+/// All checkers apply. They judge a message when the node handles it, and its timers by the time at which the step
+/// began. So a heartbeat or an election that is late only because of the disk breaks no rule.
 #[derive(Clone, Debug)]
 pub struct Synchronous<S: Subject> {
     core: S,
@@ -64,6 +67,7 @@ enum Effect<S: Subject> {
     EndChange(ChangeOutcome),
     HearsTerm(u64),
     Imply(ImplicitClaim),
+    Tick,
     Exercised(u8),
     Refuse(String),
     Stop(String),
@@ -110,6 +114,11 @@ impl<S: Subject> Outputs<S> for CollectedOutputs<S> {
         self.0.push_back(Effect::Imply(claim));
     }
 
+    /// The tick has caused the step, and so comes before any of its writes.
+    fn tick(&mut self) {
+        self.0.push_front(Effect::Tick);
+    }
+
     fn exercised(&mut self, feature: u8) {
         self.0.push_back(Effect::Exercised(feature));
     }
@@ -130,6 +139,13 @@ impl<S: Subject> Outputs<S> for CollectedOutputs<S> {
 impl<S: Subject> Synchronous<S> {
     fn inner(&self) -> &S {
         &self.core
+    }
+
+    fn begin_step(&mut self, now_ns: u64, input: Input<S>, out: &mut impl Outputs<Self>) {
+        let mut collected = CollectedOutputs(std::mem::take(&mut self.rest));
+        self.core.step(now_ns, input, &mut collected);
+        self.rest = collected.0;
+        self.continue_step(out);
     }
 
     /// Carries out the collected outputs up to the next write.
@@ -155,6 +171,7 @@ impl<S: Subject> Synchronous<S> {
                 }
                 Effect::HearsTerm(term) => out.hears_term(term),
                 Effect::Imply(claim) => out.imply(claim),
+                Effect::Tick => out.tick(),
                 Effect::Exercised(feature) => out.exercised(feature),
                 Effect::Refuse(reason) => out.refuse(reason),
                 Effect::Stop(reason) => out.stop(reason),
@@ -164,6 +181,7 @@ impl<S: Subject> Synchronous<S> {
                     if let Some(exposed) = exposed.max(S::Disk::stores_snapshot(&write).then_some(Exposed::Snapshot)) {
                         self.show_midway(exposed, &write, out);
                     }
+                    out.imply(ImplicitClaim::Waits);
                     return out.write(write);
                 }
             }
@@ -199,24 +217,30 @@ impl<S: Subject> Synchronous<S> {
         let is_older = |entry: LogEntry| entry.term < now.term_and_vote.term;
         let waits = leads && written > now.snapshot_index && self.core.log_entry(written).is_some_and(is_older);
         let committed = shown.commit_index.max(if waits { 0 } else { written }).max(now.snapshot_index);
+        let (last_index, hides_applied) = (now.last_index, now.applied_index > committed);
+        if leads && now.commit_index > committed {
+            // A lone voter appends a change of members only after the commit before it, and so after these writes.
+            let mut new = (committed + 1).max(shown.last_index) + 1..=last_index;
+            now.last_index =
+                new.find(|index| self.core.log_membership(*index).is_some()).map_or(last_index, |it| it - 1);
+        }
         now.commit_index = now.commit_index.min(committed);
-        if now.applied_index > committed {
+        if hides_applied {
             (now.applied_index, now.applied) = (committed, None);
-            // The configuration may have come from the entries that now count as not applied.
-            let mut new = shown.commit_index.max(now.snapshot_index) + 1..=now.last_index;
-            let last_change = new.rfind(|index| self.core.log_membership(*index).is_some());
-            if leads && last_change.is_none_or(|index| S::OPTIONS.applies_members && index > committed) {
-                now.membership = shown.membership;
-            }
+        }
+        // The configuration may have come from the entries that are hidden now, or that count as not applied.
+        let (is_too_new, in_force) = match S::OPTIONS.applies_members {
+            true => (hides_applied, committed),
+            false => (hides_applied || now.last_index < last_index, now.last_index),
+        };
+        if leads && is_too_new && now.membership.is_some() {
+            let recent = shown.applied_index.max(now.snapshot_index) + 1..=in_force;
+            now.membership = recent.rev().find_map(|index| self.core.log_membership(index)).or(shown.membership);
         }
         now
     }
 }
 
-/// Leaves out the functions that judge a node by when a message arrived ([`silence`](Subject::silence),
-/// [`says_of_leader`](Subject::says_of_leader), [`is_confirmed_read`](Subject::is_confirmed_read),
-/// [`patience_ns`](Subject::patience_ns), [`election_timeout_ns`](Subject::election_timeout_ns),
-/// [`heartbeat_ns`](Subject::heartbeat_ns)): a node that waits for its write handles a message later.
 impl<S: Subject> Subject for Synchronous<S> {
     delegate_to_inner!(S, has_only_sent);
 
@@ -226,16 +250,35 @@ impl<S: Subject> Subject for Synchronous<S> {
     }
 
     fn name_in_hints(item: &str) -> Option<String> {
-        let left_out = [
-            "silence",
-            "says_of_leader",
-            "follows_leader_of",
-            "is_confirmed_read",
-            "patience_ns",
-            "election_timeout_ns",
-            "heartbeat_ns",
-        ];
-        S::name_in_hints(item).filter(|_| item.strip_prefix("Subject::").is_none_or(|name| !left_out.contains(&name)))
+        S::name_in_hints(item)
+    }
+
+    fn says_of_leader(message: &S::Message) -> Option<LeadershipMessage> {
+        S::says_of_leader(message)
+    }
+
+    fn follows_leader_of(message: &S::Message) -> Option<u64> {
+        S::follows_leader_of(message)
+    }
+
+    fn is_confirmed_read(command: &S::Command) -> bool {
+        S::is_confirmed_read(command)
+    }
+
+    fn silence(settings: &S::Settings, node: NodeId) -> Option<Silence> {
+        S::silence(settings, node)
+    }
+
+    fn patience_ns(settings: &S::Settings, node: NodeId) -> Option<u64> {
+        S::patience_ns(settings, node)
+    }
+
+    fn election_timeout_ns(settings: &S::Settings, node: NodeId) -> Option<(u64, u64)> {
+        S::election_timeout_ns(settings, node)
+    }
+
+    fn heartbeat_ns(settings: &S::Settings, node: NodeId) -> Option<u64> {
+        S::heartbeat_ns(settings, node)
     }
 
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
@@ -252,25 +295,19 @@ impl<S: Subject> Subject for Synchronous<S> {
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
-        let mut has_ended_step = false;
         match input {
-            Input::Written => {
-                self.continue_step(out);
-                has_ended_step = true;
-            }
-            other => self.waiting.push_back(other.handed_on()),
+            Input::Written => self.continue_step(out),
+            other if self.is_writing => return self.waiting.push_back(other.handed_on()),
+            other => return self.begin_step(now_ns, other.handed_on(), out),
         }
-        while !self.is_writing
-            && let Some(input) = self.waiting.pop_front()
-        {
-            if has_ended_step {
-                out.show(self);
+        while !self.is_writing {
+            out.end_step(self);
+            let Some(input) = self.waiting.pop_front() else { break };
+            if let Input::Receive { from, message } = &input {
+                let (says, follows) = (S::says_of_leader(message), S::follows_leader_of(message));
+                out.imply(ImplicitClaim::TakesUp { from: *from, says, follows });
             }
-            let mut collected = CollectedOutputs(VecDeque::new());
-            self.core.step(now_ns, input, &mut collected);
-            self.rest = collected.0;
-            self.continue_step(out);
-            has_ended_step = true;
+            self.begin_step(now_ns, input, out);
         }
     }
 

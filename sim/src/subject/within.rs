@@ -58,6 +58,10 @@ where
         self.outputs.hears_term(term);
     }
 
+    fn tick(&mut self) {
+        self.outputs.tick();
+    }
+
     fn imply(&mut self, claim: ImplicitClaim) {
         self.outputs.imply(claim);
     }
@@ -87,8 +91,8 @@ where
 /// messages, commands and answers, and everything that the checkers see. The wrapper must have functions `inner` and
 /// `inner_mut` that borrow the wrapped subject.
 ///
-/// It leaves out the functions that judge a node by when a message arrived ([`silence`](crate::Subject::silence) and
-/// the like), since a wrapper may pass a message on later. It also leaves out `state_digest` and `name_in_hints`.
+/// It leaves out `state_digest`, `name_in_hints`, and the functions that depend on when a message is handled, such as
+/// [`silence`](crate::Subject::silence).
 ///
 /// The invariant does not see a node whose function `$is_hidden` returns true.
 macro_rules! delegate_to_inner {

@@ -55,6 +55,12 @@ impl fmt::Display for Advice {
         if self.code == Code::StalledBetweenRounds.name() {
             return write!(f, "If that happens in many runs, raise timeout");
         }
+        if self.code == Code::PutCommittedTwice.name() {
+            return write!(
+                f,
+                "That is safe only if the state machine skips it. With `Rules::puts_once`, it fails the run"
+            );
+        }
         let or_calm = if checker == "calm" { ", or with `CALM` in `CHECKERS`" } else { "" };
         write!(f, "That can cost only time. With `Rules::strict`{or_calm}, it fails the run")
     }

@@ -6,8 +6,8 @@ pub(crate) use crate::findings::Checked;
 use crate::findings::Finding;
 use crate::linearizability::Access;
 use crate::subject::{
-    AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Handle, Invariant, LogEntry, Observation, RequestId, Response,
-    Role, TermAndVote,
+    AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskChange, Handle, Invariant, LogEntry, Observation, RequestId,
+    Response, Role, TermAndVote,
 };
 use crate::trace::{History, Stamp};
 use crate::world::{Cluster, VoteRequest};
@@ -32,9 +32,13 @@ macro_rules! with_facts {
         #[inline(always)] speaks(cluster: &Cluster, from: NodeId, to: NodeId);
         /// A copy of a message is sent. `event` is the number of the event in which this happens.
         #[inline(always)] sent(cluster: &Cluster, envelope: &Envelope, event: u64);
+        /// A node asks for votes with this `candidacy`.
+        asks_for_votes(node: NodeId, candidacy: Candidacy, disk: &dyn AnyDisk) -> Checked;
         /// A message arrives at a node, which is about to be stepped with it.
         #[inline] delivered(cluster: &Cluster, envelope: &Envelope);
-        /// A message arrives at `leader` that says that `follower` follows it in `term`.
+        /// `node` handles a message that was delivered while it waited for a write.
+        taken_up(cluster: &Cluster, from: NodeId, node: NodeId);
+        /// `leader` handles a message that says that `follower` follows it in `term`.
         #[inline] followed(cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64);
         /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the node's
         /// next write completes.
@@ -82,6 +86,8 @@ macro_rules! with_facts {
         waits_for_peers(cluster: &Cluster, node: NodeId, open: &[(RequestId, bool)]) -> Checked;
         /// A node is about to be stepped because its deadline has come.
         #[inline] woken(cluster: &Cluster, node: NodeId);
+        /// A node has [counted a tick](crate::Outputs::tick).
+        ticked(cluster: &Cluster, node: NodeId);
         /// A node has been stepped because its deadline had come.
         #[inline] deadline_handled(cluster: &Cluster, node: NodeId) -> Checked;
 

@@ -147,6 +147,9 @@ pub(crate) trait Driver {
     fn change_is_done(&mut self);
     fn hears_term(&mut self, node: NodeId, term: u64);
     fn imply(&mut self, node: NodeId, claim: ImplicitClaim);
+    /// `node` has [shown](Self::show) its state at the end of a step that the simulator cannot tell from the next.
+    fn end_shown_step(&mut self, node: NodeId, deadline_ns: Option<u64>);
+    fn tick(&mut self, node: NodeId);
     fn exercised(&mut self, feature: u8);
     fn refuse(&mut self, node: NodeId, reason: String);
     fn stop(&mut self, node: NodeId, reason: String);
@@ -211,6 +214,13 @@ pub(crate) enum Leadership {
     /// Its sender follows the leader of this term.
     Follows(u64),
     Nothing,
+}
+
+impl Leadership {
+    #[inline]
+    pub(crate) fn of(says: Option<LeadershipMessage>, follows: impl FnOnce() -> Option<u64>) -> Self {
+        says.map_or_else(|| follows().map_or(Self::Nothing, Self::Follows), Self::Says)
+    }
 }
 
 /// What the settings of a node say about elections. Each field is the result of a function of

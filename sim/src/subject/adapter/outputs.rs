@@ -50,6 +50,15 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
         self.driver.show(self.adapter, self.node, subject, &shown, &invariant);
     }
 
+    fn end_step(&mut self, subject: &mut S) {
+        self.show(subject);
+        self.driver.end_shown_step(self.node, subject.deadline_ns());
+    }
+
+    fn tick(&mut self) {
+        self.driver.tick(self.node);
+    }
+
     fn respond(&mut self, id: RequestId, response: Response<S::Answer>) {
         let response = response.map(|answer| self.adapter.answers.insert(answer).0);
         self.driver.respond(self.node, id, response);

@@ -274,10 +274,7 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
 
     fn leadership(&self, message: &Handle) -> Leadership {
         let message = self.messages.get(message);
-        match S::says_of_leader(message) {
-            Some(said) => Leadership::Says(said),
-            None => S::follows_leader_of(message).map_or(Leadership::Nothing, Leadership::Follows),
-        }
+        Leadership::of(S::says_of_leader(message), || S::follows_leader_of(message))
     }
 
     fn for_each_message(&self, each: &mut dyn FnMut(u8)) {

@@ -46,8 +46,17 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// The part of `operation` that the subject supports, as `leader` gets it.
+    /// Returns the [supported part](Self::supported_part) of `operation`, and names it in the timeline.
     pub(crate) fn fit_operation(&mut self, leader: NodeId, operation: Operation) -> Operation {
+        let fitted = self.supported_part(leader, operation);
+        if fitted != operation {
+            self.trace.remark(|| format!("{leader} is asked only for this: {fitted}"));
+        }
+        fitted
+    }
+
+    /// The part of `operation` that the subject supports, as `leader` gets it.
+    pub(crate) fn supported_part(&self, leader: NodeId, operation: Operation) -> Operation {
         let Operation::ChangeMembership { mut voters, mut learners } = operation else { return operation };
         let (options, now) = (self.cluster.subject.options, self.cluster.membership_of(leader));
         if !options.has_learners {
@@ -63,11 +72,7 @@ impl<O: Observer> Simulator<O> {
             let step = |now: NodeSet, goal: NodeSet| now.difference(one).union(goal.intersection(one));
             (voters, learners) = (step(now.voters, voters), step(now.learners, learners));
         }
-        let fitted = Operation::ChangeMembership { voters, learners };
-        if fitted != operation {
-            self.trace.remark(|| format!("{leader} is asked only for this: {fitted}"));
-        }
-        fitted
+        Operation::ChangeMembership { voters, learners }
     }
 }
 

@@ -1,18 +1,18 @@
-//! What messages say about leadership. It is recorded when they arrive: checkers judge votes, stickiness and leases by
+//! What messages say about leadership. It is recorded when they are handled: checkers judge votes, stickiness and leases by
 //! it, and some faults wait for it.
 
 use crate::base::NodeId;
 use crate::subject::{AnyAdapter, Candidacy, Handle, Leadership, LeadershipMessage};
-use crate::world::{Checked, Letter, Observer, Simulator, VoteRequest};
+use crate::world::{Checked, Observer, Simulator, VoteRequest};
 
 impl<O: Observer> Simulator<O> {
-    /// Records what the message of `letter` says. Called before `node` is stepped with it.
+    /// Records what a message says. Called before `node` handles it.
     #[inline]
-    pub(crate) fn note_leadership(&mut self, adapter: &dyn AnyAdapter, from: NodeId, node: NodeId, letter: &Letter) {
-        match adapter.leadership(&letter.message) {
+    pub(crate) fn note_leadership(&mut self, from: NodeId, node: NodeId, leadership: Leadership) {
+        match leadership {
             Leadership::Says(LeadershipMessage::Leads(term)) if term >= self.cluster.seen(node).term_and_vote.term => {
-                let local_ns = self.cluster.local_ns(node);
-                self.cluster.view.leader_contacts.heard(node, term, local_ns);
+                let timer_ns = self.cluster.timer_ns(node);
+                self.cluster.view.leader_contacts.heard(node, term, timer_ns);
             }
             // A leader of an earlier term does not lead any more.
             Leadership::Says(LeadershipMessage::Leads(_)) | Leadership::Nothing => {}
@@ -45,6 +45,17 @@ impl<O: Observer> Simulator<O> {
             self.cluster.view.open_votes.add(&request, is_pre_vote, free_from_ns);
         }
         self.cluster.view.vote_request = Some(request);
+    }
+
+    /// Reports `message` to the observer if `node` asks for a vote with it.
+    #[inline(never)]
+    pub(crate) fn check_candidacy(&mut self, adapter: &dyn AnyAdapter, node: NodeId, message: &Handle) -> Checked {
+        match adapter.leadership(message) {
+            Leadership::Says(LeadershipMessage::Campaigns(candidacy) | LeadershipMessage::HandsOver(candidacy)) => {
+                self.observer.asks_for_votes(node, candidacy, adapter.disk(node))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Reports the vote request to the observer, after the voter was stepped with it.

@@ -136,7 +136,9 @@ impl<O: Observer> Simulator<O> {
             self.hold_or_drop(adapter, HeldMessage { from, to, kind, letter }, why);
             return Ok(());
         }
-        self.note_leadership(adapter, from, to, &letter);
+        if self.cluster.open_step(to).is_none() {
+            self.note_leadership(from, to, adapter.leadership(&letter.message));
+        }
         self.observer.delivered(&self.cluster, &Envelope { place: letter.place(), from, to });
         self.deliveries += 1;
         if let Some(taped) = &mut self.taped {

@@ -5,6 +5,7 @@ pub(crate) mod host;
 mod lone_commits;
 pub(crate) mod machines;
 pub(crate) mod observing;
+mod open_steps;
 pub(crate) mod outputs;
 pub(crate) mod step_changes;
 pub(crate) mod steps;

@@ -5,8 +5,8 @@ use crate::base::{Interest, MAX_NODES, NodeId};
 use crate::context::RunContext;
 use crate::findings::Finding;
 use crate::subject::{
-    AnyAdapter, AnyNode, Claim, Driver, Handle, ImplicitClaim, Invariant, Observation, Promise, RequestId, Response,
-    Shown,
+    AnyAdapter, AnyNode, Claim, Driver, Handle, ImplicitClaim, Invariant, Leadership, Observation, Promise, RequestId,
+    Response, Role, Shown,
 };
 use crate::workload::Progress;
 use crate::world::recovery::Reply;
@@ -52,6 +52,14 @@ impl<O: Observer> Driver for Simulator<O> {
             return self.has_no_such_kind(adapter, kind, &message);
         }
         self.observer.speaks(&self.cluster, from, to);
+        // Most messages are those of leaders, or make a claim, which has its own rules.
+        if self.cluster.view.shows_roles
+            && self.cluster.seen(from).role != Role::Leader
+            && self.unfinished.claims.is_empty()
+            && let Err(violation) = self.check_candidacy(adapter, from, &message)
+        {
+            self.complain(violation);
+        }
         self.route(adapter, from, to, kind, message);
     }
 
@@ -71,6 +79,25 @@ impl<O: Observer> Driver for Simulator<O> {
                     self.claim(Promise::Log { term, index: last.1 }.into());
                 }
             }
+            ImplicitClaim::Waits => self.keep_step_open(node),
+            ImplicitClaim::TakesUp { from, says, follows } => {
+                self.take_up(node, from, Leadership::of(says, || follows))
+            }
+        }
+    }
+
+    fn end_shown_step(&mut self, node: NodeId, deadline_ns: Option<u64>) {
+        if !self.has_broken_a_rule()
+            && let Err(violation) = self.close_step(node, deadline_ns)
+        {
+            self.complain(violation);
+        }
+    }
+
+    fn tick(&mut self, node: NodeId) {
+        if self.cluster.subject.options.tick_ns.is_some() && !self.cluster.is_large() {
+            self.cluster.view.nodes[node].timers.ticks += 1;
+            self.observer.ticked(&self.cluster, node);
         }
     }
 
@@ -98,8 +125,7 @@ impl<O: Observer> Driver for Simulator<O> {
         shown: &Shown,
         invariant: Invariant<'_>,
     ) {
-        // A violation has left the view half updated, and the run ends with it.
-        if self.unfinished.complaints.as_ref().is_some_and(|all| all.violation.is_some()) {
+        if self.has_broken_a_rule() {
             return;
         }
         let mut result = self.observe(adapter, node, subject, shown, false);
@@ -274,6 +300,11 @@ impl<O: Observer> Simulator<O> {
         if !self.observer.ignores(violation.checker()) {
             self.complaints().violation.get_or_insert(violation);
         }
+    }
+
+    /// A violation leaves the view half updated, and the run ends with it.
+    fn has_broken_a_rule(&self) -> bool {
+        self.unfinished.complaints.as_ref().is_some_and(|all| all.violation.is_some())
     }
 
     #[cold]

@@ -141,8 +141,15 @@ impl<O: Observer> Simulator<O> {
         adapter.show(node, self.cluster.seen(node), &mut shown);
         let (Some(subject), deadline_ns) = (adapter.node(node), shown.deadline_ns) else { return Ok(()) };
         let is_new_alarm = self.set_alarm_of(node, deadline_ns);
+        let mut has_ended = true;
+        if self.cluster.open_step(node).is_some() {
+            // A wrapper around `Synchronous` cannot pass on when its steps end, and so when it handles a message.
+            (has_ended, self.cluster.keeps_time) = (shown.is_visible, self.cluster.keeps_time && !shown.is_visible);
+        }
         self.observe(adapter, node, subject, &shown, is_new_alarm)?;
-        self.observer.step_ended(&self.cluster, node, deadline_ns)?;
+        if has_ended {
+            self.observer.step_ended(&self.cluster, node, deadline_ns)?;
+        }
         let Host { later_term, writes, failing, .. } = &mut self.hosts[node];
         if *later_term > 0 && shown.is_visible && writes.is_empty() && failing.is_none() {
             self.observer.term_handled(&self.cluster, node, std::mem::take(later_term))?;

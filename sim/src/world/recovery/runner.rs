@@ -316,6 +316,11 @@ impl<O: Observer> Simulator<O> {
         self.recovery.runner.put_back = Some(id);
     }
 
+    /// The list goes on with the stage that is beginning now.
+    pub(super) fn repeat_stage(&mut self) {
+        self.recovery.runner.next -= 1;
+    }
+
     /// The current stage takes all servers for voters. Unless the user has declared that, a stall is only a warning.
     pub(super) fn assume_all_servers_vote(&mut self) {
         self.recovery.runner.only_warns = self.cluster.subject.options.all_voters != Some(true);

@@ -39,7 +39,8 @@ fn copy_host(into: &mut Host, from: &Host) {
 
 fn copy_node_view(into: &mut NodeView, from: &NodeView) {
     copy_fields!(into = from: NodeView {
-        seen, configuration, log, durable, durable_snapshot, durable_index, found_snapshot, acknowledged, lost_log_in
+        seen, configuration, log, durable, durable_snapshot, durable_index, found_snapshot, acknowledged, lost_log_in,
+        timers
     });
 }
 

@@ -20,6 +20,11 @@ impl Acknowledgements {
         }
     }
 
+    /// The last index acknowledged in `term` or in a later one; 0 if there is none.
+    pub(crate) fn since_term(&self, term: u64) -> u64 {
+        self.last.iter().filter(|(of, _)| *of >= term).map(|(_, index)| *index).max().unwrap_or(0)
+    }
+
     /// The last index acknowledged in `term`; 0 if there is none.
     #[inline]
     pub(crate) fn in_term(&self, term: u64) -> u64 {

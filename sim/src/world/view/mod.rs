@@ -12,6 +12,7 @@ mod leader_contacts;
 mod links;
 mod positions;
 mod quorums;
+mod timers;
 mod vote_request;
 
 use std::hash::{Hash, Hasher};
@@ -24,6 +25,7 @@ pub use links::LogLinks;
 
 pub(crate) use committed::LoneCommit;
 pub(crate) use links::Link;
+pub(crate) use timers::{OpenStep, Timers};
 pub(crate) use vote_request::{OpenVotes, VoteRequest};
 
 use litemap::LiteMap;
@@ -111,12 +113,18 @@ impl Cluster {
         self.seen(node).membership.unwrap_or(self.view.everyone)
     }
 
+    /// False if the applied index 0 may mean that the subject does not show one.
+    pub(crate) fn shows_applied_index(&self) -> bool {
+        let has_applied = |view: &NodeView| view.seen.applied_index > 0 || view.seen.applied.is_some();
+        self.subject.options.shows_applied_index || self.view.nodes.first(self.schedule.nodes).iter().any(has_applied)
+    }
+
     /// How long `node` ignores candidates after it has heard from a leader; `None` if it never does.
     pub(crate) fn stickiness_ns(&self, node: NodeId) -> Option<u64> {
         self.rules[node].stickiness.map(|stickiness| stickiness.for_ns)
     }
 
-    /// Until when `node` must ignore candidates, on its own clock. 0 if it need not.
+    /// Until when `node` must ignore candidates, by its timers. 0 if it need not.
     ///
     /// A node that has a later term than the last leader that it heard knows that this one is deposed. It must still
     /// ignore candidates only if leases rely on that.
@@ -137,7 +145,7 @@ impl Cluster {
         if term <= self.seen(node).term_and_vote.term {
             return None;
         }
-        self.view.leader_contacts.broken_by(node, term, self.local_ns(node), stickiness_ns)
+        self.view.leader_contacts.broken_by(node, term, self.timer_ns(node), stickiness_ns)
     }
 }
 
@@ -262,6 +270,7 @@ pub(crate) struct NodeView {
     pub(crate) acknowledged: Acknowledgements,
     /// The term in which a fault made its disk lose entries that it had acknowledged.
     pub(crate) lost_log_in: Option<u64>,
+    pub(crate) timers: Timers,
 }
 
 impl View {
@@ -315,7 +324,7 @@ impl View {
     /// happened, and the entries that it appended in the term are forgotten: it may fill their places with others.
     pub(crate) fn restarts(&mut self, node: NodeId, durable_term: Option<u64>) {
         let view = &mut self.nodes[node];
-        view.seen = Observation::default();
+        (view.seen, view.timers.open_step) = (Observation::default(), None);
         let log = std::mem::take(&mut view.log);
         let Some(durable_term) = durable_term else { return };
         let is_lost = |(term, leader): (&u64, &NodeId)| (*term > durable_term && *leader == node).then_some(*term);

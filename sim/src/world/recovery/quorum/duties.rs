@@ -69,8 +69,12 @@ impl Duties {
             return Ok(false);
         }
         let unanswered = self.final_requests.find_unanswered(sim);
-        if let Some(problem) =
-            unanswered.or_else(|| sim.find_unended(leader)).or_else(|| sim.find_failed_transfer(leader))
+        if let Some(problem) = unanswered.or_else(|| sim.find_unended(leader)) {
+            return Err(problem.boxed());
+        }
+        // If one failed transfer is only advice, the stage `retry` can still ask again.
+        if let Some(problem) = sim.find_failed_transfer(leader)
+            && !(sim.cluster.subject.options.retries_succeed && sim.observer.tolerates(&problem))
         {
             return Err(problem.boxed());
         }
@@ -108,7 +112,7 @@ impl<O: Observer> Simulator<O> {
     ///
     /// Nothing excuses that: the target is a working voter, has the whole log, and all nodes hear it. But a bystander
     /// that the leader does not know as a learner may have campaigned meanwhile. Then this is not checked.
-    fn find_failed_transfer(&self, leader: NodeId) -> Option<Finding> {
+    pub(in crate::world::recovery) fn find_failed_transfer(&self, leader: NodeId) -> Option<Finding> {
         let (to, bystanders) = (self.recovery.quorum.transfer_to?, self.recovery.quorum.bystanders);
         let is_undisturbed = bystanders.is_within(self.cluster.membership_of(leader).learners);
         is_undisturbed.then_some(Finding::FailedTransfer { to, leader })

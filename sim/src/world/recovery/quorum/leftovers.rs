@@ -9,7 +9,8 @@ use crate::world::{Observer, Simulator};
 
 pub(crate) const LEFTOVERS: About = About {
     name: "leftovers",
-    property: "in an idle Raft cluster that has recovered, nothing is left of the work in progress that the subject names",
+    property: "in an idle Raft cluster that has recovered, nothing is left of the work in progress that the \
+               subject names",
 };
 
 /// The sizes that were not 0 at any look so far.

@@ -34,11 +34,13 @@ pub(crate) use self::traffic::Traffic;
 pub(super) use self::duties::Duties;
 pub(super) use self::growing::Newcomer;
 pub(super) use self::load::{Load, MOST_UNCOMMITTED};
+pub(super) use self::serving::ATTEMPTS;
 pub(super) use self::traffic::{Queue, SPEEDS};
 
 use self::outside::Others;
 use self::split_votes::Leaderless;
 use super::Draw;
+use super::stages::Operated;
 use super::status::Leadership;
 use crate::base::{NodeId, NodeSet};
 use crate::findings::Finding;
@@ -71,6 +73,8 @@ pub(super) struct Quorum {
     pub(super) backlog: u64,
     /// The node that the operator wants to lead. `None` as soon as it does.
     pub(super) transfer_to: Option<NodeId>,
+    /// `None` before the first operation, and once the stage `retry` is done with it.
+    pub(super) operated: Option<Operated>,
     /// True once the operator has asked for the removal of voters. After that, the quorum may only grow.
     pub(super) has_shrunk: bool,
     /// The working voter that this removal was about, and the term in which it was asked for.

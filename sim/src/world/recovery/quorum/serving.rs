@@ -12,15 +12,17 @@ use crate::world::{Observer, Simulator};
 ///
 /// Once the cluster has recovered, each voter and each learner that works gets a write, a [confirmed
 /// read](crate::Subject::is_confirmed_read) and another read, if the subject has them. It must carry each out, or name
-/// the leader in [`Response::NotLeader`]. It has five attempts, of two election timeouts each. If the leader shows an
+/// the leader in [`Response::NotLeader`]. It has five attempts, of two election timeouts each. A follower that has
+/// relayed a request in vain should answer [`Response::NoEffect`], which does not count. If the leader shows an
 /// [`applied_index`](crate::Observation::applied_index), each member must also apply what is committed.
 pub const MEMBERS_SERVE: About = About {
     name: "members_serve",
-    property: "after the faults, each voter and learner applies what is committed, and carries out or redirects each kind of request",
+    property: "after the faults, each voter and learner applies what is committed, and carries out or redirects \
+               each kind of request",
 };
 
 /// A busy server may refuse a request, so it is asked so often.
-pub(super) const ATTEMPTS: usize = 5;
+pub(in crate::world::recovery) const ATTEMPTS: usize = 5;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Kind {

@@ -14,6 +14,7 @@ mod obstacles;
 mod operate;
 mod repair;
 mod rest;
+mod retry;
 mod rounds;
 mod serve;
 mod settle;
@@ -23,6 +24,7 @@ pub use self::calm::CALM;
 
 pub(super) use self::condition::Condition;
 pub(super) use self::obstacles::Obstacles;
+pub(super) use self::retry::Operated;
 pub(super) use self::serve::Served;
 pub(super) use self::stable_leader::STABLE_FOR;
 
@@ -62,8 +64,10 @@ stages! {
     CatchUp "catch up" catch_up::begin,
     Settle "settle" settle::begin,
     Operate "operate" operate::begin,
+    Retry "retry" retry::begin,
     Calm "calm" calm::begin,
     Readmit "operate" operate::begin,
+    RetryReadmit "retry" retry::begin,
     Serve "serve" serve::begin,
     Condition "condition" condition::begin,
     Checks "checks" checks::begin,

@@ -3,6 +3,7 @@
 //!
 //! The list has this stage twice: a server that the first operation has removed may come back with a second one.
 
+use super::Operated;
 use super::settle::Settle;
 use crate::base::{Kind, NodeId, NodeSet};
 use crate::schedule::{Operation, OperationClass};
@@ -35,25 +36,26 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
             sim.recovery.plan.then = Some(class);
         }
     }
-    sim.unsettle();
-    sim.note_progress();
-    let settle = sim.in_own_event(|sim| sim.ask_for(adapter, leader, operation, newcomer));
-    Poll::begins(settle, sim.recovery_deadline_ns())
+    sim.operate(adapter, leader, Operated { operation, newcomer, attempts: 1 })
 }
 
 impl<O: Observer> Simulator<O> {
-    /// Returns what the quorum must do next. `newcomer` is the node that gets a vote by the operation.
-    fn ask_for(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        leader: NodeId,
-        operation: Operation,
-        newcomer: Option<NodeId>,
-    ) -> Settle {
+    pub(super) fn operate(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId, operated: Operated) -> Poll<O> {
+        let operation = self.supported_part(leader, operated.operation);
+        self.recovery.quorum.operated = Some(Operated { operation, ..operated });
+        self.unsettle();
+        self.note_progress();
+        let settle = self.in_own_event(|sim| sim.ask_for(adapter, leader, operated));
+        Poll::begins(settle, self.recovery_deadline_ns())
+    }
+
+    /// Returns what the quorum must do next.
+    fn ask_for(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId, operated: Operated) -> Settle {
+        let Operated { operation, newcomer, attempts } = operated;
         let number = self.cluster.schedule.operations.len();
         let asks = || What::Operation { number, says: format!("──▶ {leader}  {operation}"), is_dropped: false };
         self.trace.note(self.cluster.now_ns, Some(leader), Source::Plan, asks);
-        let load = self.load_transfer(adapter, leader);
+        let load = if attempts == 1 { self.load_transfer(adapter, leader) } else { None };
         if self.failure.is_none() {
             let result = self.step_with_operation(adapter, leader, operation);
             self.judge(result);

@@ -1,0 +1,46 @@
+//! If the subject [promises it](crate::Options::retries_succeed), the operator repeats an operation until it has taken
+//! effect. The healthy quorum settles after each attempt, so nothing is under way at the next one.
+
+use crate::base::NodeId;
+use crate::findings::Finding;
+use crate::schedule::Operation;
+use crate::subject::AnyAdapter;
+use crate::world::recovery::quorum::ATTEMPTS;
+use crate::world::recovery::runner::Poll;
+use crate::world::{Observer, Simulator};
+
+/// The last operation of the phase.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::world::recovery) struct Operated {
+    pub(super) operation: Operation,
+    /// The node that gets a vote by it.
+    pub(super) newcomer: Option<NodeId>,
+    pub(super) attempts: usize,
+}
+
+pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    let operated = sim.recovery.quorum.operated.take().filter(|_| sim.cluster.subject.options.retries_succeed);
+    let (Some((leader, _)), Some(operated)) = (sim.settled_leader(), operated) else { return Poll::NotDue };
+    let (attempts, now) = (operated.attempts as u64, sim.cluster.membership_of(leader));
+    let problem = match operated.operation {
+        Operation::TransferLeadership { .. } => match sim.find_failed_transfer(leader) {
+            Some(Finding::FailedTransfer { to, .. }) => Finding::TransferNeverSucceeds { to, leader, attempts },
+            _ => return Poll::Done,
+        },
+        Operation::ChangeMembership { voters, .. } if voters == now.voters => return Poll::Done,
+        // A leader may refuse to remove itself.
+        Operation::ChangeMembership { voters, .. } if !voters.contains(leader) => {
+            return Poll::LeftOut("the change would remove the leader");
+        }
+        Operation::ChangeMembership { voters, .. } => {
+            Finding::ChangeNeverSucceeds { voters: voters.into(), leader, now, attempts }
+        }
+    };
+    if operated.attempts == ATTEMPTS {
+        return Poll::Missed(problem.boxed());
+    }
+    // A slow message or write must not explain the next failure.
+    sim.speed_up();
+    sim.repeat_stage();
+    sim.operate(adapter, leader, Operated { attempts: operated.attempts + 1, ..operated })
+}
