@@ -41,6 +41,26 @@ fn a_lone_voter_may_send_write_and_apply_a_change_in_one_step() {
     assert_eq!(verdict(&[&two, &replicated(change_to(1)), &[(N1, vec![Commits(2), uses(1)]), (N1, grows)]]), "nobody");
 }
 
+#[test]
+fn a_lone_voter_may_append_the_next_change_in_that_step_but_only_after_the_commit() {
+    let alone = |steps: &[Deed]| {
+        let two = [elected(1), replicated(change_to(2)), vec![(N1, vec![Commits(1), uses(2)])]].concat();
+        verdict(&[&two, &replicated(change_to(1)), &[(N1, vec![Commits(2), uses(1)]), (N1, steps.to_vec())]])
+    };
+    let first = [Appends(change_to(2)), Sends(N2, Meaning::Leads), Writes];
+    let second = [Appends(change_to(3)), Sends(N2, Meaning::Leads), Writes];
+    assert_eq!(alone(&[&first[..], &[Commits(3), uses(2)], &second].concat()), "nobody");
+    assert_eq!(alone(&[first, second].concat()), "membership");
+}
+
+#[test]
+fn a_leader_notices_its_removal_when_it_applies_that_even_if_it_has_applied_nothing_before() {
+    let others = Membership { voters: [N2, N3].into_iter().collect(), ..Membership::default() };
+    let then = |deeds| verdict(&[&elected(1), &replicated(Entry::members(1, others)), &[(N1, deeds)]]);
+    assert_eq!(then(vec![Deed::OnlyCommits(1)]), "nobody");
+    assert_eq!(then(vec![Commits(1), Uses(others)]), "membership");
+}
+
 /// n1 becomes the only voter with entry 2. No server waits for its writes.
 fn once_alone(steps: &[Step]) -> String {
     let votes = [N1, N2].map(|node| (node, vec![Votes(1, Some(N1)), Writes]));

@@ -75,8 +75,9 @@ fn a_vote_for_a_candidate_with_an_older_log_is_wrong_once_it_is_sent() {
         let mut election = elected(1);
         let grants = election[1].1.split_off(2);
         election.insert(2, (N2, grants));
-        let asks = (N3, vec![Deed::Votes(2, Some(N3)), Deed::Sends(N2, Meaning::AsksVote(last, last))]);
-        let steps = [asks, (N2, vec![Deed::Writes]), (N2, vec![Deed::Sends(N3, meaning)])];
+        let campaigns = (N3, vec![Deed::Votes(2, Some(N3)), Deed::Writes]);
+        let asks = (N3, vec![Deed::Sends(N2, Meaning::AsksVote(last, last))]);
+        let steps = [campaigns, asks, (N2, vec![Deed::Writes]), (N2, vec![Deed::Sends(N3, meaning)])];
         verdict_on::<Node<Actor>>(&[&election, &replicated(Entry::other(1)), &steps])
     };
     assert_eq!([answers(0, Meaning::Refuses), answers(1, Meaning::GrantsVote)], ["nobody"; 2]);

@@ -5,7 +5,7 @@
 //! Understandable Consensus Algorithm").
 
 mod acknowledged;
-mod advice;
+pub(crate) mod advice;
 mod applied;
 mod applied_members;
 mod cast_votes;
@@ -44,12 +44,14 @@ mod promises;
 mod puppets;
 mod read_confirmation;
 mod relayed_reads;
+mod relied_on;
 mod same_state;
 mod scripted_raft;
 mod silence;
 mod snapshots;
 mod state_machine_safety;
 mod steady_leader;
+mod ticks;
 mod twins;
 mod twins_of_changes;
 mod unfinished_steps;

@@ -23,6 +23,8 @@ pub(crate) enum Deed {
     Appends(Entry),
     /// It commits and applies the entries up to this index.
     Commits(u64),
+    /// It commits them, and applies nothing more.
+    OnlyCommits(u64),
     /// All its keys have this value.
     Holds(u64),
     /// It replaces its log by a snapshot with this last term and index.
@@ -77,7 +79,7 @@ pub(crate) fn scenario_of<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> Scena
 
 #[derive(Clone, Default, Debug)]
 pub(crate) struct State {
-    vote: (u64, Option<NodeId>),
+    pub(crate) vote: (u64, Option<NodeId>),
     snapshot: (u64, u64),
     entries: Vec<Entry>,
 }
@@ -110,18 +112,19 @@ impl Disk for State {
 
 /// Apart from its script, it grants every pre-vote, and notes a vote for every candidate.
 #[derive(Default)]
-pub(crate) struct Actor<const IS_STRICT: bool = true> {
+pub(crate) struct Actor<const IS_STRICT: bool = true, const PUTS_ONCE: bool = false> {
     /// Its steps and their times, the next one last.
     steps: Vec<(u64, Vec<Deed>)>,
     state: State,
     role: Role,
     commit: u64,
+    applied: u64,
     members: Option<Membership>,
     matched: u64,
     value: Option<u64>,
 }
 
-impl<const IS_STRICT: bool> Raft for Actor<IS_STRICT> {
+impl<const IS_STRICT: bool, const PUTS_ONCE: bool> Raft for Actor<IS_STRICT, PUTS_ONCE> {
     type Settings = ();
     type Message = (u64, Meaning);
     type Disk = State;
@@ -129,6 +132,7 @@ impl<const IS_STRICT: bool> Raft for Actor<IS_STRICT> {
     const RULES: Rules = {
         let rules =
             Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().pre_vote().members_when_applied();
+        let rules = if PUTS_ONCE { rules.puts_once() } else { rules };
         if IS_STRICT { rules.strict() } else { rules }
     };
 
@@ -151,7 +155,8 @@ impl<const IS_STRICT: bool> Raft for Actor<IS_STRICT> {
                 Votes(term, candidate) => self.state.vote = (term, candidate),
                 Becomes(role) => self.role = role,
                 Appends(entry) => self.state.entries.push(entry),
-                Deed::Commits(index) => self.commit = index,
+                Deed::Commits(index) => (self.commit, self.applied) = (index, index),
+                Deed::OnlyCommits(index) => self.commit = index,
                 Deed::Holds(value) => self.value = Some(value),
                 Deed::Compacts(term, index) => (self.state.snapshot, self.state.entries) = ((term, index), Vec::new()),
                 Deed::Matches(index) => self.matched = index,
@@ -175,7 +180,7 @@ impl<const IS_STRICT: bool> Raft for Actor<IS_STRICT> {
     }
 
     fn status(&self) -> (Role, u64, u64) {
-        (self.role, self.commit, self.commit)
+        (self.role, self.commit, self.applied)
     }
 
     fn value(&self, _: u8) -> Option<u64> {

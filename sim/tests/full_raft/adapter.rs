@@ -6,15 +6,18 @@ use std::time::Duration;
 use sim::raft::{self, ChangeOutcome, Input, Log, Meaning, Membership, Outputs, RequestId, Role, Rules};
 use sim::{NodeId, NodeSet};
 
-use super::bug::ALL;
+use super::bug::{ALL, Bug};
 use super::raft::{Body, Changed, Config, Data, ELECTION, Effect, Entry, HEARTBEAT, Id, Machine, Message, Raft, Reply};
 use super::raft::{Save, State, Store, Tuning};
 
+/// Added to the settings of a server that waits for its writes.
+pub(crate) const WAITS: usize = 1_000;
+
 /// The state machine. Its parameters choose the [`Rules`].
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Kv<const IS_STRICT: bool = true, const HAS_HINTS: bool = false>([Option<u64>; 3]);
+pub(crate) struct Kv<const IS_STRICT: bool = true, const DECLARES_ALL: bool = false>([Option<u64>; 3]);
 
-impl<const IS_STRICT: bool, const HAS_HINTS: bool> Machine for Kv<IS_STRICT, HAS_HINTS> {
+impl<const IS_STRICT: bool, const DECLARES_ALL: bool> Machine for Kv<IS_STRICT, DECLARES_ALL> {
     fn apply(&mut self, put: Option<(u8, u64)>) {
         if let Some((key, value)) = put {
             self.0[usize::from(key)] = Some(value);
@@ -63,25 +66,32 @@ impl<M: Machine> raft::Disk for Store<M> {
     fn write(&mut self, save: &Save<M>) {
         self.save(save);
     }
+
+    fn torn(save: &Save<M>, random: &mut sim::Choice) -> Option<Save<M>> {
+        let Save::Entries(from, entries) = save else { return None };
+        Some(Save::Entries(*from, entries[..random.below(entries.len() as u64) as usize].to_vec()))
+    }
 }
 
-impl<const IS_STRICT: bool, const HAS_HINTS: bool> raft::Raft for Raft<Kv<IS_STRICT, HAS_HINTS>> {
+impl<const IS_STRICT: bool, const DECLARES_ALL: bool> raft::Raft for Raft<Kv<IS_STRICT, DECLARES_ALL>> {
     /// The number of a mistake, or 0.
     type Settings = usize;
-    type Message = Message<Kv<IS_STRICT, HAS_HINTS>>;
-    type Disk = Store<Kv<IS_STRICT, HAS_HINTS>>;
+    type Message = Message<Kv<IS_STRICT, DECLARES_ALL>>;
+    type Disk = Store<Kv<IS_STRICT, DECLARES_ALL>>;
 
     const RULES: Rules = {
         let (shortest, longest) = (Duration::from_nanos(ELECTION.0), Duration::from_nanos(ELECTION.1));
         let rules = Rules::new(shortest, longest).pre_vote().sticky_leaders().check_quorum(longest).read_index();
         let rules = if IS_STRICT { rules.strict() } else { rules };
-        let rules = if HAS_HINTS { rules.leader_hints() } else { rules };
+        let all = rules.leader_hints().small_clusters().puts_once().retries_succeed().empty_when_idle(&["open reads"]);
+        let rules = if DECLARES_ALL { all } else { rules };
         rules.heartbeats(Duration::from_nanos(HEARTBEAT)).fast_backtracking().snapshots().changes_members().learners()
     };
 
     fn start(start: raft::Start<'_, usize>, disk: &Self::Disk) -> Self {
         let (snapshot_every, batch) = (sim::knob("snapshot every", 20, 3), sim::knob("batch", 64, 2));
-        let (tuning, mut random) = (Tuning { snapshot_every, batch, bug: ALL[*start.settings] }, start.random);
+        let (bug, waits) = (ALL[start.settings % WAITS], *start.settings >= WAITS);
+        let (tuning, mut random) = (Tuning { snapshot_every, batch, bug, waits }, start.random);
         let (first, now) = (config(start.voters, NodeSet::default()), start.now.as_nanos() as u64);
         Self::new(start.id.0, first, disk.clone(), tuning, now, Box::new(move || random.within(ELECTION)))
     }
@@ -98,6 +108,9 @@ impl<const IS_STRICT: bool, const HAS_HINTS: bool> raft::Raft for Raft<Kv<IS_STR
             _ => {}
         }
         self.compact();
+        while self.tuning.waits && self.is_saving() {
+            self.saved();
+        }
         drain(self, out);
     }
 
@@ -123,7 +136,7 @@ impl<const IS_STRICT: bool, const HAS_HINTS: bool> raft::Raft for Raft<Kv<IS_STR
             Body::Install(_) => Meaning::SendsSnapshot,
             Body::Ack { index } => Meaning::Acknowledges(index),
             Body::Nack { .. } | Body::Pong { .. } => Meaning::Follows,
-            Body::Get(..) | Body::Got(..) => Meaning::Other,
+            Body::Get(..) | Body::Got(..) | Body::Put(..) => Meaning::Other,
         };
         (message.term, meaning)
     }
@@ -153,11 +166,23 @@ impl<const IS_STRICT: bool, const HAS_HINTS: bool> raft::Raft for Raft<Kv<IS_STR
     fn match_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
         self.peers.iter().map(|(id, peer)| (NodeId(*id), peer.matched))
     }
+
+    fn next_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        self.peers.iter().map(|(id, peer)| (NodeId(*id), peer.next))
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        vec![("open reads", self.open_reads() as u64)]
+    }
+
+    fn upgraded(_: &usize, _: &mut sim::Choice) -> Option<usize> {
+        Some(Bug::KeepsQueuedGrants as usize)
+    }
 }
 
-fn drain<const IS_STRICT: bool, const HAS_HINTS: bool>(
-    raft: &mut Raft<Kv<IS_STRICT, HAS_HINTS>>,
-    out: &mut Outputs<Raft<Kv<IS_STRICT, HAS_HINTS>>>,
+fn drain<const IS_STRICT: bool, const DECLARES_ALL: bool>(
+    raft: &mut Raft<Kv<IS_STRICT, DECLARES_ALL>>,
+    out: &mut Outputs<Raft<Kv<IS_STRICT, DECLARES_ALL>>>,
 ) {
     let id = RequestId::from_u64;
     for effect in raft.effects.drain(..) {

@@ -69,10 +69,36 @@ bugs! {
     RelaysGets,
     /// The same, but it answers with its own value.
     IgnoresRelayedValue,
+    /// No mistake: a follower passes a put to its leader, and gives it up.
+    RelaysPuts,
+    /// No mistake: a leader refuses reads until it has committed an entry of its term.
+    RefusesEarlyReads,
     /// A mistake only if hints are declared: a follower never names its leader.
     GivesNoHints,
     /// A follower names a server that does not lead.
     GivesWrongHints,
     /// A lone voter commits before its write, and reports that at once.
     LoneVoterCommitsEarly,
+    /// A reply to any earlier heartbeat confirms a read.
+    AnyPongConfirms,
+    /// A voter does not compare the logs.
+    VotesForAnyLog,
+    /// A follower that has just heard from its leader still listens to candidates.
+    NeverSticks,
+    /// A leader without a quorum goes on.
+    LeadsAlone,
+    /// A leader does not note that followers have answered.
+    ForgetsAnswers,
+    /// Heartbeats come at half of the declared rate.
+    SlowHeartbeats,
+    /// A leader sends an entry again that its follower has acknowledged.
+    RepeatsLastEntry,
+
+    // These are mistakes only if retries must succeed, and the first is none even then.
+    /// A leader refuses three changes of members, and accepts the fourth.
+    RefusesThreeChanges,
+    /// A leader refuses each change of members.
+    RefusesChanges,
+    /// A follower passes a get to its leader, does not wait for the answer, and names the leader.
+    RelaysInVain,
 }

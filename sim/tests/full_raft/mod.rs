@@ -8,11 +8,12 @@ mod raft;
 mod rare_messages;
 mod reports;
 mod stories;
+mod waiting;
 
 use sim::plan::{Operation, TimedOperation};
 use sim::raft::{Node, NodeSet, scenario};
 use sim::run::run_seed;
-use sim::{Clients, Failure, Nemesis, Outside, Scenario};
+use sim::{Clients, Failure, FaultClass, Nemesis, Outside, Scenario};
 
 use self::bug::Bug;
 use crate::harness::healed::{FAULTS_END_NS, MS, healed, plan};
@@ -42,10 +43,30 @@ fn the_defaults_find_each_of_these_mistakes() {
         (Bug::ChangeDroppedSilently, "changes_end: ChangeNotDone"),
         (Bug::NeverChanges, "changes_end: ChangeNotDone"),
         (Bug::LateWriteConfirms, "promises: "),
+        (Bug::RepeatsLastEntry, "progress_order: "),
     ] {
         let failure = first_failure(&scenario(Nemesis::raft(), bug as usize), 300);
         assert!(failure.as_ref().is_some_and(|it| it.signature.starts_with(words)), "{bug:?}: {failure:?}");
     }
+}
+
+#[test]
+fn writes_can_be_torn_and_servers_upgraded() {
+    let classes = [FaultClass::TornWrite, FaultClass::RollingUpgrade];
+    let nemesis =
+        Nemesis { faults: [Nemesis::raft().faults, classes.into()].concat(), about: classes.into(), ..Nemesis::raft() };
+    let faults = sim::check(&scenario::<Server>(nemesis, Bug::None as usize), 12).totals.faults;
+    assert!(classes.iter().all(|class| faults[*class] > 0), "{faults:?}");
+}
+
+#[test]
+fn each_seed_can_draw_its_settings() {
+    let (right, wrong) = (Bug::None as usize, Bug::SlowHeartbeats as usize);
+    let scenario =
+        scenario::<Server>(Nemesis::raft(), right).with_settings(move |random| *random.pick(&[right, wrong]));
+    let run = |seed| (scenario.plan(seed).settings, run_seed(&scenario, seed).expect("a plan").failure.is_some());
+    let runs = Vec::from_iter((0..12).map(run));
+    assert!(runs.contains(&(right, false)) && runs.contains(&(wrong, true)) && !runs.contains(&(right, true)));
 }
 
 #[test]

@@ -114,6 +114,7 @@ pub(crate) enum Body<M> {
     Stale,
     Get(Ticket, u8),
     Got(Ticket, Option<u64>),
+    Put(u8, u64),
 }
 
 #[derive(Clone, Debug)]
@@ -205,6 +206,8 @@ pub(crate) struct Tuning {
     pub(crate) snapshot_every: u64,
     pub(crate) batch: usize,
     pub(crate) bug: Bug,
+    /// True if its driver waits for each write.
+    pub(crate) waits: bool,
 }
 
 pub(crate) struct Raft<M> {
@@ -217,7 +220,7 @@ pub(crate) struct Raft<M> {
     pub(crate) peers: BTreeMap<Id, Peer>,
     pub(crate) deadline: u64,
     pub(crate) effects: Vec<Effect<M>>,
-    tuning: Tuning,
+    pub(crate) tuning: Tuning,
     timeout: Box<dyn FnMut() -> u64>,
     now: u64,
     first_config: Arc<Config>,
@@ -233,6 +236,8 @@ pub(crate) struct Raft<M> {
     readers: VecDeque<(u64, Ticket, u8)>,
     round: u64,
     pub(crate) goal: Option<(Config, u64)>,
+    /// How many changes it was asked for.
+    changes: u32,
     retired: bool,
     /// The open gets that it has passed on, with their keys.
     passed_on: BTreeMap<Ticket, u8>,
@@ -273,6 +278,7 @@ impl<M: Machine> Raft<M> {
             readers: VecDeque::new(),
             round: 0,
             goal: None,
+            changes: 0,
             retired: false,
             passed_on: BTreeMap::new(),
             origins: BTreeMap::new(),
@@ -298,8 +304,10 @@ impl<M: Machine> Raft<M> {
                     &Body::PreVote { last: self.last_unless(Bug::CandidateForgetsSnapshotTerm) },
                 );
             }
-        } else if self.config.quorum(|id| id == self.id || self.now < self.peers[&id].heard + ELECTION.1) {
-            self.deadline = self.now + HEARTBEAT;
+        } else if self.is(Bug::LeadsAlone)
+            || self.config.quorum(|id| id == self.id || self.now < self.peers[&id].heard + ELECTION.1)
+        {
+            self.deadline = self.now + HEARTBEAT * (1 + u64::from(self.is(Bug::SlowHeartbeats)));
             self.peers.values_mut().for_each(|peer| peer.wait = peer.wait.saturating_sub(1));
             self.ping();
             if !self.is(Bug::AdditionNeverEnds) && self.goal.as_ref().is_some_and(|goal| self.now >= goal.1) {
@@ -312,6 +320,11 @@ impl<M: Machine> Raft<M> {
     }
 
     pub(crate) fn put(&mut self, ticket: Ticket, key: u8, value: u64) {
+        if let Some(leader) = self.leader.filter(|_| self.is(Bug::RelaysPuts)) {
+            self.send(leader, Body::Put(key, value));
+            self.effects.push(Effect::Reply(ticket, Reply::Unknown));
+            return self.settle();
+        }
         if self.state != State::Leader {
             return self.redirect(ticket);
         }
@@ -326,7 +339,11 @@ impl<M: Machine> Raft<M> {
             self.send(leader, Body::Get(ticket, key));
             return self.settle();
         }
-        if self.state != State::Leader {
+        if let Some(leader) = self.leader.filter(|_| self.is(Bug::RelaysInVain)) {
+            self.send(leader, Body::Get(ticket, key));
+            self.settle();
+        }
+        if self.state != State::Leader || self.is(Bug::RefusesEarlyReads) && !self.has_own_commit() {
             return self.redirect(ticket);
         }
         if self.is(Bug::LoneVoterReadsEarly) && self.config.quorum(|id| id == self.id) {
@@ -347,7 +364,9 @@ impl<M: Machine> Raft<M> {
         if self.is(Bug::NeverChanges) {
             return self.effects.push(Effect::Changed(Changed::Done));
         }
-        if self.state != State::Leader || self.goal.is_some() {
+        self.changes += 1;
+        let refuses = self.is(Bug::RefusesChanges) || self.is(Bug::RefusesThreeChanges) && self.changes <= 3;
+        if self.state != State::Leader || self.goal.is_some() || refuses {
             let lies = self.is(Bug::ChangeDroppedSilently) && self.goal.is_some();
             return self.effects.push(Effect::Changed(if lies { Changed::Done } else { Changed::Refused }));
         }
@@ -360,6 +379,14 @@ impl<M: Machine> Raft<M> {
             self.durable = index;
         }
         self.settle();
+    }
+
+    pub(crate) fn is_saving(&self) -> bool {
+        !self.saving.is_empty()
+    }
+
+    pub(crate) fn open_reads(&self) -> usize {
+        self.readers.len()
     }
 
     /// All open writes have failed. False if the server must stop.
@@ -429,13 +456,14 @@ impl<M: Machine> Raft<M> {
             Body::PreVote { last } => {
                 let yes = term > self.store.term
                     && !self.has_leader()
-                    && last >= self.last_unless(Bug::VoterForgetsSnapshotTerm);
+                    && (last >= self.last_unless(Bug::VoterForgetsSnapshotTerm) || self.is(Bug::VotesForAnyLog));
                 let term = if yes { term } else { self.store.term };
                 self.held.push((from, Message { term, body: Body::PreVoted { yes } }));
             }
             Body::Vote { last } if !self.has_leader() => {
                 let free = self.store.vote.is_none_or(|id| id == from);
-                let yes = current && free && last >= self.last_unless(Bug::VoterForgetsSnapshotTerm);
+                let is_recent = last >= self.last_unless(Bug::VoterForgetsSnapshotTerm) || self.is(Bug::VotesForAnyLog);
+                let yes = current && free && is_recent;
                 if yes {
                     self.set_hard(term, Some(from));
                     self.state = State::Follower;
@@ -452,6 +480,7 @@ impl<M: Machine> Raft<M> {
                 self.origins.insert(ticket, from);
                 self.get(ticket, key);
             }
+            Body::Put(key, value) if self.state == State::Leader => self.append(Data::Put(key, value)),
             Body::Got(ticket, found) => {
                 let Some(key) = self.passed_on.remove(&ticket) else { return };
                 let found = if self.is(Bug::IgnoresRelayedValue) { self.machine.get(key) } else { found };
@@ -511,15 +540,20 @@ impl<M: Machine> Raft<M> {
 
     fn on_answer(&mut self, from: Id, body: &Body<M>) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
-        peer.heard = self.now;
+        if self.tuning.bug != Bug::ForgetsAnswers {
+            peer.heard = self.now;
+        }
         match *body {
-            Body::Ack { index } if index > peer.matched => (peer.matched, peer.next, peer.wait) = (index, index + 1, 0),
+            Body::Ack { index } if index > peer.matched => {
+                let next = index + u64::from(self.tuning.bug != Bug::RepeatsLastEntry);
+                (peer.matched, peer.next, peer.wait) = (index, next, 0);
+            }
             Body::Nack { prev, hint } if prev + 1 == peer.next && prev > peer.matched => {
                 let next = if self.tuning.bug == Bug::StepsBackByOne { prev } else { prev.min(hint + 1) };
                 (peer.next, peer.wait) = (next.max(peer.matched + 1), 0);
             }
             Body::Pong { round } => {
-                peer.round = peer.round.max(round);
+                peer.round = if self.tuning.bug == Bug::AnyPongConfirms { self.round } else { peer.round.max(round) };
                 self.serve_reads();
             }
             _ => {}
@@ -758,7 +792,9 @@ impl<M: Machine> Raft<M> {
 
     fn has_leader(&self) -> bool {
         self.state == State::Leader
-            || self.now < self.sticky_until && (self.leader.is_some() || !self.is(Bug::NewTermEndsStickiness))
+            || self.now < self.sticky_until
+                && !self.is(Bug::NeverSticks)
+                && (self.leader.is_some() || !self.is(Bug::NewTermEndsStickiness))
     }
 
     fn has_own_commit(&self) -> bool {

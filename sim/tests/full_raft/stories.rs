@@ -34,7 +34,7 @@ fn the_classics_pass_or_say_which_feature_they_need() {
 fn the_table_of_the_classics_names_the_one_that_fails() {
     let panic = catch_unwind(|| story(Bug::SnapshotNeverResent).check_classics()).expect_err("a story fails");
     let text = panic.downcast_ref::<String>().expect("a text").split_whitespace().collect::<Vec<_>>().join(" ");
-    assert_has(&text, &["lost_snapshot FAILED", "The cluster did not settle", "25 passed, 1 failed, 1 not applicable"]);
+    assert_has(&text, &["lost_snapshot FAILED", "The cluster did not settle", "26 passed, 1 failed, 1 not applicable"]);
 }
 
 #[test]
@@ -42,6 +42,39 @@ fn a_classic_that_cannot_be_played_has_failed() {
     let verdicts = Story::new::<Server>(Bug::None as usize, Server::RULES.transfers_leadership()).classics();
     let verdict = verdicts.iter().find(|(name, _)| *name == "transfer_to_a_laggard").map(|(_, verdict)| verdict);
     assert!(matches!(verdict, Some(Verdict::Failed(why)) if why.contains("run until n3 leads")), "{verdict:?}");
+}
+
+#[test]
+fn a_cluster_that_has_settled_has_committed_its_log_unless_disks_are_stalled() {
+    story(Bug::None).play(|s| {
+        s.elect("n1", "n2 n3");
+        let entry = s.propose("n1");
+        s.settle();
+        assert!(s.is_committed(entry));
+        s.stall_disk("n2 n3");
+        let entry = s.propose("n1");
+        s.settle();
+        assert!(!s.is_committed(entry));
+    });
+}
+
+#[test]
+fn a_relayed_put_is_found_in_the_logs() {
+    story(Bug::RelaysPuts).play(|s| {
+        s.elect("n1", "n2 n3");
+        s.catch_up("n1", "n2 n3");
+        let entry = s.propose("n2");
+        assert_eq!((s.index(entry), s.holds("n1", entry)), (None, false));
+        s.messages("n2", "n1").deliver();
+        assert_eq!((s.index(entry), s.holds("n1", entry), s.is_committed(entry)), (Some(2), true, false));
+        s.settle();
+        assert!(s.is_committed(entry) && s.holds("n3", entry));
+    });
+}
+
+#[test]
+fn a_leader_may_refuse_reads_until_it_has_committed_in_its_term() {
+    story(Bug::RefusesEarlyReads).check_classics();
 }
 
 #[test]
