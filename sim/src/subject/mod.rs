@@ -199,7 +199,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | tells its driver what must be durable before a message may leave | It asks for a [write](Outputs::write), and sends what depends on it when it gets [`Input::Written`] |
 /// | writes to disk inside its step and continues when the write returns | Wrap it in [`Synchronous`], which delays the rest of the step until the write is durable |
 /// | is an async program | Implement [`Program`](crate::Program) instead of this trait |
-/// | is driven by ticks | Its deadline is its next tick (`scenarios/src/subjects/tikv_raft`) |
+/// | is driven by ticks | Its deadline is its next tick. It can [report them](Options::reports_ticks) |
 /// | collects outputs until its driver fetches them | Draw from [`Setup::jitter`] whether to fetch them now, so that outputs of several steps are sometimes merged (`scenarios/src/subjects/tikv_raft`, `drains_late_ppm`) |
 /// | serialises its messages | Its [`Message`](Self::Message) is the bytes, and each copy is decoded where it arrives (`scenarios/src/subjects/kvstore_subject`) |
 /// | relies on connections (TCP) | Set [`Nemesis::keeps_order`](crate::Nemesis::keeps_order): messages on a link arrive in order, and messages that are cut off leave a gap |

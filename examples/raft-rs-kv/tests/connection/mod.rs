@@ -28,7 +28,7 @@ impl Raft for Kv {
 
     const NAME: &'static str = "raft-rs-kv";
     const RULES: Rules = Rules::new(TIMEOUT, TIMEOUT.saturating_mul(2))
-        .counts_ticks()
+        .reports_ticks(TICK)
         .pre_vote()
         .check_quorum(TIMEOUT)
         .sticky_leaders()
@@ -37,7 +37,10 @@ impl Raft for Kv {
         .snapshots()
         .changes_one_member()
         .members_when_applied()
-        .transfers_leadership();
+        .transfers_leadership()
+        .small_clusters()
+        .retries_succeed()
+        .puts_once();
 
     fn start(start: Start<'_, ()>, disk: &log::Saved) -> Self {
         let voters = start.voters.iter().map(server_id).collect();
@@ -50,6 +53,7 @@ impl Raft for Kv {
         let input = match input {
             Input::Deadline => {
                 self.next_tick = now + TICK;
+                out.tick();
                 kv::Input::Tick
             }
             Input::Message(_, message) => kv::Input::Message(message),
@@ -110,6 +114,10 @@ impl Raft for Kv {
     fn match_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
         let raft = self.server.raft();
         raft.prs().iter().filter(|(id, _)| **id != raft.id).map(|(id, progress)| (node(*id), progress.matched))
+    }
+
+    fn next_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        self.server.raft().prs().iter().map(|(id, progress)| (node(*id), progress.next_idx))
     }
 }
 
