@@ -107,7 +107,7 @@ impl Hash for Checker {
 
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
-        if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
+        if !std::mem::replace(&mut self.is_prepared, true) && cluster.knows_timers() {
             let schedule = &cluster.schedule;
             let has_check_quorum = |node| cluster.rules[node].check_quorum_ns.is_some();
             let upgrades = schedule.has(|effect| *effect == Effect::Upgrade);

@@ -223,7 +223,17 @@ impl Observer for Durability {
         let latest = now.membership.unwrap_or(cluster.view.everyone);
         let under = [latest, before.membership.unwrap_or(latest)];
         change.adapter.update_held(cluster.view.committed.log(), &mut self.held);
-        if change.commits_alone { Ok(()) } else { self.check_held(now.commit_index, &under) }
+        if change.commits_alone {
+            return Ok(());
+        }
+        if before.membership.is_some() || now.membership.is_none() {
+            return self.check_held(now.commit_index, &under);
+        }
+        // The node has just started. A crash may have hidden the step of the commit, and a change of members after it.
+        let configurations = &cluster.view.configurations;
+        let logged = configurations.logged(change.node).iter().rev().map(|(_, membership)| *membership);
+        let under = Vec::from_iter([latest].into_iter().chain(logged).chain(configurations.base(change.node)));
+        self.check_held(now.commit_index, &under)
     }
 
     fn lone_commit_written(&mut self, cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked {

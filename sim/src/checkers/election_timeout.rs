@@ -2,7 +2,7 @@
 //! (§5.2). If it campaigns earlier, it disturbs a leader that works. If it campaigns later, the cluster has no leader
 //! although it could have one.
 //!
-//! This is judged by the messages that were delivered to the server, by its own timers, and by when it asks to be woken,
+//! This is judged by the messages that were delivered to the server, by its timers, and by when it asks to be woken,
 //! since only a deadline can make it campaign. The timeout starts anew after the events that Figure 2 names. Two events
 //! are left open there, and after these it may start anew or not: the end of a role, and a vote that is given to the
 //! same candidate once more. A candidate whose own vote is not durable yet has lost no election, and may wait anew too.
@@ -166,11 +166,11 @@ impl ElectionTimeouts {
         // A node that has asked who would vote for it had waited before it asked. It campaigns as soon as it has the
         // answers.
         let need_not_wait = is_asked_to || has_asked;
-        if !need_not_wait && !timer.may_campaign(now_ns) {
-            return Err(too_soon(node, term, timer, now_ns));
-        }
+        let is_in_time = need_not_wait || timer.may_campaign(now_ns);
+        let result = if is_in_time { Ok(()) } else { Err(too_soon(node, term, timer, now_ns)) };
+        // The run goes on if that is only advice.
         self.must_wait(node, Since::Campaigned, now_ns);
-        Ok(())
+        result
     }
 
     /// Called when `node` notices a deadline at `now_ns`. A node in the role that asks for pre-votes may then ask the
@@ -242,7 +242,7 @@ fn too_late(node: NodeId, deadline_ns: Option<u64>, timer: &Timer, now_ns: u64) 
     }
 }
 
-/// The checker. It judges nothing in runs in which clocks are set or stopped.
+/// The checker. Unless nodes report ticks, it judges nothing in runs in which clocks are set or stopped.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     timeouts: ElectionTimeouts,
@@ -286,14 +286,14 @@ impl Checker {
             Role::Candidate if self.timeouts.timers[node].term == term => self.is_asked_to_campaign(node, term + 1),
             Role::Candidate | Role::Leader => self.is_asked_to_campaign(node, term),
         };
-        self.timeouts.check_turns(node, (role, term), is_asked_to, cluster.timer_ns(node))?;
+        let result = self.timeouts.check_turns(node, (role, term), is_asked_to, cluster.timer_ns(node));
         // A node that catches up on its ticks may have campaigned at the first of them.
         if let (Some(first_ns), (Since::Campaigned, at_ns)) =
             (self.first_tick_ns[node], &mut self.timeouts.timers[node].must_wait)
         {
             *at_ns = first_ns.min(*at_ns);
         }
-        Ok(())
+        result
     }
 
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
@@ -323,7 +323,7 @@ impl Observer for Checker {
         let widened = |(shortest_ns, longest_ns): (u64, u64)| {
             (shortest_ns.saturating_sub(cluster.early_ns), longest_ns.saturating_add(cluster.early_ns))
         };
-        let range_ns = cluster.rules[node].election_timeout_ns.filter(|_| cluster.keeps_time);
+        let range_ns = cluster.rules[node].election_timeout_ns.filter(|_| cluster.knows_timers());
         self.timeouts.started(node, range_ns.map(widened), cluster.timer_ns(node));
         Ok(())
     }

@@ -333,7 +333,8 @@ impl Observer for Checker {
             let place = (index, entry.term);
             let mut committed = committed_position(change.now, &cluster.view.nodes[change.node].log, place);
             // A change that waits to be applied is itself committed in this term, before it takes effect.
-            if cluster.subject.options.applies_members {
+            // In term 1, no earlier leader can have begun another change.
+            if cluster.subject.options.applies_members || entry.term == 1 {
                 committed.1 = entry.term;
             }
             configurations.check_proposed(change.node, place, membership, committed)?;

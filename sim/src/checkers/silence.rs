@@ -80,7 +80,7 @@ impl Observer for Checker {
             Claim::WouldVote { term, candidate } => (term, candidate, Listens::WouldVote),
             _ => return Ok(()),
         };
-        let Some(stickiness_ns) = cluster.stickiness_ns(node).filter(|_| cluster.keeps_time) else { return Ok(()) };
+        let Some(stickiness_ns) = cluster.stickiness_ns(node).filter(|_| cluster.knows_timers()) else { return Ok(()) };
         let asked = cluster.view.open_votes.behind(node, claim);
         if cluster.timer_ns(node) >= asked.map_or_else(|| cluster.sticks_until_ns(node), |asked| asked.free_from_ns) {
             return Ok(());

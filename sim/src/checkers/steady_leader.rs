@@ -110,7 +110,7 @@ fn weakened_by(step: &Step) -> NodeSet {
 
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
-        if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
+        if !std::mem::replace(&mut self.is_prepared, true) && cluster.knows_timers() {
             let weakened = cluster.schedule.steps.iter().map(weakened_by);
             self.excused = weakened.fold(NodeSet::default(), NodeSet::union);
             self.answers = Some(Box::default());

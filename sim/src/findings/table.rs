@@ -383,7 +383,8 @@ findings! {
         FailedTransfer { to: Host, leader: Host }
             "{to} was to be given the leadership after the healthy quorum had settled, and {leader} leads it",
         TransferNeverSucceeds { to: Host, leader: Host, attempts: Number }
-            "the operator has asked the settled quorum {attempts} times for a transfer to {to}, and {leader} still leads",
+            "the operator has asked the settled quorum {attempts} times for a transfer to {to}, and {leader} \
+             still leads",
         ChangeNeverSucceeds { voters: Hosts, leader: Host, now: Members, attempts: Number }
             "the operator has asked the settled quorum {attempts} times for the voters {voters}, and its leader \
              {leader} still has {now}",

@@ -7,7 +7,7 @@ use super::messages::{KINDS, rare_messages};
 use super::nanos;
 use crate::base::About;
 use crate::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
-use crate::plan::Nemesis;
+use crate::plan::{Nemesis, Outside};
 use crate::schedule::OperationClass;
 use crate::subject::{Options, Silence};
 
@@ -219,6 +219,9 @@ impl Rules {
 
     /// After the faults, one of five attempts succeeds: at a transfer, at a change of voters that keeps the leader, and
     /// at a request that a follower relays. By default, a server may refuse each of them for ever.
+    ///
+    /// With [sticky leaders](Self::sticky_leaders), servers without a vote may [stay connected](Outside::Connected)
+    /// then, and be added as voters.
     #[must_use]
     pub const fn retries_succeed(self) -> Self {
         Self { retries_succeed: true, ..self }
@@ -265,14 +268,25 @@ impl Rules {
     /// What the runs of a [fitted](Self::fit) `nemesis` leave out, each with the method that declares it.
     pub(super) fn untried(self, nemesis: &Nemesis) -> Vec<&'static str> {
         let has_small = self.has_small_clusters || nemesis.nodes.iter().any(|(size, _)| *size <= 2);
-        let small = (!has_small).then_some("clusters of 1 or 2 (Rules::small_clusters)");
-        small.into_iter().chain((!self.retries_succeed).then_some("retries (Rules::retries_succeed)")).collect()
+        let lacks_new_voters =
+            self.retries_succeed && self.has(Feature::Members) && !nemesis.outside.contains(&Outside::Connected);
+        let all = [
+            (!has_small, "clusters of 1 or 2 (Rules::small_clusters)"),
+            (!self.retries_succeed, "retries (Rules::retries_succeed)"),
+            (lacks_new_voters, "retries that add a voter (Rules::sticky_leaders)"),
+        ];
+        all.into_iter().filter_map(|(is_untried, words)| is_untried.then_some(words)).collect()
     }
 
-    /// `nemesis` with the operations and the sizes of these rules.
+    /// `nemesis` with the operations of these rules, and with all else that they allow.
     pub(crate) fn fit(self, mut nemesis: Nemesis) -> Nemesis {
         if self.has_small_clusters && nemesis.nodes == Nemesis::raft().nodes {
             nemesis.nodes.extend([(1, 1), (2, 1)]);
+        }
+        // Only a server that works can be added. Until then, it would depose a leader that is not sticky.
+        let may_add_voters = self.retries_succeed && self.has(Feature::Members) && self.is_sticky;
+        if may_add_voters && nemesis.outside == Nemesis::raft().outside {
+            nemesis.outside.push(Outside::Connected);
         }
         let operations_ppm = nemesis.operations_ppm.max(Nemesis::raft().operations_ppm);
         Nemesis { operations: self.operations(), operations_ppm, message_kinds: KINDS.len() as u8, ..nemesis }
@@ -296,7 +310,7 @@ impl Rules {
         options.retries_succeed = self.retries_succeed;
         options.empty_when_idle = self.empty_when_idle;
         options.has_puts_once = self.has_puts_once;
-        options.shows_applied_index = true;
+        (options.shows_start, options.shows_applied_index) = (true, true);
         options.has_exact_timer = self.has_exact_timer;
         options.rare_messages = rare_messages(self);
         options.has_learners = self.has(Feature::Learners);

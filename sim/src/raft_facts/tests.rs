@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::{Checker, FactCounts, Patterns, Place, Reader};
+use super::{Checker, FactCounts, Kind, Patterns, Place, Reader};
 use crate::base::NodeId;
 use crate::base::property::property;
 
@@ -131,6 +131,16 @@ fn each_library_names_its_leaders_in_its_usual_formats() {
     }
     let regions = ["1 became leader at term 6, region_id: 4", "2 became leader at term 6, region_id: 5"];
     assert_eq!(check(&library("raft-rs"), false, &regions).0, "");
+}
+
+#[test]
+fn a_handover_of_hashicorp_is_read_without_a_term() {
+    let line = "[DEBUG] raft: starting leadership transfer: id=b address=10.0.0.2:7000";
+    for has_all_lines in [true, false] {
+        let read = Reader::new(&library("hashicorp"), has_all_lines).read(line, false);
+        assert!(matches!(&read[..], [(Ok(fact), _)] if fact.kind == Kind::Handover), "{read:?}");
+        assert_eq!(check(&library("hashicorp"), has_all_lines, &[&format!("1 {line}")]).0, "");
+    }
 }
 
 #[test]

@@ -28,8 +28,8 @@ impl Script<'_> {
     }
 
     /// It runs until a leader has brought all its members up to date, except those that are down or cut off from it.
-    /// They must be a quorum. The leader has then committed its log, unless a disk is stalled or the last entry is of an
-    /// earlier term. Returns that leader.
+    /// They must be a quorum. The leader has then committed its log, unless a disk is stalled or the last entry is of
+    /// an earlier term. Returns that leader.
     #[track_caller]
     pub fn settle(&mut self) -> &'static str {
         self.begin("settle".to_owned());
@@ -49,7 +49,7 @@ impl Script<'_> {
                     && !script.stalled.contains(leader)
                     && members.is_quorum(there.difference(script.stalled).narrow());
                 !has_mail
-                    && !(may_commit && seen.commit_index < seen.last_index)
+                    && (!may_commit || seen.commit_index >= seen.last_index)
                     && members.is_quorum(there.narrow())
                     && there.iter().all(|node| script.has_caught_up(node, leader))
             })

@@ -49,6 +49,8 @@ pub struct Options {
     pub(crate) has_plain_puts: bool,
     /// True if a put that is committed twice fails the run.
     pub(crate) has_puts_once: bool,
+    /// True if the checkers see a node before [`after_start`](super::Subject::after_start) too.
+    pub(crate) shows_start: bool,
     /// True if the applied index 0 means that nothing is applied.
     pub(crate) shows_applied_index: bool,
     /// `None` if every finding fails its run. Otherwise those that cost only time are advice, and so are those of these
@@ -86,6 +88,7 @@ impl Options {
             has_leader_hints: true,
             has_plain_puts: false,
             has_puts_once: false,
+            shows_start: false,
             shows_applied_index: false,
             advice: None,
         }

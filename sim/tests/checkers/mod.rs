@@ -45,6 +45,7 @@ mod puppets;
 mod read_confirmation;
 mod relayed_reads;
 mod relied_on;
+mod restarted_leaders;
 mod same_state;
 mod scripted_raft;
 mod silence;

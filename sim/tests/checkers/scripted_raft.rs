@@ -80,8 +80,8 @@ pub(crate) fn scenario_of<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> Scena
 #[derive(Clone, Default, Debug)]
 pub(crate) struct State {
     pub(crate) vote: (u64, Option<NodeId>),
-    snapshot: (u64, u64),
-    entries: Vec<Entry>,
+    pub(crate) snapshot: (u64, u64),
+    pub(crate) entries: Vec<Entry>,
 }
 
 impl Log for State {

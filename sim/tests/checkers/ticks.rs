@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use sim::raft::{Input, Log, Meaning, Node, NodeId, Outputs, Raft, Role, Rules, Start};
+use sim::faults::TimedFault;
+use sim::raft::{Input, Log, Meaning, Node, NodeId, NodeSet, Outputs, Raft, Role, Rules, Start};
 use sim::subject::Synchronous;
 use sim::trace::{Record, What};
-use sim::{Subject, World, run_plan};
+use sim::{Fault, Subject, World, run_plan};
 
 use crate::checkers::freedoms::checker;
 use crate::checkers::scripted_raft::State;
@@ -105,6 +106,17 @@ fn a_server_that_reports_ticks_may_lose_some_or_catch_up_but_must_count_right() 
     }
     let by_clock = [(5, 1), (1, 3)].map(|habit| verdict::<Synchronous<Node<Campaigner<false>>>>(10, habit, (0, 0)));
     assert_eq!(by_clock, ["election_timeout"; 2]);
+}
+
+#[test]
+fn ticks_are_judged_whatever_a_fault_does_to_the_clock() {
+    let verdict = |timeout| {
+        let mut plan = plan(3, Habits { timeout, sleeps: 1, counts: 1, skips_term: false }, &[]);
+        let fault = Fault::StepClock { nodes: NodeSet::all(3), by_ns: 500_000_000 };
+        (plan.heal, plan.faults) = (None, vec![TimedFault { at_ns: 5 * MS, trigger: None, fault }]);
+        checker(run_plan::<Node<Campaigner<true>>>(&plan, 0).expect("a plan").failure)
+    };
+    assert_eq!([9, 10].map(verdict), ["election_timeout", "nobody"]);
 }
 
 #[test]

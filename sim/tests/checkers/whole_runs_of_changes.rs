@@ -116,8 +116,9 @@ fn membership_is_told_of_changes_that_do_not_wait() {
 
 #[test]
 fn membership_is_told_of_changes_in_a_term_without_a_commit() {
-    let shown = leader(N1, 1, &[1]).holds(1, voters(&[N1, N2]));
-    assert_failed(play_three(elects(N1, 1, &[N1, N2], shown)), "membership", &["before it has committed in term 1"]);
+    let in_term = |term| play_three(elects(N1, term, &[N1, N2], leader(N1, term, &[term]).holds(1, voters(&[N1, N2]))));
+    assert_failed(in_term(2), "membership", &["before it has committed in term 2"]);
+    assert_eq!(in_term(1), None, "no earlier leader can have begun another change");
 }
 
 #[test]

@@ -99,6 +99,8 @@ bugs! {
     RefusesThreeChanges,
     /// A leader refuses each change of members.
     RefusesChanges,
+    /// A leader refuses each change that adds a voter.
+    RefusesNewVoters,
     /// A follower passes a get to its leader, does not wait for the answer, and names the leader.
     RelaysInVain,
 }

@@ -50,6 +50,14 @@ fn a_transfer_a_change_and_a_relayed_read_must_succeed_if_retries_are_declared()
 }
 
 #[test]
+fn a_sticky_leader_must_also_accept_a_new_voter() {
+    let scenario = scenario::<Node<Raft<Kv<false, true>>>>(Nemesis::raft(), Bug::RefusesNewVoters as usize);
+    let has_change = |seed: &u64| scenario.plan(*seed).heal.is_some_and(|heal| heal.then.is_some());
+    let failure = (0..500).filter(has_change).find_map(|seed| sim::run_seed(&scenario, seed).expect("a plan").failure);
+    assert_eq!(failure.expect("a failure").signature, "liveness: ChangeNeverSucceeds");
+}
+
+#[test]
 fn clusters_of_one_and_two_run_only_if_they_are_declared() {
     fn smallest<const DECLARES_ALL: bool>(nemesis: Nemesis) -> Vec<u8> {
         let scenario = scenario::<Node<Raft<Kv<false, DECLARES_ALL>>>>(nemesis, 0);

@@ -365,7 +365,9 @@ impl<M: Machine> Raft<M> {
             return self.effects.push(Effect::Changed(Changed::Done));
         }
         self.changes += 1;
-        let refuses = self.is(Bug::RefusesChanges) || self.is(Bug::RefusesThreeChanges) && self.changes <= 3;
+        let refuses = self.is(Bug::RefusesChanges)
+            || self.is(Bug::RefusesNewVoters) && !goal.voters.is_subset(&self.config.voters)
+            || self.is(Bug::RefusesThreeChanges) && self.changes <= 3;
         if self.state != State::Leader || self.goal.is_some() || refuses {
             let lies = self.is(Bug::ChangeDroppedSilently) && self.goal.is_some();
             return self.effects.push(Effect::Changed(if lies { Changed::Done } else { Changed::Refused }));

@@ -127,14 +127,28 @@ pub(super) fn isolated_leader(s: &mut Script<'_>) {
 /// A leader hands over only when its successor has the whole log. Otherwise the successor cannot win (dissertation
 /// §3.10).
 pub(super) fn transfer_to_a_laggard(s: &mut Script<'_>) {
-    leader_of_all(s);
-    let entry = s.propose("n1");
-    s.commit(entry, "n2");
-    s.time_out("n1");
-    s.messages("n1", "n3").drop();
-    s.transfer("n1", "n3");
-    s.run_until("n3 leads", |s| s.leader() == Some("n3"));
-    assert!(s.holds("n3", entry));
+    let [leader, other, laggard] = any_leader_of_all(s);
+    let entry = s.propose(leader);
+    s.commit(entry, other);
+    s.time_out(leader);
+    s.messages(leader, laggard).drop();
+    s.transfer(leader, laggard);
+    s.run_until(&format!("{laggard} leads"), |s| s.leader() == Some(laggard));
+    assert!(s.holds(laggard, entry));
+}
+
+/// Three servers elect a leader by themselves, and commit an entry. Returns the leader, and then its followers.
+///
+/// This is for a story that needs the same leader while the cluster runs. `elect` holds back the deadlines of the
+/// voters, and one that catches up on its ticks would then campaign.
+pub(super) fn any_leader_of_all(s: &mut Script<'_>) -> [&'static str; 3] {
+    let first = s.settle();
+    s.propose(first);
+    let (leader, mut servers) = (s.settle(), ["n1", "n2", "n3"]);
+    while servers[0] != leader {
+        servers.rotate_left(1);
+    }
+    servers
 }
 
 /// n1 leads three servers, and all know that it has committed an entry. Returns its term.

@@ -1,6 +1,6 @@
 //! What a snapshot replaces.
 
-use super::elections::leader_of_all;
+use super::elections::{any_leader_of_all, leader_of_all};
 use crate::story::Script;
 
 /// A deposed leader has a long log that conflicts with the snapshot that it gets. All of that log must go, also the
@@ -18,29 +18,33 @@ pub(super) fn snapshot_over_a_conflicting_log(s: &mut Script<'_>) {
 
 /// A copy of a snapshot arrives when the follower has gone on. It must not take the follower back (paper §7).
 pub(super) fn late_snapshot(s: &mut Script<'_>) {
-    snapshot_is_under_way_to_n3(s);
-    s.messages("n1", "n3").of("snapshot").duplicate().hold();
-    s.catch_up("n1", "n3");
-    let entry = s.propose("n1");
-    s.commit(entry, "n3");
-    s.catch_up("n1", "n3");
-    s.held("n1", "n3").deliver();
-    assert!(s.holds("n3", entry), "n3 has lost a committed entry");
+    let (leader, laggard) = snapshot_is_under_way(s);
+    s.messages(leader, laggard).of("snapshot").duplicate().hold();
+    s.catch_up(leader, laggard);
+    let entry = s.propose(leader);
+    s.commit(entry, laggard);
+    s.catch_up(leader, laggard);
+    s.held(leader, laggard).deliver();
+    assert!(s.holds(laggard, entry), "{laggard} has lost a committed entry");
 }
 
 /// A snapshot can be lost like any message. A leader that waits for its acknowledgement for ever leaves the follower
 /// behind (dissertation §5.1).
 pub(super) fn lost_snapshot(s: &mut Script<'_>) {
-    snapshot_is_under_way_to_n3(s);
-    s.messages("n1", "n3").of("snapshot").drop();
+    let (leader, laggard) = snapshot_is_under_way(s);
+    s.messages(leader, laggard).of("snapshot").drop();
     s.settle();
 }
 
-fn snapshot_is_under_way_to_n3(s: &mut Script<'_>) {
-    leader_of_all(s);
-    s.crash("n3");
-    let entry = s.propose("n1");
-    s.compact(entry, "n2");
-    s.restart("n3");
-    s.run_until("n1 sends n3 a snapshot", |s| s.messages("n1", "n3").of("snapshot").count() > 0);
+/// Returns its sender and its receiver.
+fn snapshot_is_under_way(s: &mut Script<'_>) -> (&'static str, &'static str) {
+    let [leader, other, laggard] = any_leader_of_all(s);
+    s.crash(laggard);
+    let entry = s.propose(leader);
+    s.compact(entry, other);
+    s.restart(laggard);
+    s.run_until(&format!("{leader} sends {laggard} a snapshot"), |s| {
+        s.messages(leader, laggard).of("snapshot").count() > 0
+    });
+    (leader, laggard)
 }

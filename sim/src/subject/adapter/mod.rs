@@ -208,6 +208,7 @@ impl Command {
 }
 
 /// What a message says about leadership.
+#[derive(Clone, Copy)]
 pub(crate) enum Leadership {
     /// The result of [`Subject::says_of_leader`](super::Subject::says_of_leader).
     Says(LeadershipMessage),

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::base::{Aside, Choice, HostSet, MAX_HOSTS, MAX_NODES, NodeId, PerNode};
 use crate::linearizability::Outcome;
-use crate::subject::{ClusterState, Disk, Input, LogEntry, Observation, RequestId, Setup, Subject, name_of};
+use crate::subject::{ClusterState, Disk, Input, LogEntry, Observation, Outputs, RequestId, Setup, Subject, name_of};
 use crate::workload::{Call, Clients, Reply, Rules};
 
 /// Everything of a run that has a type of the subject `S`.
@@ -163,7 +163,12 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
                 }
                 AnyInput::Operate(operation) => Input::Operate { operation },
                 AnyInput::DeadlineReached => Input::DeadlineReached,
-                AnyInput::Started => return subject.after_start(now_ns, out),
+                AnyInput::Started => {
+                    if S::OPTIONS.shows_start {
+                        out.show(subject);
+                    }
+                    return subject.after_start(now_ns, out);
+                }
                 AnyInput::WriteFailed(error) => return goes_on = subject.write_failed(now_ns, error, out),
                 AnyInput::Overtaken { place } => return subject.overtaken(now_ns, place, out),
                 AnyInput::Machine(event) => {

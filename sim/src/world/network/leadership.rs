@@ -1,5 +1,5 @@
-//! What messages say about leadership. It is recorded when they are handled: checkers judge votes, stickiness and leases by
-//! it, and some faults wait for it.
+//! What messages say about leadership. It is recorded when they are handled: checkers judge votes, stickiness and
+//! leases by it, and some faults wait for it.
 
 use crate::base::NodeId;
 use crate::subject::{AnyAdapter, Candidacy, Handle, Leadership, LeadershipMessage};

@@ -81,7 +81,7 @@ impl<O: Observer> Driver for Simulator<O> {
             }
             ImplicitClaim::Waits => self.keep_step_open(node),
             ImplicitClaim::TakesUp { from, says, follows } => {
-                self.take_up(node, from, Leadership::of(says, || follows))
+                self.take_up(node, from, Leadership::of(says, || follows));
             }
         }
     }

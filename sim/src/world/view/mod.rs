@@ -141,7 +141,7 @@ impl Cluster {
     /// Called when a candidate asks `node` for its vote in `term`. If the node must ignore the candidate, this returns
     /// the term of the leader that the node has just heard from. `None` if it may listen to the candidate.
     pub(crate) fn must_stick_to(&self, node: NodeId, term: u64) -> Option<u64> {
-        let stickiness_ns = self.stickiness_ns(node).filter(|_| self.keeps_time)?;
+        let stickiness_ns = self.stickiness_ns(node).filter(|_| self.knows_timers())?;
         if term <= self.seen(node).term_and_vote.term {
             return None;
         }

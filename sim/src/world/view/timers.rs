@@ -44,6 +44,11 @@ impl Cluster {
         current.or_else(|| self.open_step(node)?.vote_request.as_ref())
     }
 
+    /// True if the timeouts of nodes can be judged. Ticks do not depend on faults of clocks.
+    pub(crate) fn knows_timers(&self) -> bool {
+        self.keeps_time || self.subject.options.tick_ns.is_some() && !self.is_searched
+    }
+
     /// The length of all ticks of `node`. `None` if the subject reports none.
     #[inline]
     fn ticks_ns(&self, node: NodeId) -> Option<u64> {

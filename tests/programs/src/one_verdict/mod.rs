@@ -88,6 +88,12 @@ fn a_stall_fails_only_if_all_servers_are_declared_to_be_voters() {
 }
 
 #[test]
+fn that_declaration_is_the_only_call_that_a_test_needs() {
+    let test = service::test_without_facts(Variant::NoFailover, PARTITIONS).all_voters(true);
+    assert!(failure_of_test(&test, 1).is_some_and(|it| it.contains("the loss of a minority")));
+}
+
+#[test]
 fn no_server_is_stopped_if_hosts_are_spared_or_no_fault_is_an_outage() {
     let spared = service::test(Variant::AllAcks, PARTITIONS).spare_majority("raft");
     for test in [spared, service::test(Variant::AllAcks, &[FaultClass::Loss])] {

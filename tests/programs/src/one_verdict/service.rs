@@ -22,6 +22,10 @@ enum Packet {
 
 /// `classes` may be only those of the network.
 pub(super) fn test(variant: Variant, classes: &[FaultClass]) -> Test {
+    test_without_facts(variant, classes).raft_facts()
+}
+
+pub(super) fn test_without_facts(variant: Variant, classes: &[FaultClass]) -> Test {
     Test::new()
         .hosts("raft", SERVERS, move |number| serve(variant, number - 1))
         .workload(
@@ -30,7 +34,6 @@ pub(super) fn test(variant: Variant, classes: &[FaultClass]) -> Test {
             async |server, key| call(server, &key, None).await.map(|found| found.map(|it| it.to_string())),
         )
         .faults(Nemesis::plain(classes))
-        .raft_facts()
         .timeout(TIMEOUTS.1)
 }
 
