@@ -144,6 +144,9 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn memberships_to_satisfy(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut memberships = self.cluster.view.current_memberships(nodes);
         memberships.extend(self.coming_memberships(adapter, NodeSet::all(self.cluster.schedule.nodes)));
+        // In the middle of a step, a node may have applied and compacted the last change without showing it.
+        let committed = self.cluster.view.configurations.latest_committed();
+        memberships.extend(committed.filter(|_| self.cluster.subject.options.applies_members));
         memberships
     }
 
