@@ -30,14 +30,9 @@ pub(crate) enum Stream {
     Aside,
 }
 
-/// Called between the steps of nodes. The clocks show the time of the simulator.
-#[inline(always)]
-pub(crate) fn enter_simulator(seed: u64, now_ns: u64) -> Option<Machine> {
-    if IS_HERMETIC {
-        Machine::install(Some(Machine::new(seed, [Stream::Simulator as u64, 0, 0], now_ns)))
-    } else {
-        None
-    }
+/// The machine for the time between the steps of nodes. Its clocks show `now_ns`, the time of the simulator.
+pub(crate) fn machine_of_simulator(seed: u64, now_ns: u64) -> Machine {
+    Machine::new(seed, [Stream::Simulator as u64, 0, 0], now_ns)
 }
 
 /// Called in a step whose node is told that its clock shows `now_ns`, which is slightly later than it does.
@@ -81,12 +76,11 @@ thread_local! {
 pub(crate) struct Aside(#[cfg(feature = "hermetic")] Option<Machine>);
 
 impl Aside {
-    #[inline(always)]
+    #[cfg_attr(not(feature = "hermetic"), inline(always))]
     pub(crate) fn new() -> Self {
         Self(
             #[cfg(feature = "hermetic")]
-            Machine::with_current(|machine| machine.beside([Stream::Aside as u64, 0, 0]))
-                .and_then(|aside| Machine::install(Some(aside))),
+            Machine::current().and_then(|machine| Machine::install(Some(machine.beside([Stream::Aside as u64, 0, 0])))),
         )
     }
 }

@@ -233,7 +233,9 @@ impl Scope {
             super::watchdog::start();
             Some(Run { subject, seed, caller: Caller::current(), thread, panics: Vec::new(), progress: None })
         });
-        super::hermetic::enter_simulator(seed, now_ns);
+        if IS_HERMETIC {
+            Machine::install(Some(super::hermetic::machine_of_simulator(seed, now_ns)));
+        }
         scope
     }
 

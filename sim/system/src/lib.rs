@@ -47,7 +47,7 @@ pub use helper::Helper;
 #[cfg(all(feature = "tokio", tokio_unstable))]
 pub use hermetic::freeze_tokio;
 pub use local::Local;
-pub use machine::{Machine, Refused, take_refused, without_refusals};
+pub use machine::{Machine, Refused, has_tried_real_machine, take_refused, without_refusals};
 pub use muting::Muted;
 pub use paths::{peek_paths, take_paths};
 pub use process::{Activity, ThreadId, exit_at_once, is_debugged, write_to_stderr};

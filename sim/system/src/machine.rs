@@ -1,8 +1,10 @@
 //! The clocks and the entropy that a thread sees instead of the real ones.
 
 use std::cell::Cell;
+use std::thread::LocalKey;
 
 use crate::hermetic::replace_hash_keys;
+use crate::paths::has_paths;
 
 /// What the functions of libc return on the thread that has [installed](Self::install) it.
 #[derive(Clone, Copy, Debug)]
@@ -48,8 +50,18 @@ thread_local! {
     static REAL_HASH_KEYS: Cell<[u64; 2]> = const { Cell::new([0; 2]) };
 }
 
+/// Like `key.with(action)`. That is not inlined into other codegen units, and neither are `get`, `set` and `take`.
+#[inline(always)]
+pub(crate) fn with_inlined<T, R>(key: &'static LocalKey<T>, action: impl FnOnce(&T) -> R) -> R {
+    let Ok(result) = key.try_with(action) else { unreachable!("the variable has no destructor") };
+    result
+}
+
+// The simulator changes machines several times in each event. `#[inline]` compiles these functions as a part of `sim`,
+// which users optimise.
 impl Machine {
     /// A machine whose clocks show `now_ns`. Its entropy depends on `seed` and `place` alone.
+    #[inline]
     #[must_use]
     pub fn new(seed: u64, place: [u64; 3], now_ns: u64) -> Self {
         let mut machine = Self {
@@ -65,13 +77,14 @@ impl Machine {
             has_drawn: false,
             is_confined: false,
         };
-        for part in place {
-            machine.stir(part);
-        }
+        machine.stir(place[0]);
+        machine.stir(place[1]);
+        machine.stir(place[2]);
         machine
     }
 
     /// A machine with the same seed and clocks, and with the entropy of another `place`.
+    #[inline]
     #[must_use]
     pub fn beside(&self, place: [u64; 3]) -> Self {
         let Self { wall_ns, wall_lag_ns, waited_ns, .. } = *self;
@@ -90,12 +103,14 @@ impl Machine {
     }
 
     /// Changes all entropy that is still to be drawn. The same `salt` always has the same effect.
+    #[inline]
     pub fn stir(&mut self, salt: u64) {
         self.entropy = self.next_word() ^ salt;
         self.hash_keys = [self.next_word(), self.next_word()];
     }
 
     /// The clock that may be set shows `now_ns`. The other one follows it, except backwards.
+    #[inline]
     pub fn set_clocks(&mut self, now_ns: u64) {
         (self.wall_ns, self.steady_ns) = (now_ns, self.steady_ns.max(now_ns));
         (self.reads, self.sleeps) = (0, 0);
@@ -113,18 +128,21 @@ impl Machine {
     }
 
     /// True if code has drawn entropy or has created a `HashMap` on this machine.
+    #[inline]
     #[must_use]
     pub fn has_drawn(&self) -> bool {
         self.has_drawn
     }
 
     /// Lets this thread see `machine`, or the real one if that is `None`. Returns the machine that it saw before.
+    #[inline(always)]
     pub fn install(machine: Option<Self>) -> Option<Self> {
-        if machine.is_none() && CURRENT.get().is_none() {
-            return None;
-        }
-        let mut before = CURRENT.take();
-        let keys = replace_hash_keys(machine.map_or(REAL_HASH_KEYS.get(), |machine| machine.hash_keys));
+        let mut before = with_inlined(&CURRENT, |current| current.replace(None));
+        let keys = replace_hash_keys(match (&machine, &before) {
+            (Some(machine), _) => machine.hash_keys,
+            (None, Some(_)) => REAL_HASH_KEYS.get(),
+            (None, None) => return None,
+        });
         match &mut before {
             Some(before) => {
                 before.has_drawn |= before.hash_keys != keys;
@@ -132,8 +150,15 @@ impl Machine {
             }
             None => REAL_HASH_KEYS.set(keys),
         }
-        CURRENT.set(machine);
+        with_inlined(&CURRENT, |current| current.set(machine));
         before
+    }
+
+    /// The machine that this thread sees. `None` if that is the real one.
+    #[inline(always)]
+    #[must_use]
+    pub fn current() -> Option<Self> {
+        with_inlined(&CURRENT, Cell::get)
     }
 
     /// Lets the standard library draw the first keys of this thread from this machine. So they depend on the seed even
@@ -158,6 +183,7 @@ impl Machine {
         self.next_word().to_le_bytes()
     }
 
+    #[inline]
     fn next_word(&mut self) -> u64 {
         self.entropy = self.entropy.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mixed = (self.entropy ^ self.entropy >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -170,6 +196,13 @@ impl Machine {
 #[must_use]
 pub fn take_refused() -> Option<Refused> {
     REFUSED.take()
+}
+
+/// False if neither [`take_refused`] nor [`take_paths`](crate::take_paths) would give anything. It is faster than they.
+#[inline]
+#[must_use]
+pub fn has_tried_real_machine() -> bool {
+    with_inlined(&REFUSED, Cell::get).is_some() || has_paths()
 }
 
 /// Calls `call`, and forgets what is refused meanwhile.

@@ -1,6 +1,8 @@
 //! The real paths that code on a [`Machine`](crate::Machine) has used.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+
+use crate::machine::with_inlined;
 
 /// The room for the paths of one step. Further ones are not noted.
 const MOST_BYTES: usize = 2048;
@@ -14,6 +16,8 @@ struct Paths {
 // An allocator may open files. So this allocates nothing, and has no destructor.
 thread_local! {
     static USED: RefCell<Paths> = const { RefCell::new(Paths { bytes: [0; MOST_BYTES], length: 0 }) };
+    /// True if [`USED`] is not empty. The simulator asks that several times in each event.
+    static HAS_PATHS: Cell<bool> = const { Cell::new(false) };
 }
 
 pub(crate) fn note_path(path: &[u8]) {
@@ -25,13 +29,20 @@ pub(crate) fn note_path(path: &[u8]) {
             room[..path.len()].copy_from_slice(path);
             room[path.len()] = 0;
             *length += room.len();
+            HAS_PATHS.set(true);
         }
     });
+}
+
+#[inline]
+pub(crate) fn has_paths() -> bool {
+    with_inlined(&HAS_PATHS, Cell::get)
 }
 
 /// Calls `each` with the paths that were used on this thread since the last call.
 pub fn take_paths(each: &mut dyn FnMut(&[u8])) {
     USED.with_borrow_mut(|Paths { bytes, length }| {
+        HAS_PATHS.set(false);
         bytes[..std::mem::take(length)].split(|byte| *byte == 0).filter(|path| !path.is_empty()).for_each(each);
     });
 }

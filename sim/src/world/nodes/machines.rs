@@ -1,10 +1,12 @@
 //! What surrounds each call into a node: the watchdog learns who is running, and with the feature `hermetic`, the
 //! standard library sees the node's clock and entropy.
 
-use sim_system::{Machine, take_paths, take_refused};
+use std::cell::Cell;
+
+use sim_system::{Machine, has_tried_real_machine, take_paths, take_refused};
 
 use crate::base::hermetic::{
-    IS_UNREAL, MISSED_FILE, Stream, describe, describe_missed, enter_simulator, on_new_thread,
+    IS_UNREAL, MISSED_FILE, Stream, describe, describe_missed, machine_of_simulator, on_new_thread,
 };
 use crate::base::logs::OutsideNodes;
 use crate::base::panics::{print_backtrace, without_task_ids};
@@ -28,6 +30,8 @@ pub(crate) struct Machines {
     pulse: &'static Pulse,
     /// By node. Empty without the feature `hermetic`.
     of_nodes: Vec<Machine>,
+    /// For the time between the steps of nodes. Its clocks show 0, and the thread gets only copies of it.
+    of_simulator: Machine,
     /// Changes the entropy of nodes that start from now on.
     salt: u64,
     /// True if a node has drawn entropy, or has created a hash map.
@@ -45,6 +49,7 @@ impl Machines {
             seed,
             pulse: Pulse::unwatched(),
             of_nodes,
+            of_simulator: machine_of_simulator(seed, 0),
             salt: 0,
             has_drawn: false,
             is_unreal: false,
@@ -56,6 +61,31 @@ impl Machines {
     pub(crate) fn reroll(&mut self, salt: u64) {
         self.salt = salt;
         self.of_nodes.iter_mut().for_each(|machine| machine.stir(salt));
+    }
+
+    fn enter_node(&mut self, node: NodeId, local_ns: u64) {
+        let machine = &mut self.of_nodes[node.index()];
+        machine.set_clocks(local_ns);
+        Machine::install(Some(*machine));
+    }
+
+    fn leave_node(&mut self, node: NodeId, now_ns: u64) {
+        if let Some(machine) = self.enter_simulator(now_ns) {
+            self.has_drawn |= machine.has_drawn();
+            self.of_nodes[node.index()] = machine;
+        }
+    }
+
+    fn leave_event(&self, now_ns: u64) {
+        self.enter_simulator(now_ns);
+    }
+
+    /// Returns the machine that the thread saw before.
+    #[inline(always)]
+    fn enter_simulator(&self, now_ns: u64) -> Option<Machine> {
+        let mut machine = self.of_simulator;
+        machine.set_clocks(now_ns);
+        Machine::install(Some(machine))
     }
 }
 
@@ -120,10 +150,8 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn enter_node(&mut self, node: NodeId, local_ns: u64) {
         self.machines.pulse.beat(Doing::step(node));
         if IS_HERMETIC {
-            self.fail_if_refused(None);
-            let machine = &mut self.machines.of_nodes[node.index()];
-            machine.set_clocks(local_ns);
-            Machine::install(Some(*machine));
+            self.check_refusals(None);
+            self.machines.enter_node(node, local_ns);
         }
     }
 
@@ -131,11 +159,8 @@ impl<O: Observer> Simulator<O> {
     #[inline(always)]
     pub(super) fn leave_node(&mut self, node: NodeId) {
         if IS_HERMETIC {
-            if let Some(machine) = enter_simulator(self.machines.seed, self.cluster.now_ns) {
-                self.machines.has_drawn |= machine.has_drawn();
-                self.machines.of_nodes[node.index()] = machine;
-            }
-            self.fail_if_refused(Some(node));
+            self.machines.leave_node(node, self.cluster.now_ns);
+            self.check_refusals(Some(node));
         }
     }
 
@@ -144,8 +169,8 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn leave_event(&mut self) {
         self.machines.pulse.beat(Doing::EVENT);
         if IS_HERMETIC {
-            self.fail_if_refused(None);
-            enter_simulator(self.machines.seed, self.cluster.now_ns);
+            self.check_refusals(None);
+            self.machines.leave_event(self.cluster.now_ns);
         }
     }
 
@@ -175,8 +200,17 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Like [`fail_if_refused`](Self::fail_if_refused), but fast if nothing has happened.
+    #[inline]
+    fn check_refusals(&mut self, node: Option<NodeId>) {
+        if has_tried_real_machine() || IS_UNREAL.try_with(Cell::get) == Ok(true) {
+            self.fail_if_refused(node);
+        }
+    }
+
     /// Ends the run if `node`, or other code of the subject, has tried to use the real machine. That replaces any failure
     /// which followed from the refusal.
+    #[cold]
     fn fail_if_refused(&mut self, node: Option<NodeId>) -> bool {
         self.machines.is_unreal |= IS_UNREAL.take();
         let (paths, mut missed) = (&mut self.machines.paths, None);

@@ -9,6 +9,8 @@ use std::ffi::{c_int, c_void};
 use std::hash::RandomState;
 use std::ptr::NonNull;
 
+use crate::machine::with_inlined;
+
 type Keys = [u64; 2];
 
 thread_local! {
@@ -16,8 +18,11 @@ thread_local! {
 }
 
 /// Returns the keys that were there before. Changes nothing if this version of the library keeps them in another way.
+#[inline]
 pub(crate) fn replace_hash_keys(keys: Keys) -> Keys {
-    let Some(place) = PLACE.with(|place| *place.get_or_init(find)) else { return keys };
+    // Unlike `get_or_init`, `get` is inlined.
+    let place = with_inlined(&PLACE, |place| *place.get().unwrap_or_else(|| place.get_or_init(find)));
+    let Some(place) = place else { return keys };
     // SAFETY: `find` has seen `RandomState::new` change these words, so they are a mutable variable of this thread.
     // They are plain numbers in a `Cell`, and the library keeps no reference to them between its calls.
     unsafe {
