@@ -18,9 +18,9 @@ pub const MAX_NODES: usize = 7;
 pub struct NodeId(#[serde(deserialize_with = "node_names::node")] pub u8);
 
 impl NodeId {
-    #[inline]
+    #[inline(always)]
     pub(crate) fn index(self) -> usize {
-        usize::from(self.0)
+        self.0 as usize
     }
 
     /// Its number after `gone` has left the cluster.

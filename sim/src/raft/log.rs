@@ -69,11 +69,19 @@ impl Entry {
 }
 
 /// `None` if `log` has no entry at `index`.
-pub(super) fn entry_at(log: &impl Log, index: u64) -> Option<Entry> {
+pub(super) fn entry_at(log: &dyn Log, index: u64) -> Option<Entry> {
     (log.snapshot().1 < index && index <= log.last_index()).then(|| log.entry(index))
 }
 
-pub(super) fn term_and_vote(log: &impl Log) -> TermAndVote {
+fn log_entry_at(log: &dyn Log, index: u64) -> Option<LogEntry> {
+    Some(entry_at(log, index)?.entry)
+}
+
+fn last_index(log: &dyn Log) -> u64 {
+    log.last_index().max(log.snapshot().1)
+}
+
+pub(super) fn term_and_vote(log: &dyn Log) -> TermAndVote {
     let (term, voted_for) = log.term_and_vote();
     TermAndVote { term, voted_for }
 }
@@ -89,7 +97,7 @@ pub(super) struct LogCopy {
 impl LogCopy {
     pub(super) fn of(log: &dyn Log) -> Self {
         let mut copy = Self::default();
-        copy.follow(log);
+        copy.follow(log, log.snapshot().1);
         copy
     }
 
@@ -103,8 +111,10 @@ impl LogCopy {
 
     /// Takes over the entries of `log`, and returns the first index that has changed. By Log Matching, it stops at the
     /// last entry that is the same. If a log breaks that rule, the check at the end of the run finds the change.
-    pub(super) fn follow(&mut self, log: &dyn Log) -> Option<u64> {
-        let (snapshot, last_before) = (log.snapshot().1, self.last_index());
+    ///
+    /// `snapshot` is the snapshot index of `log`.
+    pub(super) fn follow(&mut self, log: &dyn Log, snapshot: u64) -> Option<u64> {
+        let last_before = self.last_index();
         let last = log.last_index().max(snapshot);
         let mut kept = last_before.min(last);
         while kept > snapshot && self.get(kept) != Some(log.entry(kept)) {
@@ -171,7 +181,7 @@ impl<D: Disk> subject::Disk for Stored<D> {
     }
 
     fn last_index(&self) -> u64 {
-        self.0.last_index().max(self.0.snapshot().1)
+        last_index(&self.0)
     }
 
     fn snapshot_index(&self) -> u64 {
@@ -179,7 +189,7 @@ impl<D: Disk> subject::Disk for Stored<D> {
     }
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {
-        Some(entry_at(&self.0, index)?.entry)
+        log_entry_at(&self.0, index)
     }
 }
 
@@ -220,7 +230,7 @@ mod tests {
             (Terms(2, &[1, 1, 2]), Some(4)),
             (Terms(5, &[1, 1, 3, 3, 3, 3]), Some(4)),
         ] {
-            assert_eq!(copy.follow(&log), from, "{:?}", log.1);
+            assert_eq!(copy.follow(&log, log.0), from, "{:?}", log.1);
             assert!((log.0 + 1..=7).all(|index| copy.get(index) == entry_at(&log, index)), "{copy:?}");
         }
     }

@@ -18,6 +18,7 @@ mod relays;
 mod rules;
 mod steps;
 mod testing;
+mod view;
 
 use std::fmt::Debug;
 use std::time::Duration;

@@ -4,12 +4,13 @@ use std::fmt;
 use std::time::Duration;
 
 use super::backtracking::{BACKTRACKING, Backtracking};
-use super::log::{LogCopy, Stored, Write, entry_at, term_and_vote};
+use super::log::{Stored, Write, entry_at};
 use super::messages::KINDS;
 use super::relays::Relays;
 use super::rules::{FEATURES, Feature};
 use super::steps::Output;
-use super::{Disk, Entry, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
+use super::view::{Followers, View};
+use super::{Disk, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
 use crate::base::{About, Choice, Membership, NodeId};
 use crate::linearizability::{Access, Outcome, Value, Verb};
 use crate::schedule::{Operation, WriteError};
@@ -29,14 +30,9 @@ const GETS_PPM: u32 = 400_000;
 pub struct Node<R: Raft> {
     raft: R,
     outputs: Outputs<R>,
-    /// Its log at the last observation.
-    shown: LogCopy,
-    /// The snapshot index of that observation.
-    shown_snapshot: u64,
+    view: View,
     /// Its disk after all writes that it has started. `None` once a write has failed.
     coming_disk: Option<R::Disk>,
-    /// The log of that disk, and the compacted entries that no observation has had.
-    written: LogCopy,
     backtracking: Backtracking,
     /// Empty unless its retries must succeed.
     relays: Relays,
@@ -70,16 +66,25 @@ impl<R: Raft> Node<R> {
         &self.raft
     }
 
-    /// `asked` is the sender and the term of the request for a pre-vote that the step has handled.
+    /// Called whenever the server has run. `asked` is the sender and the term of the request for a pre-vote that the
+    /// step has handled.
     fn carry_out(&mut self, asked: Option<(NodeId, u64)>, out: &mut impl subject::Outputs<Self>) {
-        for output in self.outputs.0.drain(..) {
+        self.view.is_stale = true;
+        while self.outputs.ticks > 0 {
+            self.outputs.ticks -= 1;
+            out.tick();
+        }
+        if self.outputs.list.is_empty() {
+            return;
+        }
+        for output in self.outputs.list.drain(..) {
             match output {
                 Output::Send(to, message) => {
                     let (term, meaning) = R::meaning(&message);
                     if let Some(feature) = meaning.feature() {
                         out.exercised(feature as u8);
                     }
-                    if let (Meaning::Appends(index), true) = (meaning, R::RULES.has_fast_backtracking)
+                    if let (Meaning::Appends(index), true) = (meaning, const { R::RULES.has_fast_backtracking })
                         && let Err(problem) = self.backtracking.check(to, term, index)
                     {
                         out.violate(BACKTRACKING.name, problem);
@@ -92,17 +97,19 @@ impl<R: Raft> Node<R> {
                     {
                         out.imply(ImplicitClaim::GrantsPreVote { candidate, term });
                     }
-                    if meaning == Meaning::Other {
+                    if let Meaning::Other = meaning {
                         self.relays.sends();
                     }
                     out.send(to, message);
                 }
                 Output::Write(write) => {
-                    let (log_from, is_snapshot) = self.coming_disk.as_mut().map_or((Some(1), false), |disk| {
-                        let before = disk.snapshot();
-                        disk.write(&write);
-                        (self.written.follow(disk), disk.snapshot() != before)
-                    });
+                    let (log_from, is_snapshot) = match &mut self.coming_disk {
+                        Some(disk) => {
+                            disk.write(&write);
+                            self.view.write(disk)
+                        }
+                        None => (Some(1), false),
+                    };
                     out.write(Write { write, log_from, is_snapshot });
                 }
                 Output::Reply(id, reply) => match (reply, self.relays.ends(id)) {
@@ -117,7 +124,6 @@ impl<R: Raft> Node<R> {
                         out.respond(id, Response::Done { answer, index: None });
                     }
                 },
-                Output::Tick => out.tick(),
                 Output::EndChange(outcome) => {
                     if outcome == ChangeOutcome::Done {
                         out.exercised(Feature::Members as u8);
@@ -141,15 +147,7 @@ impl<R: Raft> Node<R> {
 
     /// The term that the server leads.
     fn led_term(&self) -> Option<u64> {
-        (self.raft.status().0 == Role::Leader).then(|| self.raft.log().term_and_vote().0)
-    }
-
-    fn entry(&self, index: u64) -> Option<Entry> {
-        let log = self.raft.log();
-        match self.shown_snapshot < index && index <= log.snapshot().1 {
-            true => self.written.get(index).filter(|_| self.shown.last_index() >= index),
-            false => entry_at(log, index),
-        }
+        if let (Role::Leader, ..) = self.raft.status() { Some(self.raft.log().term_and_vote().0) } else { None }
     }
 }
 
@@ -175,10 +173,9 @@ impl<R: Raft> Subject for Node<R> {
         if R::RULES.has(Feature::Members) && raft.members().is_none() {
             return Err("its Rules declare changes of members, so implement Raft::members".to_owned());
         }
-        let (shown, shown_snapshot) = (LogCopy::of(raft.log()), raft.log().snapshot().1);
-        let (coming_disk, written) = (Some(disk.0.clone()), LogCopy::of(&disk.0));
-        let (outputs, backtracking) = (Outputs(Vec::new()), Backtracking::default());
-        Ok(Self { raft, outputs, shown, shown_snapshot, coming_disk, written, backtracking, relays: Relays::default() })
+        let (view, coming_disk) = (View::new(raft.log(), &disk.0), Some(disk.0.clone()));
+        let (outputs, backtracking) = (Outputs { ticks: 0, list: Vec::new() }, Backtracking::default());
+        Ok(Self { raft, outputs, view, coming_disk, backtracking, relays: Relays::default() })
     }
 
     fn after_start(&mut self, now_ns: u64, out: &mut impl subject::Outputs<Self>) {
@@ -205,7 +202,7 @@ impl<R: Raft> Subject for Node<R> {
                 Input::Message(from, message)
             }
             subject::Input::Request { id, command } => {
-                if R::RULES.retries_succeed && self.led_term().is_none() {
+                if const { R::RULES.retries_succeed } && self.led_term().is_none() {
                     self.relays.arrives(id);
                 }
                 if command.is_get { Input::Get(id, command.key) } else { Input::Put(id, command.key, command.number) }
@@ -223,7 +220,7 @@ impl<R: Raft> Subject for Node<R> {
         let is_deadline = matches!(input, Input::Deadline);
         let led = if is_deadline { self.led_term() } else { None };
         self.raft.step(Duration::from_nanos(now_ns), input, &mut self.outputs);
-        if R::RULES.tick_ns.is_some() && !is_deadline && matches!(self.outputs.0.first(), Some(Output::Tick)) {
+        if const { R::RULES.tick_ns.is_some() } && !is_deadline && self.outputs.ticks > 0 {
             out.stop("it calls Outputs::tick, which is only for a step with Input::Deadline".to_owned());
         }
         if led.is_some() && self.led_term() != led {
@@ -234,6 +231,7 @@ impl<R: Raft> Subject for Node<R> {
 
     fn write_failed(&mut self, now_ns: u64, _: WriteError, out: &mut impl subject::Outputs<Self>) -> bool {
         self.coming_disk = None;
+        self.view.write_failed();
         let goes_on = self.raft.write_failed(Duration::from_nanos(now_ns), &mut self.outputs);
         self.carry_out(None, out);
         goes_on
@@ -246,37 +244,18 @@ impl<R: Raft> Subject for Node<R> {
     // ---- The state ----
 
     fn observe(&mut self) -> Option<Observation> {
-        let (log, (role, commit_index, applied_index)) = (self.raft.log(), self.raft.status());
-        let (term, index) = log.snapshot();
-        // A lone voter can append, commit and compact an entry in one step. The checkers must see the entry, so they
-        // get it from the writes, and learn of the snapshot one observation later.
-        let hides_entries = role == Role::Leader
-            && index > self.shown.last_index()
-            && self.written.get(self.shown_snapshot + 1).is_some()
-            && self.written.get(index).is_some_and(|last| last.entry.term == term);
-        self.shown_snapshot = if hides_entries { self.shown_snapshot } else { index };
-        let log_changed_from = self.shown.follow(log);
-        self.shown.forget_up_to(index);
-        self.written.forget_up_to(self.shown_snapshot.min(self.coming_disk.as_ref().map_or(0, |it| it.snapshot().1)));
-        Some(Observation {
-            term_and_vote: term_and_vote(log),
-            role,
-            commit_index,
-            applied_index,
-            applied: None,
-            last_index: self.shown.last_index(),
-            log_changed_from,
-            snapshot_index: self.shown_snapshot,
-            membership: self.raft.members(),
-        })
+        if self.view.is_stale {
+            self.view.members = self.raft.members();
+        }
+        self.view.observe(self.raft.log(), self.raft.status())
     }
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {
-        Some(self.entry(index)?.entry)
+        self.view.log_entry(self.raft.log(), index)
     }
 
     fn log_membership(&self, index: u64) -> Option<Membership> {
-        self.entry(index)?.members
+        self.view.log_membership(self.raft.log(), index)
     }
 
     fn coming_memberships(&self) -> impl Iterator<Item = Membership> {
@@ -295,10 +274,17 @@ impl<R: Raft> Subject for Node<R> {
     }
 
     fn observe_progress(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
-        self.raft.match_indexes().map(|(follower, index)| {
-            let next = self.raft.next_indexes().find(|(other, _)| *other == follower);
-            (follower, index, next.map_or(index.saturating_add(1), |(_, next)| next))
-        })
+        let mut followers = Followers::new();
+        self.raft.match_indexes().for_each(|(follower, index)| followers.add(follower, index));
+        if followers.incomplete > 0 {
+            for (node, index) in self.raft.next_indexes() {
+                followers.set_next(node, index);
+                if followers.incomplete == 0 {
+                    break;
+                }
+            }
+        }
+        followers
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
@@ -381,7 +367,7 @@ impl<R: Raft> Subject for Node<R> {
     }
 
     fn is_confirmed_read(command: &Command) -> bool {
-        command.is_get && R::RULES.has(Feature::ReadIndex)
+        command.is_get && const { R::RULES.has(Feature::ReadIndex) }
     }
 }
 

@@ -59,7 +59,11 @@ pub enum Reply {
 }
 
 /// What a server does in a step. It happens in the order of the calls.
-pub struct Outputs<R: Raft>(pub(super) Vec<Output<R::Message, <R::Disk as Disk>::Write>>);
+pub struct Outputs<R: Raft> {
+    /// Ticks come before all else. Most steps have nothing but a tick, and so need no list.
+    pub(super) ticks: u32,
+    pub(super) list: Vec<Output<R::Message, <R::Disk as Disk>::Write>>,
+}
 
 #[derive(Debug)]
 pub(super) enum Output<Message, Write> {
@@ -67,39 +71,38 @@ pub(super) enum Output<Message, Write> {
     Write(Write),
     Reply(RequestId, Reply),
     EndChange(ChangeOutcome),
-    Tick,
 }
 
 impl<R: Raft> Outputs<R> {
     /// Sends `message`. It may be lost, delayed or duplicated.
     pub fn send(&mut self, to: NodeId, message: R::Message) {
-        self.0.push(Output::Send(to, message));
+        self.list.push(Output::Send(to, message));
     }
 
     /// Starts a write. Until its [`Input::Written`], a crash can lose it. Writes complete in order.
     pub fn write(&mut self, write: <R::Disk as Disk>::Write) {
-        self.0.push(Output::Write(write));
+        self.list.push(Output::Write(write));
     }
 
     /// Ends a put or a get. Each must end once, unless the server crashes.
     pub fn reply(&mut self, id: RequestId, reply: Reply) {
-        self.0.push(Output::Reply(id, reply));
+        self.list.push(Output::Reply(id, reply));
     }
 
     /// Ends a change of members. Each must end once, unless the server crashes.
     pub fn end_change(&mut self, outcome: ChangeOutcome) {
-        self.0.push(Output::EndChange(outcome));
+        self.list.push(Output::EndChange(outcome));
     }
 
     /// Says that it counts one tick, if it [reports ticks](super::Rules::reports_ticks). That can happen only in a step
     /// for [`Input::Deadline`].
     pub fn tick(&mut self) {
-        self.0.insert(0, Output::Tick);
+        self.ticks += 1;
     }
 }
 
 impl<R: Raft> fmt::Debug for Outputs<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        f.debug_list().entries((0..self.ticks).map(|_| format_args!("Tick"))).entries(&self.list).finish()
     }
 }

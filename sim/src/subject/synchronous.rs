@@ -30,7 +30,7 @@ pub struct Synchronous<S: Subject> {
     /// True while a write is unfinished.
     is_writing: bool,
     /// The outputs of the last step that are still to be carried out.
-    rest: VecDeque<Effect<S>>,
+    rest: CollectedOutputs<S>,
     /// The inputs that have arrived since.
     waiting: VecDeque<Input<S>>,
     /// Set while the state is shown in the middle of a step.
@@ -67,7 +67,6 @@ enum Effect<S: Subject> {
     EndChange(ChangeOutcome),
     HearsTerm(u64),
     Imply(ImplicitClaim),
-    Tick,
     Exercised(u8),
     Refuse(String),
     Stop(String),
@@ -75,64 +74,68 @@ enum Effect<S: Subject> {
 }
 
 /// Collects the outputs of a step.
-struct CollectedOutputs<S: Subject>(VecDeque<Effect<S>>);
+#[derive(Clone, Debug)]
+struct CollectedOutputs<S: Subject> {
+    /// A tick has caused the step, and so comes before all effects.
+    ticks: u32,
+    effects: VecDeque<Effect<S>>,
+}
 
 impl<S: Subject> Outputs<S> for CollectedOutputs<S> {
     fn send(&mut self, to: NodeId, message: S::Message) {
-        self.0.push_back(Effect::Send(to, message));
+        self.effects.push_back(Effect::Send(to, message));
     }
 
     fn write(&mut self, write: <S::Disk as Disk>::Write) {
-        self.0.push_back(Effect::Write(write));
+        self.effects.push_back(Effect::Write(write));
     }
 
     fn respond(&mut self, id: RequestId, response: Response<S::Answer>) {
-        self.0.push_back(Effect::Respond(id, response));
+        self.effects.push_back(Effect::Respond(id, response));
     }
 
     fn give_up(&mut self, id: RequestId) {
-        self.0.push_back(Effect::GiveUp(id));
+        self.effects.push_back(Effect::GiveUp(id));
     }
 
     fn end_operation(&mut self) {
-        self.0.push_back(Effect::EndOperation);
+        self.effects.push_back(Effect::EndOperation);
     }
 
     fn give_up_operation(&mut self) {
-        self.0.push_back(Effect::GiveUpOperation);
+        self.effects.push_back(Effect::GiveUpOperation);
     }
 
     fn end_change(&mut self, outcome: ChangeOutcome) {
-        self.0.push_back(Effect::EndChange(outcome));
+        self.effects.push_back(Effect::EndChange(outcome));
     }
 
     fn hears_term(&mut self, term: u64) {
-        self.0.push_back(Effect::HearsTerm(term));
+        self.effects.push_back(Effect::HearsTerm(term));
     }
 
     fn imply(&mut self, claim: ImplicitClaim) {
-        self.0.push_back(Effect::Imply(claim));
+        self.effects.push_back(Effect::Imply(claim));
     }
 
-    /// The tick has caused the step, and so comes before any of its writes.
     fn tick(&mut self) {
-        self.0.push_front(Effect::Tick);
+        self.ticks += 1;
     }
 
     fn exercised(&mut self, feature: u8) {
-        self.0.push_back(Effect::Exercised(feature));
+        self.effects.push_back(Effect::Exercised(feature));
     }
 
     fn refuse(&mut self, reason: String) {
-        self.0.push_back(Effect::Refuse(reason));
+        self.effects.push_back(Effect::Refuse(reason));
     }
 
     fn stop(&mut self, reason: String) {
-        self.0.push_back(Effect::Stop(reason));
+        self.effects.push_back(Effect::Stop(reason));
     }
 
     fn violate(&mut self, checker: &'static str, detail: String) {
-        self.0.push_back(Effect::Violate(checker, detail));
+        self.effects.push_back(Effect::Violate(checker, detail));
     }
 }
 
@@ -142,20 +145,24 @@ impl<S: Subject> Synchronous<S> {
     }
 
     fn begin_step(&mut self, now_ns: u64, input: Input<S>, out: &mut impl Outputs<Self>) {
-        let mut collected = CollectedOutputs(std::mem::take(&mut self.rest));
-        self.core.step(now_ns, input, &mut collected);
-        self.rest = collected.0;
+        self.core.step(now_ns, input, &mut self.rest);
         self.continue_step(out);
     }
 
     /// Carries out the collected outputs up to the next write.
     fn continue_step(&mut self, out: &mut impl Outputs<Self>) {
         self.is_writing = false;
+        while self.rest.ticks > 0 {
+            self.rest.ticks -= 1;
+            out.tick();
+        }
         let mut exposed = None;
-        while let Some(effect) = self.rest.pop_front() {
+        while let Some(effect) = self.rest.effects.pop_front() {
             match effect {
                 Effect::Send(to, message) => {
-                    exposed = exposed.max(self.shown.is_some().then_some(Exposed::Message));
+                    if let (None, Some(_)) = (exposed, &self.shown) {
+                        exposed = Some(Exposed::Message);
+                    }
                     out.send(to, message);
                 }
                 Effect::Respond(id, response) => {
@@ -171,7 +178,6 @@ impl<S: Subject> Synchronous<S> {
                 }
                 Effect::HearsTerm(term) => out.hears_term(term),
                 Effect::Imply(claim) => out.imply(claim),
-                Effect::Tick => out.tick(),
                 Effect::Exercised(feature) => out.exercised(feature),
                 Effect::Refuse(reason) => out.refuse(reason),
                 Effect::Stop(reason) => out.stop(reason),
@@ -190,8 +196,11 @@ impl<S: Subject> Synchronous<S> {
 
     /// Shows the state in the middle of a step, before `next` and the writes after it.
     fn show_midway(&mut self, exposed: Exposed, next: &<S::Disk as Disk>::Write, out: &mut impl Outputs<Self>) {
-        let later =
-            self.rest.iter().filter_map(|effect| if let Effect::Write(write) = effect { Some(write) } else { None });
+        let later = self
+            .rest
+            .effects
+            .iter()
+            .filter_map(|effect| if let Effect::Write(write) = effect { Some(write) } else { None });
         let changed_from = later.chain([next]).filter_map(S::Disk::changes_log_from).min();
         self.midway = Some(Midway { exposed, unwritten_from: changed_from.unwrap_or(u64::MAX), hides_applied: false });
         out.show(self);
@@ -283,14 +292,12 @@ impl<S: Subject> Subject for Synchronous<S> {
 
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
         let core = S::start(setup, disk)?;
-        let (rest, waiting) = (VecDeque::new(), VecDeque::new());
+        let (rest, waiting) = (CollectedOutputs { ticks: 0, effects: VecDeque::new() }, VecDeque::new());
         Ok(Self { core, is_writing: false, rest, waiting, midway: None, shown: None })
     }
 
     fn after_start(&mut self, now_ns: u64, out: &mut impl Outputs<Self>) {
-        let mut collected = CollectedOutputs(VecDeque::new());
-        self.core.after_start(now_ns, &mut collected);
-        self.rest = collected.0;
+        self.core.after_start(now_ns, &mut self.rest);
         self.continue_step(out);
     }
 
@@ -325,12 +332,15 @@ impl<S: Subject> Subject for Synchronous<S> {
     }
 
     fn observe(&mut self) -> Option<Observation> {
-        let after = self.core.observe()?;
-        let now = self.midway.map_or(after, |midway| self.before_writes(after, midway));
-        if let Some(midway) = &mut self.midway {
-            midway.hides_applied = now.applied_index < after.applied_index;
+        // Unoptimised code copies an observation whenever it is unwrapped or wrapped, so this changes it in place.
+        let mut shown = self.core.observe();
+        let Some(now) = &mut shown else { return None };
+        if let Some(midway) = self.midway {
+            let applied_index = now.applied_index;
+            *now = self.before_writes(*now, midway);
+            self.midway = Some(Midway { hides_applied: now.applied_index < applied_index, ..midway });
         }
-        self.shown = Some(now);
-        self.shown
+        self.shown = shown;
+        shown
     }
 }

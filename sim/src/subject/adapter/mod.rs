@@ -220,7 +220,10 @@ pub(crate) enum Leadership {
 impl Leadership {
     #[inline]
     pub(crate) fn of(says: Option<LeadershipMessage>, follows: impl FnOnce() -> Option<u64>) -> Self {
-        says.map_or_else(|| follows().map_or(Self::Nothing, Self::Follows), Self::Says)
+        match says {
+            Some(says) => Self::Says(says),
+            None => follows().map_or(Self::Nothing, Self::Follows),
+        }
     }
 }
 

@@ -198,7 +198,7 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
     }
 
     fn node(&self, node: NodeId) -> Option<&dyn AnyNode> {
-        Some(self.nodes[node.index()].as_deref()?)
+        if let Some(subject) = &self.nodes[node.index()] { Some(&**subject) } else { None }
     }
 
     fn observe(&mut self, node: NodeId) -> Option<Observation> {

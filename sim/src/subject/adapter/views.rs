@@ -43,13 +43,18 @@ impl Shown {
     #[inline(always)]
     pub(super) fn read<S: Subject>(&mut self, subject: &mut S, seen: &Observation) {
         self.is_visible = S::shows_state(subject);
-        if self.is_visible
-            && !S::SHOWS_DECIDED
-            && let Some(now) = S::observe(subject)
-        {
+        if self.is_visible && !S::SHOWS_DECIDED {
+            self.compare(&S::observe(subject), seen);
+        }
+    }
+
+    // An unoptimised crate would compile an inline function itself, without optimisation.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn compare(&mut self, now: &Option<Observation>, seen: &Observation) {
+        if let Some(now) = now {
             self.is_raft = true;
-            if now != *seen {
-                self.changed = Some(now);
+            if now != seen {
+                self.changed = Some(*now);
             }
         }
     }
@@ -103,7 +108,8 @@ impl<S: Subject> AnyNode for S {
         let mut followers = NodeSet::default();
         for (follower, match_index, next_index) in S::observe_progress(self) {
             followers = followers.with(follower);
-            if known[follower] != (match_index, next_index) || next_index == 0 {
+            let (known_match, known_next) = known[follower];
+            if known_match != match_index || known_next != next_index || next_index == 0 {
                 changed.push((follower, match_index, next_index));
             }
         }
