@@ -153,7 +153,7 @@ impl AnyWorld {
 
     /// Like [`finish`](Self::finish), but stops once there were so many `events`.
     pub(crate) fn advance(&mut self, adapter: &mut dyn AnyAdapter, events: u64) {
-        self.catching_panics(&mut |world| while world.events() < events && world.step(adapter) {});
+        self.catching_panics(&mut |world| while world.events() < events && world.run_until(adapter, events) {});
     }
 
     /// Calls `action`. If a node panics, the run ends with a failure.
@@ -179,7 +179,12 @@ impl AnyWorld {
 
     /// Executes the next event. Returns whether the run may go on after it.
     pub(crate) fn step(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
-        let goes_on = self.0.step(adapter);
+        self.run_until(adapter, 0)
+    }
+
+    /// Like [`step`](Self::step), but may go on until there were so many `events`.
+    fn run_until(&mut self, adapter: &mut dyn AnyAdapter, events: u64) -> bool {
+        let goes_on = self.0.run_until(adapter, events);
         if !goes_on {
             self.settle_growth(None);
         }

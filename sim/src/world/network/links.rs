@@ -264,8 +264,13 @@ impl Links {
     /// The links on which no message arrives now: they are cut or clogged. Each has the sender first.
     #[cold]
     pub(crate) fn blocked(&self) -> Vec<(NodeId, NodeId)> {
-        let (nodes, all) = (NodeId::all(self.nodes as u8), HostSet::all(self.nodes as u8));
-        nodes.flat_map(|from| self.closed_from(from).intersection(all).iter().map(move |to| (from, to))).collect()
+        let (mut blocked, all) = (Vec::new(), HostSet::all(self.nodes as u8));
+        for from in NodeId::all(self.nodes as u8) {
+            for to in self.closed_from(from).intersection(all).iter() {
+                blocked.push((from, to));
+            }
+        }
+        blocked
     }
 
     /// The nodes that do not get the messages of `sender` now.
