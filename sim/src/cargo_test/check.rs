@@ -9,7 +9,7 @@ use super::failure::failure_text;
 use super::replay;
 use crate::base::{Environment, IS_HERMETIC, SCREEN_WIDTH, wrapped, wrapped_within};
 use crate::cargo_test;
-use crate::report::active_checkers::ActiveCheckers;
+use crate::report::active_checkers::{ActiveCheckers, Sample};
 use crate::report::conclusion::Verdict;
 use crate::report::ledger::{Ledger, open_verdicts, run_warnings};
 use crate::report::stages::stages_in_words;
@@ -72,8 +72,10 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if !is_replay {
         check_faults(scenario)?;
     }
-    let Results { report, known, .. } = passing(scenario, &mut seeds.clone(), &environment)?;
-    let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
+    let Results { report, known, sample, .. } =
+        passing(scenario, &mut seeds.clone(), Some(Sample::default()), &environment)?;
+    let mut checkers =
+        ActiveCheckers::with_sample(scenario, &mut seeds.clone(), sample.unwrap_or_default()).map_err(in_plan)?;
     checkers.add_totals(&report.totals);
     let known = &Vec::from_iter(known.iter().map(|one| (&one.failure, one.runs)));
     let conclusion = Ledger { known, ..Ledger::of_test(scenario, &report, &checkers, is_replay) }.conclude();
@@ -84,7 +86,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     }
     if let Some(by_priority) = by_priority(scenario) {
         let mut seeds = first_half(seeds).filter(|seed| allows_any_order(&by_priority, *seed));
-        passing(&by_priority, &mut seeds, &environment)?;
+        passing(&by_priority, &mut seeds, None, &environment)?;
     }
     let unsupported = unsupported_faults(scenario, &report);
     if let Some(why) = checkers.without_progress.take() {
@@ -105,14 +107,15 @@ fn stages_of(report: &CampaignReport) -> String {
     lines.iter().fold(head.to_owned(), |text, line| format!("{text}\n  {}", wrapped_within(line, 2, SCREEN_WIDTH)))
 }
 
-/// Runs `seeds`. An error is the text of the failing test.
+/// Runs `seeds`, and adds the first runs to `sample`. An error is the text of the failing test.
 fn passing(
     scenario: &AnyScenario,
     seeds: &mut dyn Iterator<Item = u64>,
+    sample: Option<Sample>,
     environment: &Environment,
 ) -> Result<Results, String> {
     let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
-    let seeds = Seeds::run_to_first_failure(scenario, known, seeds);
+    let seeds = Seeds::run_to_first_failure(scenario, known, seeds, sample);
     let seeds = RefCell::new(seeds.map_err(|problem| format!("{}: {problem}", scenario.name))?);
     let text = loop {
         let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };

@@ -7,6 +7,7 @@ use std::fmt::Write;
 
 use crate::base::sort_by_key;
 use crate::findings::{Class, Failed};
+use crate::report::active_checkers::Sample;
 use crate::run::any_world::work_of_thread;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::PlanError;
@@ -25,6 +26,8 @@ pub(super) struct Results {
     /// The gravest comes first.
     pub(super) failures: Vec<Distinct>,
     pub(super) known: Vec<Distinct>,
+    /// `None` if nobody will ask which checkers were active.
+    pub(super) sample: Option<Sample>,
 }
 
 /// The seeds of a test, and the results of those that have run.
@@ -44,8 +47,9 @@ impl<'a> Seeds<'a> {
         scenario: &'a AnyScenario,
         known: &'a [String],
         seeds: &'a mut dyn Iterator<Item = u64>,
+        sample: Option<Sample>,
     ) -> Result<Self, PlanError> {
-        let (due_at, mut results) = (work_of_thread(), Results::default());
+        let (due_at, mut results) = (work_of_thread(), Results { sample, ..Results::default() });
         while results.failures.is_empty()
             && let Some(seed) = seeds.next()
         {
@@ -75,7 +79,10 @@ impl<'a> Seeds<'a> {
 
 impl Results {
     fn run(&mut self, scenario: &AnyScenario, known: &[String], seed: u64) -> Result<(), PlanError> {
-        let mut run = scenario.run_once(seed)?;
+        let mut run = match &mut self.sample {
+            Some(sample) => sample.run_for_campaign(scenario, seed)?,
+            None => scenario.run_once(seed)?,
+        };
         if !run.failure.as_ref().is_some_and(|failure| self.count_again(failure)) {
             run = scenario.check_repeatable(run)?;
             if let Some(failure) = run.failure.clone().filter(|failure| !self.count_again(failure)) {

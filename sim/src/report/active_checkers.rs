@@ -8,14 +8,14 @@ use std::fmt::Write;
 use litemap::LiteMap;
 
 use super::adapter_hints::{hints_at, hints_in};
-use crate::base::{Choices, GROWTH, NodeId, PerNode, SCREEN_WIDTH, wrapped_within};
+use crate::base::{Choices, GROWTH, HostSet, NodeId, PerNode, SCREEN_WIDTH, catch_panic, wrapped_within};
 use crate::checkers::{
     CALM, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, NEED_ALL_ENTRIES, SPLIT_VOTES,
     STRANDED_REQUESTS, all_of,
 };
 use crate::raft_facts::RULES;
 use crate::run::growth::{counts_memory, is_long};
-use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE, Totals};
+use crate::run::{AnyScenario, AnyWorld, Judged, NOT_AVAILABLE, Totals};
 use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::recovery::LEFTOVERS;
@@ -251,57 +251,126 @@ pub(crate) struct ActiveCheckers {
 /// With fewer requests than this, all may be lost by chance.
 pub(super) const FEW_REQUESTS: usize = 20;
 
+/// What the runs of the first seeds have shown.
+#[derive(Default)]
+pub(crate) struct Sample {
+    /// The number of these seeds.
+    runs: usize,
+    /// True once the run of a campaign was not added. Seeds count in their order, so no later one is added either.
+    has_gap: bool,
+    last_seed: u64,
+    shown: Vec<Part>,
+    hints: Vec<String>,
+    /// The nodes that never responded after the faults, in the first run that had some.
+    silent: Option<HostSet>,
+    /// Requests of clients.
+    asked: usize,
+    answered: usize,
+    has_fault_points: bool,
+    shows_members: bool,
+    changes_members: bool,
+    workloads: Vec<Option<String>>,
+    /// The first seed with a workload.
+    with_workload: Option<u64>,
+}
+
+impl Sample {
+    /// Makes the next run of a campaign, and adds it if it can stand for the run that [`run`](Self::run) would make.
+    pub(crate) fn run_for_campaign(&mut self, scenario: &AnyScenario, seed: u64) -> Result<Judged, PlanError> {
+        let platform = scenario.subject().platform;
+        if self.has_gap || self.runs == platform.sample.0 || platform.is_slow || self.is_complete() {
+            return scenario.run_once(seed);
+        }
+        self.has_gap = true;
+        scenario.run_once_and(seed, &mut |world, adapter| {
+            if world.failure().is_none() && world.schedule().checkers_off.is_empty() && !is_long(world.schedule()) {
+                // An error or a panic must not hide the failure of a later seed. It comes again after the campaign.
+                let _ = catch_panic(|| self.has_gap = self.add(world, adapter, seed).is_err());
+            }
+        })
+    }
+
+    /// Runs `seed` with all checkers, and adds it.
+    fn run(&mut self, scenario: &AnyScenario, seed: u64) -> Result<(), PlanError> {
+        let new_world = || AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed);
+        let (mut world, is_slow) = (new_world()?, scenario.subject().platform.is_slow);
+        world.with_nodes(|world, adapter| {
+            if !is_slow {
+                world.finish(adapter);
+            }
+            self.add(world, adapter, seed)
+        })?;
+        if let Some(failure) = world.failure().filter(|_| self.hints.is_empty()) {
+            self.hints = hints_at(new_world()?, failure);
+        }
+        Ok(())
+    }
+
+    /// Adds a run that is over. The run of a slow subject has not begun.
+    fn add(&mut self, world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> Result<(), PlanError> {
+        look_at(world, adapter, seed, &mut self.shown);
+        if !world.subject().platform.is_slow {
+            if self.hints.is_empty() && world.failure().is_none() {
+                self.hints = hints_in(world, adapter);
+            }
+            check_constants(world, adapter, &self.shown)?;
+        }
+        // The workload of real servers is in their settings, and may differ from seed to seed.
+        let rules = world.subject().workload.map(|rules| rules.to_string());
+        if !self.workloads.contains(&rules) {
+            self.with_workload = self.with_workload.or(rules.as_ref().map(|_| seed));
+            self.workloads.push(rules);
+        }
+        self.silent = self.silent.or(Some(world.silent_nodes()).filter(|nodes| !nodes.is_empty()));
+        self.has_fault_points |= world.has_fault_points();
+        let (schedule, cluster) = (world.schedule(), world.cluster());
+        self.shows_members |= NodeId::all(schedule.nodes).any(|node| cluster.seen(node).membership.is_some());
+        self.changes_members |=
+            schedule.operations.iter().any(|it| matches!(it.operation, Operation::ChangeMembership { .. }));
+        let (asked, answered) = world.history().asked_and_answered();
+        (self.asked, self.answered) = (self.asked + asked, self.answered + answered);
+        (self.runs, self.last_seed) = (self.runs + 1, seed);
+        Ok(())
+    }
+
+    /// True if the subject has shown all that any checker uses.
+    fn is_complete(&self) -> bool {
+        NEEDS.iter().chain(USES).all(|(part, _)| self.shown.contains(part))
+    }
+}
+
 impl ActiveCheckers {
-    /// The checkers that judge the runs of `scenario`, as the first of these `seeds` show.
+    /// Like [`with_sample`](Self::with_sample), for a campaign that has added no runs to a sample.
+    #[cfg(any(feature = "command-line", test))]
+    pub(crate) fn of(scenario: &AnyScenario, mut seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
+        Self::with_sample(scenario, &mut seeds, Sample::default())
+    }
+
+    /// The checkers that judge the runs of `scenario`, as the first of these `seeds` show. It runs those that `sample`
+    /// does not have yet.
     ///
     /// # Errors
     /// Where the plan makes no sense, or the subject has an invariant that is never asked.
-    pub(crate) fn of(scenario: &AnyScenario, mut seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
-        let (subject, mut shown) = (scenario.subject(), Vec::new());
-        let (mut hints, mut unrepeatable, mut silent) = (Vec::new(), None, None);
-        let (mut asked, mut answered, mut has_fault_points) = (0, 0, false);
-        let (mut shows_members, mut changes_members) = (false, false);
-        let (sample, compared) = subject.platform.sample;
-        let (mut workloads, mut with_workload, mut last_seed) = (Vec::new(), None, 0);
-        for (place, seed) in seeds.by_ref().take(sample).enumerate() {
+    pub(crate) fn with_sample(
+        scenario: &AnyScenario,
+        seeds: &mut dyn Iterator<Item = u64>,
+        mut sample: Sample,
+    ) -> Result<Self, PlanError> {
+        let (subject, mut unrepeatable) = (scenario.subject(), None);
+        let (size, compared) = subject.platform.sample;
+        for (place, seed) in seeds.take(size).enumerate() {
             if place < compared && unrepeatable.is_none() {
                 unrepeatable = second_run::warning(scenario, seed)?;
             }
-            let mut world = AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?;
-            // The workload of real servers is in their settings, and may differ from seed to seed.
-            let rules = world.subject().workload.map(|rules| rules.to_string());
-            if !workloads.contains(&rules) {
-                with_workload = with_workload.or(rules.as_ref().map(|_| seed));
-                workloads.push(rules);
+            if place == sample.runs {
+                sample.run(scenario, seed)?;
             }
-            last_seed = seed;
-            world.with_nodes(|world, adapter| {
-                if subject.platform.is_slow {
-                    look_at(world, adapter, seed, &mut shown);
-                    return Ok(());
-                }
-                world.finish(adapter);
-                look_at(world, adapter, seed, &mut shown);
-                if hints.is_empty() && world.failure().is_none() {
-                    hints = hints_in(world, adapter);
-                }
-                check_constants(world, adapter, &shown)
-            })?;
-            silent = silent.or(Some(world.silent_nodes()).filter(|nodes| !nodes.is_empty()));
-            has_fault_points |= world.has_fault_points();
-            let (schedule, cluster) = (world.schedule(), world.cluster());
-            shows_members |= NodeId::all(schedule.nodes).any(|node| cluster.seen(node).membership.is_some());
-            changes_members |=
-                schedule.operations.iter().any(|it| matches!(it.operation, Operation::ChangeMembership { .. }));
-            let in_run = world.history().asked_and_answered();
-            (asked, answered) = (asked + in_run.0, answered + in_run.1);
-            if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
-                hints = hints_at(AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?, failure);
-            }
-            if NEEDS.iter().chain(USES).all(|(part, _)| shown.contains(part)) {
+            if place + 1 == sample.runs && sample.is_complete() {
                 break;
             }
         }
+        let Sample { mut shown, mut hints, silent, asked, answered, workloads, with_workload, last_seed, .. } = sample;
+        let Sample { has_fault_points, shows_members, changes_members, .. } = sample;
         // Long runs are too rare for the sample.
         let mut others = seeds.take(scenario.source.long_one_in.saturating_mul(20) as usize);
         if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed).lower(0))) {

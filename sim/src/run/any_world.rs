@@ -63,6 +63,9 @@ impl fmt::Debug for AnyWorld {
     }
 }
 
+/// Looks at a run that is over, and at its nodes.
+pub(crate) type Look<'a> = &'a mut (dyn FnMut(&AnyWorld, &mut dyn AnyAdapter) + Send);
+
 impl AnyWorld {
     /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
     pub(crate) fn new(schedule: AnySchedule, seed: u64) -> Result<Self, PlanError> {
@@ -131,8 +134,16 @@ impl AnyWorld {
     }
 
     /// Makes the whole run, which has not begun.
-    pub(crate) fn finished(mut self) -> Self {
-        self.with_nodes(|world, adapter| world.finish_for_good(adapter, &mut |world, adapter| world.0.run(adapter)));
+    pub(crate) fn finished(self) -> Self {
+        self.finished_and(&mut |_, _| {})
+    }
+
+    /// Like [`finished`](Self::finished), and calls `look` at the end. Only a long run may have no nodes then.
+    pub(crate) fn finished_and(mut self, look: Look<'_>) -> Self {
+        self.with_nodes(|world, adapter| {
+            world.finish_for_good(adapter, &mut |world, adapter| world.0.run(adapter));
+            look(world, adapter);
+        });
         self
     }
 

@@ -237,6 +237,12 @@ impl AnyScenario {
         run_schedule(self.schedule(seed)?, seed)
     }
 
+    /// Like [`run_once`](Self::run_once), with [`AnyWorld::finished_and`].
+    pub(crate) fn run_once_and(&self, seed: u64, look: any_world::Look<'_>) -> Result<Judged, PlanError> {
+        let world = self.world(seed)?.finished_and(look);
+        world.within_limits().map(|()| Judged::of(&world, seed))
+    }
+
     /// See [`record_seed`].
     pub(crate) fn record(&self, seed: u64) -> Result<(AnyWorld, Judged), PlanError> {
         record(self.world(seed)?, seed)
