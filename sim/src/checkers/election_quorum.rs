@@ -2,6 +2,9 @@
 //! in a joint configuration of both halves (§6).
 //!
 //! Only votes that were sent count. So a leader is noticed that counts the vote of a learner, or one vote twice.
+//!
+//! A configuration that takes effect [when it is applied](crate::raft::Rules::members_when_applied) may be one behind
+//! the log, since the quorums of neighbours overlap. If it is further behind, the others may elect a second leader.
 
 use litemap::LiteMap;
 
@@ -60,6 +63,14 @@ impl Observer for Checker {
                 || *voter == node && change.now.term_and_vote.voted_for == Some(node)
         };
         let voters = NodeId::all(cluster.schedule.nodes).filter(has_voted).fold(NodeSet::default(), NodeSet::with);
-        check_elected(node, term, cluster.view.won_by(change), voters)
+        check_elected(node, term, cluster.view.won_by(change), voters)?;
+        let configurations = &cluster.view.configurations;
+        let others = NodeSet::all(cluster.schedule.nodes).difference(voters);
+        match configurations.last_committed().filter(|last| configurations.logged(node).contains(last)) {
+            Some((index, membership)) if cluster.subject.options.applies_members && membership.is_quorum(others) => {
+                Err(Finding::OutdatedQuorum { node, term, voters: voters.into(), index, membership }.boxed())
+            }
+            _ => Ok(()),
+        }
     }
 }

@@ -163,6 +163,16 @@ impl Observer for ElectionSafety {
         Ok(())
     }
 
+    // A follower may pass on what its leader has sent, and a candidate may have won in this step.
+    fn claims_to_lead(&mut self, cluster: &Cluster, node: NodeId, term: u64) -> Checked {
+        let (role, own) = (cluster.seen(node).role, cluster.seen(node).term_and_vote);
+        let is_bystander = role == Role::Follower && own.term == term && own.voted_for != Some(node);
+        if is_bystander && !self.leaders.contains_key(&term) {
+            return Err(Finding::FollowerActsAsLeader { node, term }.boxed());
+        }
+        Ok(())
+    }
+
     fn vote_written(&mut self, _: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
         if let Some(candidate) = durable.voted_for {
             self.vote_durable(node, durable.term, candidate);

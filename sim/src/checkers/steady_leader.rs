@@ -164,6 +164,10 @@ impl Observer for Checker {
         }
         let Some(since_ns) = cluster.moment_before(node, check_quorum_ns / 2) else { return Ok(()) };
         let term = before.term_and_vote.term;
-        answers.check_steps_down(node, term, cluster.membership_of(node), since_ns)
+        // It may have stepped down before or after it has changed its configuration in this step.
+        let check = |shown: Option<Membership>| {
+            answers.check_steps_down(node, term, shown.unwrap_or(cluster.view.everyone), since_ns)
+        };
+        check(before.membership).or_else(|_| check(now.membership))
     }
 }

@@ -8,6 +8,8 @@ findings! {
     // ---- Elections ----
     Safety "election_safety" {
         TwoLeaders { term: Term, first: Host, second: Host } "two leaders in term {term}: {first} and {second}",
+        FollowerActsAsLeader { node: Host, term: Term }
+            "{node} sends a leader's message of term {term}, but it is a follower, and nobody has won that term",
         EntryOfUnprovenLeader { node: Host, term: Term, leader: Host }
             "{node} has an entry of term {term}, and {leader}'s own vote, by which it leads, is not durable",
         CommitOfUnprovenLeader { leader: Host, term: Term }
@@ -18,6 +20,9 @@ findings! {
     Safety "election_quorum" {
         TooFewVotes { node: Host, term: Term, voters: Hosts, membership: Members }
             "{node} leads term {term} and only {voters} have sent it their votes, no quorum of {membership}",
+        OutdatedQuorum { node: Host, term: Term, voters: Hosts, index: Index, membership: Members }
+            "{node} leads term {term} with the votes of {voters}, by an outdated configuration. Its log has the \
+             committed configuration {membership} at index {index}, by which the others can elect a second leader",
     }
     Safety "election_restriction" {
         OlderLog { candidate: Host, term: Term, last: Index, last_term: Term, voter: Host, own: Index, own_term: Term,

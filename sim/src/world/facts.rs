@@ -34,6 +34,8 @@ macro_rules! with_facts {
         #[inline(always)] sent(cluster: &Cluster, envelope: &Envelope, event: u64);
         /// A node asks for votes with this `candidacy`.
         asks_for_votes(node: NodeId, candidacy: Candidacy, disk: &dyn AnyDisk) -> Checked;
+        /// A node that was no leader before its step sends a message as the leader of `term`.
+        claims_to_lead(cluster: &Cluster, node: NodeId, term: u64) -> Checked;
         /// A message arrives at a node, which is about to be stepped with it.
         #[inline] delivered(cluster: &Cluster, envelope: &Envelope);
         /// `node` handles a message that was delivered while it waited for a write.

@@ -61,6 +61,19 @@ fn a_leader_notices_its_removal_when_it_applies_that_even_if_it_has_applied_noth
     assert_eq!(then(vec![Commits(1), Uses(others)]), "membership");
 }
 
+#[test]
+fn a_server_may_be_elected_by_a_configuration_that_is_one_change_behind_its_log_but_not_two() {
+    let shrinks =
+        |voters, index| [replicated(change_to(voters)), vec![(N1, vec![Commits(index), uses(voters)])]].concat();
+    let wins = [
+        (N2, vec![Votes(2, Some(N2)), Writes]),
+        (N3, vec![Votes(2, Some(N2)), Writes, Sends(N2, Meaning::GrantsVote)]),
+        (N2, vec![Deed::Becomes(Role::Leader)]),
+    ];
+    assert_eq!(verdict(&[&elected(1), &shrinks(2, 1), &wins]), "nobody");
+    assert_eq!(verdict(&[&elected(1), &shrinks(2, 1), &shrinks(1, 2), &wins]), "election_quorum");
+}
+
 /// n1 becomes the only voter with entry 2. No server waits for its writes.
 fn once_alone(steps: &[Step]) -> String {
     let votes = [N1, N2].map(|node| (node, vec![Votes(1, Some(N1)), Writes]));

@@ -1,9 +1,12 @@
 //! Election Safety: one leader a term, ever, with the durable votes of a majority.
 
 use sim::checkers::election_safety::ElectionSafety;
+use sim::raft::Meaning;
 use sim::{Membership, NodeId, Violation};
 
 use crate::checkers::configurations::{joint, voters, with_learners};
+use crate::checkers::scripted_raft::Deed::{Sends, Votes, Writes};
+use crate::checkers::scripted_raft::{elected, verdict};
 use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
 
 const NAME: &str = "election_safety";
@@ -264,4 +267,13 @@ fn what_the_only_voter_led_by_a_durable_vote_stays_its_own_when_it_starts_again(
     checker.vote_durable(N1, 2, N1);
     assert_eq!(checker.started(N1), [0; 0]);
     assert_rejected(checker.lone_leader(N2, 2), NAME, &["two leaders", "n1 and n2"]);
+}
+
+#[test]
+fn a_follower_may_pass_on_the_messages_of_a_leader_but_not_invent_them() {
+    let sends_in = |term| {
+        let enters = [N2, N3].map(|node| (node, vec![Votes(term, Some(N1)), Writes]));
+        verdict(&[&elected(1), &enters, &[(N2, vec![Sends(N3, Meaning::Appends(0))])]])
+    };
+    assert_eq!([sends_in(1), sends_in(2)], ["nobody", NAME]);
 }

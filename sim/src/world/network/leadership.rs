@@ -47,13 +47,14 @@ impl<O: Observer> Simulator<O> {
         self.cluster.view.vote_request = Some(request);
     }
 
-    /// Reports `message` to the observer if `node` asks for a vote with it.
+    /// Reports `message` to the observer if `node`, which was no leader, asks for a vote with it or claims to lead.
     #[inline(never)]
     pub(crate) fn check_candidacy(&mut self, adapter: &dyn AnyAdapter, node: NodeId, message: &Handle) -> Checked {
         match adapter.leadership(message) {
             Leadership::Says(LeadershipMessage::Campaigns(candidacy) | LeadershipMessage::HandsOver(candidacy)) => {
                 self.observer.asks_for_votes(node, candidacy, adapter.disk(node))
             }
+            Leadership::Says(LeadershipMessage::Leads(term)) => self.observer.claims_to_lead(&self.cluster, node, term),
             _ => Ok(()),
         }
     }
