@@ -1,14 +1,17 @@
 //! The same Raft, if it waits for its writes. It gets the same verdicts.
 
-use sim::Nemesis;
+use sim::plan::{Operation, Plan, TimedOperation};
 use sim::raft::{Connected, scenario};
 use sim::run::run_seed;
 use sim::story::{Story, Verdict};
 use sim::subject::Synchronous;
+use sim::{Clients, Fault, Nemesis, NodeSet, Outside, TimedFault, run_plan};
 
 use super::Server;
 use super::adapter::WAITS;
 use super::bug::Bug;
+use super::raft::ELECTION;
+use crate::harness::healed::{FAULTS_END_NS, MS, plan};
 
 type Waiting = Synchronous<Server>;
 
@@ -44,4 +47,22 @@ fn a_classic_finds_the_read_that_an_old_reply_confirms() {
     let is_it =
         |name: &str, verdict: &Verdict| name == "late_reply_and_a_read" && matches!(verdict, Verdict::Failed(_));
     assert!(verdicts.iter().any(|(name, verdict)| is_it(name, verdict)), "{verdicts:?}");
+}
+
+#[test]
+fn the_healthy_quorum_suits_a_configuration_that_is_still_being_written_when_the_faults_end() {
+    let mut plan = Plan { members: NodeSet::all(3), ..plan(4, WAITS, &[Outside::Down]) };
+    plan.heal.iter_mut().for_each(|heal| heal.election_timeout_ns = ELECTION);
+    plan.clients = Clients::Closed { count: 0, think_ns: (MS, MS), timeout_ns: MS };
+    let stall = Fault::StallDisk { nodes: NodeSet::all(4), for_ns: 30 * MS };
+    // The leader has written the second change by then, and its followers have not.
+    plan.faults.push(TimedFault::at(FAULTS_END_NS - 8 * MS, stall));
+    // n4 becomes a learner, and then a voter.
+    for (at_ns, voters) in [(FAULTS_END_NS / 2, NodeSet::all(3)), (FAULTS_END_NS - 10 * MS, NodeSet::all(4))] {
+        let operation = Operation::ChangeMembership { voters, learners: NodeSet::all(4).difference(voters) };
+        plan.operations.push(TimedOperation { at_ns, operation });
+    }
+    for seed in 0..20 {
+        assert_eq!(run_plan::<Waiting>(&plan, seed).expect("a plan").failure, None, "seed {seed}");
+    }
 }
