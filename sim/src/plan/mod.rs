@@ -13,11 +13,10 @@ pub(crate) mod text;
 // What the files of this layer and of higher ones import.
 pub(crate) use self::faults::{Fault, TimedFault, Trigger};
 pub(crate) use self::nemesis::failovers::Failovers;
-pub(crate) use self::nemesis::rare_messages::{Occasion, RareLoss, RareMessage};
 pub(crate) use self::nemesis::{
-    AimedErrors, HostRole, Nemesis, Pace, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks,
-    add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run, make_race_run,
-    services, spread, vary_held_tasks,
+    AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, add_busy_operator, add_compound_crashes,
+    add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies,
+    hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
 };
 
 pub use crate::compat::{Heal, Outside, Plan};

@@ -3,7 +3,6 @@
 use super::Rules;
 use super::rules::Feature;
 use crate::base::NodeId;
-use crate::plan::{Occasion, RareMessage};
 use crate::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
 /// What a [message](super::Raft::meaning) means.
@@ -61,20 +60,6 @@ pub(super) const KINDS: &[&str] = &[
     "Follows",
     "Other",
 ];
-
-/// The messages of the declared features that few runs would lose by chance.
-pub(super) const fn rare_messages(rules: Rules) -> &'static [RareMessage] {
-    const SNAPSHOT: RareMessage =
-        RareMessage { kind: Meaning::SendsSnapshot.kind(), occasion: Occasion::Return, lost_ppm: 250_000 };
-    const HANDOVER: RareMessage =
-        RareMessage { kind: Meaning::HandsOver.kind(), occasion: Occasion::Transfer, lost_ppm: 100_000 };
-    match (rules.has(Feature::Snapshots), rules.has(Feature::Transfers)) {
-        (true, true) => &[SNAPSHOT, HANDOVER],
-        (true, false) => &[SNAPSHOT],
-        (false, true) => &[HANDOVER],
-        (false, false) => &[],
-    }
-}
 
 impl Meaning {
     pub(super) const fn kind(self) -> u8 {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::backtracking::BACKTRACKING;
-use super::messages::{KINDS, rare_messages};
+use super::messages::{KINDS, Meaning};
 use super::nanos;
 use crate::base::About;
 use crate::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
@@ -33,13 +33,13 @@ pub struct Rules {
     counts_ticks: bool,
     /// The length of a tick, if it reports them.
     pub(super) tick_ns: Option<u64>,
-    changes_one_member: bool,
+    pub(crate) changes_one_member: bool,
     pub(super) applies_members: bool,
     has_leader_hints: bool,
     has_lasting_faults: bool,
-    has_small_clusters: bool,
+    pub(crate) has_small_clusters: bool,
     has_puts_once: bool,
-    pub(super) retries_succeed: bool,
+    pub(crate) retries_succeed: bool,
     empty_when_idle: &'static [&'static str],
     is_strict: bool,
 }
@@ -312,7 +312,7 @@ impl Rules {
         options.has_puts_once = self.has_puts_once;
         (options.shows_start, options.shows_applied_index) = (true, true);
         options.has_exact_timer = self.has_exact_timer;
-        options.rare_messages = rare_messages(self);
+        options.snapshot_kind = if self.has(Feature::Snapshots) { Some(Meaning::SendsSnapshot.kind()) } else { None };
         options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
         options.advice = if self.is_strict { None } else { Some(&[BACKTRACKING.name, CALM.name]) };

@@ -7,9 +7,9 @@ use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
-    AimedErrors, Failovers, HostRole, Nemesis, Pace, Plan, RareLoss, TimedFault, add_compound_crashes,
-    add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies,
-    hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
+    AimedErrors, BUSY_ONE_IN, Failovers, HostRole, LostSnapshot, Nemesis, Pace, Plan, TimedFault, add_busy_operator,
+    add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes,
+    fit_latencies, hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
 };
 use crate::program::kind_of_data;
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
@@ -269,13 +269,8 @@ impl RunSource {
         let has_failovers = !is_long && self.add_failovers(&mut plan, &mut choice);
         if is_long {
             plan = self.long_plan(plan, &mut choice);
-        } else if let Some((_, timeout_ns)) = self.timeout_ns
-            && self.subject.options.catches_up_when_idle
-            && self.engine == Engine::Time
-            && !add_straggler(&mut plan, &self.faults, timeout_ns, &mut choice)
-        {
-            let (messages, has_knobs) = (self.subject.options.rare_messages, self.has_fault_points == Some(true));
-            RareLoss { messages, classes: &self.faults, has_knobs, timeout_ns }.add_to(&mut plan, &mut choice);
+        } else if let (Some((_, timeout_ns)), Engine::Time) = (self.timeout_ns, self.engine) {
+            self.add_recipes_for_rafts(&mut plan, seed, timeout_ns, &mut choice);
         }
         let has_process_faults =
             self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.platform.is_service;
@@ -333,6 +328,21 @@ impl RunSource {
             plan.ask_for_stages(turn, has_facts, self.fixed.classes().as_deref().unwrap_or(&self.faults));
         }
         plan
+    }
+
+    fn add_recipes_for_rafts(&self, plan: &mut AnyPlan, seed: u64, timeout_ns: u64, choice: &mut Choice) {
+        let SubjectInfo { options, platform, .. } = *self.subject;
+        let has_knobs = self.has_fault_points == Some(true);
+        // The operations of processes take too long for that.
+        if seed % BUSY_ONE_IN == 1 && !platform.is_service && !platform.has_kernel {
+            add_busy_operator(plan, timeout_ns, has_knobs, choice);
+        }
+        if options.catches_up_when_idle
+            && !add_straggler(plan, &self.faults, timeout_ns, choice)
+            && let Some(kind) = options.snapshot_kind
+        {
+            LostSnapshot { kind, classes: &self.faults, has_knobs, timeout_ns }.add_to(plan, choice);
+        }
     }
 
     /// Returns false if the plan stays as it is, as do all that no nemesis has drawn.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::messages::is_between;
 use super::script::Ending;
-use super::steps::names;
+use super::steps::{names, with};
 use super::{Request, Script};
 use crate::base::{HostSet, NodeId};
 use crate::raft::nanos;
@@ -175,7 +175,11 @@ impl Script<'_> {
         self.lose(&|_| true);
         let mut rounds = 0;
         while !is_done(self) {
-            let has_voted = |voter: &NodeId| self.world.cluster().seen(*voter).term_and_vote.voted_for == Some(node);
+            // Until it is a candidate, the votes of its term are those of an earlier election.
+            let is_candidate = self.world.cluster().seen(node).role == Role::Candidate;
+            let has_voted = |voter: &NodeId| {
+                is_candidate && self.world.cluster().seen(*voter).term_and_vote.voted_for == Some(node)
+            };
             let won =
                 voters.iter().filter(has_voted).filter(|voter| self.term_of(*voter) == self.term_of(node)).collect();
             if self.deliver_first(&|message| is_between(message, HostSet::only(node), voters)) || self.nudge(won) {
@@ -238,9 +242,4 @@ impl Script<'_> {
     pub(super) fn end_of_patience(&self) -> u64 {
         self.world.now_ns().saturating_add(nanos(self.patience(0)))
     }
-}
-
-/// ` by n2 n3`, or nothing for a server that needs no others.
-fn with(word: &str, nodes: HostSet) -> String {
-    if nodes.is_empty() { String::new() } else { format!(" {word} {}", names(nodes)) }
 }

@@ -75,6 +75,13 @@ impl Script<'_> {
         names(HostSet::from(members.voters.union(members.outgoing)))
     }
 
+    /// The learners of that configuration, as in `"n4 n5"`.
+    #[must_use]
+    #[track_caller]
+    pub fn learners(&self, server: &str) -> String {
+        names(HostSet::from(self.world.cluster().membership_of(self.node(server)).learners))
+    }
+
     /// The running server that leads the latest term.
     #[must_use]
     pub fn leader(&self) -> Option<&'static str> {

@@ -28,7 +28,7 @@ const ENDLESS: usize = 10_000;
 /// | reach a goal | [`elect`](Self::elect), [`campaign`](Self::campaign), [`replicate`](Self::replicate), [`commit`](Self::commit), [`catch_up`](Self::catch_up), [`compact`](Self::compact), [`settle`](Self::settle) |
 /// | ask for something | [`propose`](Self::propose), [`read`](Self::read), [`change_members`](Self::change_members), [`transfer`](Self::transfer) |
 /// | choose messages | [`messages`](Self::messages), [`held`](Self::held), [`exchange`](Self::exchange) |
-/// | break something | [`crash`](Self::crash), [`partition`](Self::partition), [`stall_disk`](Self::stall_disk) |
+/// | break something | [`crash`](Self::crash), [`partition`](Self::partition), [`stall_disk`](Self::stall_disk), [`fail_writes`](Self::fail_writes) |
 /// | let time pass | [`time_out`](Self::time_out), [`sleep`](Self::sleep), [`run`](Self::run), [`run_until`](Self::run_until) |
 /// | check | `assert!` with [`role`](Self::role), [`log`](Self::log), [`answer`](Self::answer) and others; [`never`](Self::never) |
 /// | go on at random | [`try_seeds`](Self::try_seeds) |
@@ -105,6 +105,8 @@ pub(super) enum Ending {
     Missed(String, String),
     /// An assertion is false, or the script makes no sense.
     Wrong(String),
+    /// The Raft has refused what a classic needs, as it may.
+    Declined(&'static str),
     HandedOver,
 }
 

@@ -8,7 +8,7 @@ use super::{Request, Script};
 use crate::base::{HostSet, NodeId, NodeSet};
 use crate::linearizability::{Access, Verb};
 use crate::raft::{Feature, nanos};
-use crate::schedule::{Effect, Injection, LONGEST_NS, Operation};
+use crate::schedule::{Effect, Injection, LONGEST_NS, Operation, WriteError};
 use crate::subject::{RequestId, Role};
 use crate::world::by_hand::HandMove;
 
@@ -43,21 +43,33 @@ impl Script<'_> {
         self.ask(node, true)
     }
 
-    /// An operator asks `leader` for a configuration with these `voters`. The request stands for the first entry of the
-    /// change.
+    /// An operator asks `leader` for a configuration with these `voters`, and no learners. The request stands for the
+    /// first entry of the change.
     #[track_caller]
     pub fn change_members(&mut self, leader: &str, voters: &str) -> Request {
-        let (node, voters) = (self.node(leader), self.set(voters));
-        self.begin(format!("{:?} = change the voters to {} at {node}", Request(self.requests.len()), names(voters)));
+        self.change_members_with_learners(leader, voters, "")
+    }
+
+    /// Like [`change_members`](Self::change_members), with these `learners`.
+    #[track_caller]
+    pub fn change_members_with_learners(&mut self, leader: &str, voters: &str, learners: &str) -> Request {
+        let (node, voters, learners) = (self.node(leader), self.set(voters), HostSet::from_iter(self.nodes(learners)));
+        let goal = names(voters) + &with("and the learners to", learners);
+        self.begin(format!("{:?} = change the voters to {goal} at {node}", Request(self.requests.len())));
+        let (options, now) = (self.world.subject().options, self.world.cluster().membership_of(node));
+        let (voters, learners) = (voters.narrow(), learners.narrow());
+        let changed = voters.0 ^ now.voters.0 | if options.has_learners { learners.0 ^ now.learners.0 } else { 0 };
         if !self.rules.has(Feature::Members) {
             self.refuse("the Rules declare no changes of members");
-        }
-        let (voters, now) = (voters.narrow(), self.world.cluster().membership_of(node).voters);
-        if self.world.subject().options.changes_one_member && NodeSet(voters.0 ^ now.0).len() > 1 {
+        } else if !learners.is_empty() && !self.rules.has(Feature::Learners) {
+            self.refuse("the Rules declare no learners");
+        } else if let Some(both) = voters.intersection(learners).iter().next() {
+            self.refuse(&format!("{both} cannot be a voter and a learner"));
+        } else if options.changes_one_member && NodeSet(changed).len() > 1 {
             self.refuse("this Raft changes one member at a time");
         }
         let request = self.add_request(node, None);
-        self.make(HandMove::Operate(node, Operation::ChangeMembership { voters, learners: NodeSet::default() }));
+        self.make(HandMove::Operate(node, Operation::ChangeMembership { voters, learners }));
         request
     }
 
@@ -172,7 +184,8 @@ impl Script<'_> {
     }
 
     /// From now on, the writes of `servers` wait: for [`finish_write`](Self::finish_write), for
-    /// [`repair_disk`](Self::repair_disk), or for a [crash](Self::crash) that loses them.
+    /// [`repair_disk`](Self::repair_disk), for [`fail_writes`](Self::fail_writes), or for a [crash](Self::crash) that
+    /// loses them.
     #[track_caller]
     pub fn stall_disk(&mut self, servers: &str) {
         let nodes = self.set(servers);
@@ -185,8 +198,26 @@ impl Script<'_> {
     pub fn finish_write(&mut self, server: &str) {
         let node = self.node(server);
         self.begin(format!("finish a write of {node}"));
+        let write = self.oldest_write(node);
+        self.make(write);
+    }
+
+    /// The writes on a [stalled](Self::stall_disk) disk fail with an I/O error, and then the disk works again. A server
+    /// that stops because of the error restarts at once.
+    #[track_caller]
+    pub fn fail_writes(&mut self, server: &str) {
+        let node = self.node(server);
+        self.begin(format!("fail the writes of {node}"));
+        let (write, effect) = (self.oldest_write(node), Effect::FailWrites { error: WriteError::Io, down_ns: 0 });
+        self.inject(HostSet::only(node), effect);
+        self.make(write);
+        self.stalled = self.stalled.without(node);
+        self.undo(&|fault| fault.effect == effect);
+    }
+
+    fn oldest_write(&mut self, node: NodeId) -> HandMove {
         match self.hand.take_due(false, &|writer| writer == node) {
-            Some(write) => self.make(HandMove::Finish(write)),
+            Some(write) => HandMove::Finish(write),
             None => self.end(Ending::Missed(format!("{node} has no unfinished write"), String::new())),
         }
     }
@@ -291,4 +322,9 @@ impl Script<'_> {
 /// The names of `nodes`, as a script has them.
 pub(super) fn names(nodes: HostSet) -> String {
     Vec::from_iter(nodes.iter().map(|node| node.to_string())).join(" ")
+}
+
+/// ` by n2 n3`, or nothing if there are no `nodes`.
+pub(super) fn with(word: &str, nodes: HostSet) -> String {
+    if nodes.is_empty() { String::new() } else { format!(" {word} {}", names(nodes)) }
 }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use crate::plan::RareMessage;
-
 /// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in `OPTIONS`.
 ///
 /// ```
@@ -35,8 +33,8 @@ pub struct Options {
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
     pub(crate) has_exact_timer: bool,
-    /// The types of messages that some plans provoke and lose.
-    pub(crate) rare_messages: &'static [RareMessage],
+    /// The message type of snapshots, if some plans are to lose one.
+    pub(crate) snapshot_kind: Option<u8>,
     /// False if operators ask for no learners.
     pub(crate) has_learners: bool,
     /// True if each request of an operator changes at most one member.
@@ -81,7 +79,7 @@ impl Options {
             tick_ns: None,
             retries_succeed: false,
             has_exact_timer: true,
-            rare_messages: &[],
+            snapshot_kind: None,
             has_learners: true,
             changes_one_member: false,
             applies_members: false,

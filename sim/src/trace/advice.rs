@@ -38,30 +38,30 @@ impl Advice {
             None => all.push(self.clone()),
         }
     }
+
+    /// A warning, without its final full stop. `place` names the runs that had it.
+    pub(crate) fn in_words(&self, place: &str) -> String {
+        let Self { checker, example, remedy, code, .. } = self;
+        let remedy = if !remedy.is_empty() {
+            remedy
+        } else if code == Code::RepeatedWork.name() {
+            "If that work is normal, raise storm_after"
+        } else if code == Code::StalledBetweenRounds.name() {
+            "If that happens in many runs, raise timeout"
+        } else if code == Code::PutCommittedTwice.name() {
+            "That is safe only if the state machine skips it. With `Rules::puts_once`, it fails the run"
+        } else if checker == "calm" {
+            "That can cost only time. With `Rules::strict`, or with `CALM` in `CHECKERS`, it fails the run"
+        } else {
+            "That can cost only time. With `Rules::strict`, it fails the run"
+        };
+        format!("advice of {checker}, in {place}: {example}. {remedy}")
+    }
 }
 
-/// A warning, without its final full stop.
 impl fmt::Display for Advice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { checker, runs, seed, example, .. } = self;
-        let others = if *runs > 1 { format!(" and {} more", runs - 1) } else { String::new() };
-        write!(f, "advice of {checker}, in seed {seed:#x}{others}: {example}. ")?;
-        if !self.remedy.is_empty() {
-            return f.write_str(&self.remedy);
-        }
-        if self.code == Code::RepeatedWork.name() {
-            return write!(f, "If that work is normal, raise storm_after");
-        }
-        if self.code == Code::StalledBetweenRounds.name() {
-            return write!(f, "If that happens in many runs, raise timeout");
-        }
-        if self.code == Code::PutCommittedTwice.name() {
-            return write!(
-                f,
-                "That is safe only if the state machine skips it. With `Rules::puts_once`, it fails the run"
-            );
-        }
-        let or_calm = if checker == "calm" { ", or with `CALM` in `CHECKERS`" } else { "" };
-        write!(f, "That can cost only time. With `Rules::strict`{or_calm}, it fails the run")
+        let others = if self.runs > 1 { format!(" and {} more", self.runs - 1) } else { String::new() };
+        f.write_str(&self.in_words(&format!("seed {:#x}{others}", self.seed)))
     }
 }

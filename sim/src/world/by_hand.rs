@@ -171,7 +171,9 @@ impl<O: Observer> Simulator<O> {
             _ => {}
         });
         hand.others.retain(|event| match event {
-            Event::Written { node, incarnation, .. } => self.hosts[*node].incarnation == *incarnation,
+            Event::Written { node, incarnation, schedule } => {
+                (self.hosts[*node].incarnation, self.hosts[*node].write_schedule) == (*incarnation, *schedule)
+            }
             _ => true,
         });
     }

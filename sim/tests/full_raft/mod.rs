@@ -2,10 +2,12 @@
 
 mod adapter;
 mod bug;
+mod busy_operator;
+mod classics;
 mod declared;
 pub(crate) mod lone_voter;
+mod lost_snapshots;
 mod raft;
-mod rare_messages;
 mod reports;
 mod stories;
 mod waiting;

@@ -19,7 +19,7 @@ fn report(bug: Bug, from: u64) -> String {
 
 fn report_under(nemesis: Nemesis, bug: Bug, from: u64) -> String {
     let scenario = scenario::<Server>(nemesis, bug as usize);
-    let seed = (from..from + 5_000).find(|seed| run_seed(&scenario, *seed).expect("a plan").failure.is_some());
+    let seed = (from..from + 200).find(|seed| run_seed(&scenario, *seed).expect("a plan").failure.is_some());
     let (world, report) = record_seed(&scenario, seed.expect("a failing seed")).expect("a plan");
     let slice = Slice::of(world.records(), &report.failure.expect("the same failure"));
     timeline(world.plan().nodes, world.records(), &slice, Length::Page)
@@ -38,7 +38,7 @@ fn count(report: &str, title: &str, words: &[&str]) -> usize {
 #[test]
 fn a_lost_snapshot_or_reply_is_shown_apart_from_the_heartbeats() {
     // The seeds choose what is lost: the snapshot, or its reply.
-    for (from, lost) in [(3, [1, 0]), (0, [0, 1])] {
+    for (from, lost) in [(1, [1, 0]), (0, [0, 1])] {
         let report = report(Bug::SnapshotNeverResent, from);
         assert_eq!(count(&report, STOPPED, &["Install"]), 1, "{report}");
         assert_eq!(["Install", "Ack"].map(|kind| count(&report, STOPPED, &["──✗", kind])), lost, "{report}");
@@ -49,7 +49,7 @@ fn a_lost_snapshot_or_reply_is_shown_apart_from_the_heartbeats() {
 #[test]
 fn an_endless_exchange_is_shown_once() {
     // This mistake is rare, so the search begins at a seed that shows it.
-    let report = report(Bug::RejectsBelowSnapshot, 2_392);
+    let report = report(Bug::RejectsBelowSnapshot, 14_644);
     for kind in ["Append", "Nack", "Ping", "Pong"] {
         assert_eq!(count(&report, CYCLE, &["──▶", kind, "times)"]), 1, "{kind}: {report}");
     }

@@ -1,14 +1,15 @@
 //! `sim::story`: each step, each way in which a story fails, and the seeds after it.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 
-use sim::raft::{Connected, Role};
-use sim::story::{Answer, Script, Story, Verdict};
+use sim::raft::{Connected, Role, Rules};
+use sim::story::{Answer, Script, Story};
 
 use super::Server;
 use super::bug::Bug;
 
-fn story(bug: Bug) -> Story {
+pub(super) fn story(bug: Bug) -> Story {
     Story::new::<Server>(bug as usize, Server::RULES)
 }
 
@@ -19,29 +20,8 @@ fn failure(story: &Story, script: impl Fn(&mut Script<'_>) + Sync) -> String {
 }
 
 #[track_caller]
-fn assert_has(text: &str, parts: &[&str]) {
+pub(super) fn assert_has(text: &str, parts: &[&str]) {
     assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} in {text}");
-}
-
-#[test]
-fn the_classics_pass_or_say_which_feature_they_need() {
-    let verdicts = story(Bug::None).classics();
-    let others: Vec<_> = verdicts.iter().filter(|(_, verdict)| *verdict != Verdict::Passed).collect();
-    assert_eq!(others, [&("transfer_to_a_laggard", Verdict::NotApplicable("Rules::transfers_leadership".to_owned()))]);
-}
-
-#[test]
-fn the_table_of_the_classics_names_the_one_that_fails() {
-    let panic = catch_unwind(|| story(Bug::SnapshotNeverResent).check_classics()).expect_err("a story fails");
-    let text = panic.downcast_ref::<String>().expect("a text").split_whitespace().collect::<Vec<_>>().join(" ");
-    assert_has(&text, &["lost_snapshot FAILED", "The cluster did not settle", "26 passed, 1 failed, 1 not applicable"]);
-}
-
-#[test]
-fn a_classic_that_cannot_be_played_has_failed() {
-    let verdicts = Story::new::<Server>(Bug::None as usize, Server::RULES.transfers_leadership()).classics();
-    let verdict = verdicts.iter().find(|(name, _)| *name == "transfer_to_a_laggard").map(|(_, verdict)| verdict);
-    assert!(matches!(verdict, Some(Verdict::Failed(why)) if why.contains("run until n3 leads")), "{verdict:?}");
 }
 
 #[test]
@@ -56,6 +36,48 @@ fn a_cluster_that_has_settled_has_committed_its_log_unless_disks_are_stalled() {
         s.settle();
         assert!(!s.is_committed(entry));
     });
+}
+
+#[test]
+fn a_server_whose_writes_fail_restarts_without_them_unless_it_goes_on() {
+    let script = |s: &mut Script<'_>| {
+        s.elect("n1", "n2");
+        s.stall_disk("n1");
+        let lost = s.propose_many("n1", 2);
+        s.fail_writes("n1");
+        assert_eq!((s.role("n1"), s.holds("n1", lost)), (Role::Follower, false));
+        assert!(!s.manages(|s| s.fail_writes("n1")), "no write is left");
+        s.elect("n1", "n2");
+    };
+    story(Bug::None).play(script);
+    assert_has(&failure(&story(Bug::FailedWriteTruncates), script), &["`fail the writes of n1`", "leader_append_only"]);
+}
+
+#[test]
+fn seeds_go_on_after_failed_writes() {
+    story(Bug::None).play(|s| {
+        s.elect("n1", "n2");
+        s.stall_disk("n2");
+        s.propose("n1");
+        s.exchange("n1", "n2");
+        s.fail_writes("n2");
+        s.try_seeds(2);
+    });
+}
+
+#[test]
+fn a_story_can_have_learners_if_the_rules_do() {
+    let transcript = story(Bug::None).servers(4).voters(3).play(|s| {
+        let leader = s.settle();
+        s.change_members_with_learners(leader, "n1 n2 n3", "n4");
+        s.settle();
+        assert_eq!((s.voters("n4"), s.learners("n4")), ("n1 n2 n3".to_owned(), "n4".to_owned()));
+    });
+    assert_has(&transcript.to_string(), &["change the voters to n1 n2 n3 and the learners to n4 at"]);
+    let asks = |story: &Story, voters| failure(story, |s| _ = s.change_members_with_learners("n1", voters, "n3"));
+    assert_has(&asks(&story(Bug::None), "n1 n2 n3"), &["n3 cannot be a voter and a learner"]);
+    let without = Rules::new(Duration::from_millis(150), Duration::from_millis(300)).changes_members();
+    assert_has(&asks(&Story::new::<Server>(0, without), "n1 n2"), &["the Rules declare no learners"]);
 }
 
 #[test]

@@ -11,7 +11,13 @@ use super::raft_core_subject::{RaftCore, Settings};
 
 const SHORTEST: Duration = Duration::from_millis(150);
 const LONGEST: Duration = Duration::from_millis(300);
-const RULES: Rules = Rules::new(SHORTEST, LONGEST).snapshots().changes_members().transfers_leadership();
+const RULES: Rules = Rules::new(SHORTEST, LONGEST)
+    .snapshots()
+    .changes_members()
+    .learners()
+    .transfers_leadership()
+    .small_clusters()
+    .retries_succeed();
 
 /// The defaults, with reads, and with batches and snapshots that a story can fill.
 fn settings() -> Settings {

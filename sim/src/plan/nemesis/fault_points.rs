@@ -17,8 +17,12 @@ pub(crate) fn add_fault_points<Settings>(plan: &mut Plan<Settings>, choice: &mut
     for burst in 0..choice.within(BURSTS) {
         // Some points are reached only early in a run.
         let at_ns = if burst == 0 && choice.chance_ppm(500_000) { 0 } else { choice.below(plan.duration_ns.max(1)) };
-        let (half, other_half) = (choice.below(u64::MAX), choice.below(u64::MAX));
-        let calls = *choice.pick(&[1, half & other_half, half & other_half, half, u64::MAX]);
-        plan.faults.push(TimedFault::at(at_ns, Fault::Buggify { groups, calls }));
+        plan.faults.push(TimedFault::at(at_ns, Fault::Buggify { groups, calls: draw_calls(choice) }));
     }
+}
+
+/// Draws which of the next 64 calls return true.
+pub(super) fn draw_calls(choice: &mut Choice) -> u64 {
+    let (half, other_half) = (choice.below(u64::MAX), choice.below(u64::MAX));
+    *choice.pick(&[1, half & other_half, half & other_half, half, u64::MAX])
 }

@@ -4,6 +4,7 @@
 //! have only one class of faults, and others have combinations that would be lost in a run with all classes on.
 
 mod aimed_errors;
+mod busy_operator;
 mod compound_writes;
 mod cuts;
 pub(crate) mod failovers;
@@ -12,10 +13,10 @@ mod faults;
 mod held_tasks;
 mod holds;
 mod long_runs;
+mod lost_snapshots;
 mod operations;
 mod pace;
 mod race_runs;
-pub(crate) mod rare_messages;
 mod ready_made;
 mod roles;
 pub(crate) mod services;
@@ -23,12 +24,14 @@ mod stragglers;
 mod surroundings;
 
 pub(crate) use aimed_errors::AimedErrors;
+pub(crate) use busy_operator::{BUSY_ONE_IN, add_busy_operator};
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
 pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
 pub(crate) use held_tasks::{add_first_hold, add_held_tasks, vary_held_tasks};
 pub(crate) use holds::add_holds;
 pub(crate) use long_runs::lengthen;
+pub(crate) use lost_snapshots::LostSnapshot;
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
 pub(crate) use race_runs::{draw_place, make_burst_run, make_race_run};

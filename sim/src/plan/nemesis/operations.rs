@@ -37,10 +37,7 @@ pub(super) fn draw_operations(
             }
             OperationClass::ChangeMembership => {
                 voters = next_voters(choice, voters, nodes);
-                // Most nodes that do not vote are learners already, and receive the log.
-                let some = choice.below(1 << nodes) | choice.below(1 << nodes);
-                let learners = NodeSet(!voters.0 & some as u8);
-                let operation = Operation::ChangeMembership { voters, learners };
+                let operation = draw_change(choice, voters, nodes);
                 // At many times there is no leader, or the previous change is not complete. So the operator asks up to
                 // three times.
                 for _ in 0..choice.within((1, 3)) {
@@ -55,8 +52,14 @@ pub(super) fn draw_operations(
     operations
 }
 
+/// A change to `voters`. Most nodes that do not vote are learners already, and receive the log.
+pub(super) fn draw_change(choice: &mut Choice, voters: NodeSet, nodes: u8) -> Operation {
+    let some = choice.below(1 << nodes) | choice.below(1 << nodes);
+    Operation::ChangeMembership { voters, learners: NodeSet(!voters.0 & some as u8) }
+}
+
 /// Mostly the current voters with one or two nodes more or fewer. Sometimes a set that has little in common with them.
-fn next_voters(choice: &mut Choice, now: NodeSet, nodes: u8) -> NodeSet {
+pub(super) fn next_voters(choice: &mut Choice, now: NodeSet, nodes: u8) -> NodeSet {
     match choice.below(10) {
         0 | 1 => most_of(choice, nodes),
         2 => NodeSet(choice.within((1, u64::from(NodeSet::all(nodes).0))) as u8),

@@ -1,5 +1,6 @@
 //! Who may lead.
 
+use super::common::leader_of_all;
 use crate::story::Script;
 use crate::subject::Role;
 
@@ -31,14 +32,14 @@ pub(super) fn vote_before_the_write(s: &mut Script<'_>) {
 }
 
 /// n1 and n3 campaign in the same term. The request of n1 is on its way to n2, and that of n3 is held.
-fn two_candidates(s: &mut Script<'_>) {
+pub(super) fn two_candidates(s: &mut Script<'_>) {
     s.campaign("n3", "n2");
     s.messages("n3", "n2").hold();
     s.campaign("n1", "n2");
     assert_eq!(s.term("n1"), s.term("n3"), "both campaign in the first term");
 }
 
-fn second_candidate_asks_after_a_crash(s: &mut Script<'_>) {
+pub(super) fn second_candidate_asks_after_a_crash(s: &mut Script<'_>) {
     s.restart("n2");
     // A server may ignore candidates for a while after its start.
     s.sleep(s.timeouts(1));
@@ -122,40 +123,4 @@ pub(super) fn isolated_leader(s: &mut Script<'_>) {
     leader_of_all(s);
     s.partition("n1", "n2 n3");
     s.run_until("n1 steps down", |s| s.role("n1") != Role::Leader);
-}
-
-/// A leader hands over only when its successor has the whole log. Otherwise the successor cannot win (dissertation
-/// §3.10).
-pub(super) fn transfer_to_a_laggard(s: &mut Script<'_>) {
-    let [leader, other, laggard] = any_leader_of_all(s);
-    let entry = s.propose(leader);
-    s.commit(entry, other);
-    s.time_out(leader);
-    s.messages(leader, laggard).drop();
-    s.transfer(leader, laggard);
-    s.run_until(&format!("{laggard} leads"), |s| s.leader() == Some(laggard));
-    assert!(s.holds(laggard, entry));
-}
-
-/// Three servers elect a leader by themselves, and commit an entry. Returns the leader, and then its followers.
-///
-/// This is for a story that needs the same leader while the cluster runs. `elect` holds back the deadlines of the
-/// voters, and one that catches up on its ticks would then campaign.
-pub(super) fn any_leader_of_all(s: &mut Script<'_>) -> [&'static str; 3] {
-    let first = s.settle();
-    s.propose(first);
-    let (leader, mut servers) = (s.settle(), ["n1", "n2", "n3"]);
-    while servers[0] != leader {
-        servers.rotate_left(1);
-    }
-    servers
-}
-
-/// n1 leads three servers, and all know that it has committed an entry. Returns its term.
-pub(super) fn leader_of_all(s: &mut Script<'_>) -> u64 {
-    s.elect("n1", "n2 n3");
-    let entry = s.propose("n1");
-    s.commit(entry, "n2 n3");
-    s.catch_up("n1", "n2 n3");
-    s.term("n1")
 }

@@ -3,17 +3,24 @@
 //! "The paper" is Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (extended version, 2014).
 //! "The dissertation" is Ongaro, *Consensus: Bridging Theory and Practice* (2014).
 
+mod common;
+mod disks;
 mod elections;
+mod lone_voter;
 mod members;
+mod members_and_snapshots;
 mod reads;
 mod replication;
 mod snapshots;
+mod transfers;
 
-use super::playing::failure_text;
+use super::playing::{SEED, failure_text};
+use super::script::Ending;
 use super::{Script, Story, Transcript};
 use crate::base::Environment;
 use crate::cargo_test;
 use crate::raft::{Connected, Feature, Rules};
+use crate::run::Judged;
 
 /// How a classic story has ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -23,7 +30,7 @@ pub enum Verdict {
     Passed,
     /// Where and why it has failed. A story that cannot be played has failed.
     Failed(String),
-    /// The features that it needs, and that the [`Rules`] do not declare.
+    /// What it needs: features that the [`Rules`] do not declare, or something that the Raft may refuse, and has.
     NotApplicable(String),
 }
 
@@ -43,7 +50,12 @@ enum Need {
     StickyLeaders,
     Snapshots,
     Members,
+    /// Changes of several members at once.
+    LargeChanges,
+    Learners,
     Transfers,
+    SmallClusters,
+    Retries,
     /// Not a feature.
     SmallKnobs,
 }
@@ -71,24 +83,59 @@ const CLASSICS: &[Classic] = classics! {
     elections::disruptive_server_returns, 3 of 3, [PreVote], "dissertation §9.6";
     elections::one_broken_link, 3 of 3, [PreVote, StickyLeaders], "Cloudflare, November 2020";
     elections::isolated_leader, 3 of 3, [CheckQuorum], "dissertation §6.2";
-    elections::transfer_to_a_laggard, 3 of 3, [Transfers], "dissertation §3.10";
     replication::figure_7, 7 of 7, [], "paper, Figure 7";
     replication::figure_8, 5 of 5, [SmallKnobs], "paper, Figure 8";
     replication::stale_tail, 3 of 3, [], "paper, Figure 2; copycat#265";
+    replication::long_conflicting_tail, 3 of 3, [], "paper §5.3; raft-rs#367";
     replication::late_reply, 5 of 5, [], "Students' Guide to Raft";
     replication::replies_out_of_order, 3 of 3, [], "Students' Guide to Raft";
     replication::late_append, 3 of 3, [], "Students' Guide to Raft";
     replication::reply_before_the_write, 3 of 3, [], "paper, Figure 2";
     replication::leader_before_its_write, 3 of 3, [], "dissertation §10.2.1";
+    disks::leader_write_fails, 3 of 3, [], "canonical/raft#320";
+    disks::follower_write_fails, 3 of 3, [], "paper, Figure 2";
+    disks::vote_write_fails, 3 of 3, [], "paper, Figure 2";
+    disks::late_write, 5 of 5, [], "ra#516";
     reads::stale_leader_reads, 3 of 3, [], "paper §8; etcd#741";
     reads::new_leader_reads, 3 of 3, [], "paper §8";
     reads::late_reply_and_a_read, 3 of 3, [], "dissertation §6.4";
+    reads::new_leader_gets_a_relayed_read, 3 of 3, [], "tikv#1634";
+    reads::duplicated_relayed_read, 3 of 3, [], "etcd#20418";
+    reads::reads_at_a_follower, 3 of 3, [Retries], "raft-rs#169";
     snapshots::snapshot_over_a_conflicting_log, 3 of 3, [Snapshots, SmallKnobs], "paper, Figure 13";
     snapshots::late_snapshot, 3 of 3, [Snapshots, SmallKnobs], "paper §7";
     snapshots::lost_snapshot, 3 of 3, [Snapshots, SmallKnobs], "dissertation §5.1";
+    snapshots::snapshot_write_fails, 3 of 3, [Snapshots, SmallKnobs], "paper §7";
+    snapshots::election_with_compacted_logs, 3 of 3, [Snapshots, SmallKnobs], "NuRaft#668";
     members::single_server_changes, 4 of 5, [Members], "raft-dev, July 2015";
     members::change_is_rolled_back, 3 of 4, [Members], "dissertation §4.1";
     members::removed_server_campaigns, 3 of 3, [Members, StickyLeaders], "dissertation §4.2.3";
+    members::leader_removes_itself, 3 of 3, [Members], "dissertation §4.2.2";
+    members::removed_and_added_again, 3 of 3, [Members], "goraft#108";
+    members::two_changes_at_once, 3 of 5, [Members], "dissertation §4.1";
+    members::change_that_changes_nothing, 3 of 3, [Members, Retries], "tikv#1489";
+    members::quorum_shrinks, 4 of 4, [Members], "dissertation §4.1";
+    members::learner_is_no_voter, 3 of 4, [Members, Learners], "dissertation §4.2.1";
+    members_and_snapshots::new_member_needs_a_snapshot, 3 of 4, [Members, Snapshots, SmallKnobs], "paper §7";
+    members_and_snapshots::change_in_a_snapshot, 4 of 5, [Members, Snapshots, SmallKnobs], "paper §7";
+    members_and_snapshots::demoted_by_a_snapshot, 3 of 3, [Members, Learners, Snapshots, SmallKnobs], "etcd#10864";
+    members_and_snapshots::promoted_by_a_snapshot, 3 of 4, [Members, Learners, Snapshots, SmallKnobs], "paper §7";
+    members_and_snapshots::outgoing_voter_needs_a_snapshot, 3 of 4, [LargeChanges, Snapshots, SmallKnobs], "raft-rs#416";
+    transfers::transfer_to_a_laggard, 3 of 3, [Transfers], "dissertation §3.10";
+    transfers::transfer_to_a_dead_server, 3 of 3, [Transfers], "dissertation §3.10";
+    transfers::late_handover, 3 of 3, [Transfers], "dissertation §3.10";
+    transfers::read_during_a_transfer, 3 of 3, [Transfers], "dissertation §6.4.1";
+    transfers::successor_needs_a_snapshot, 3 of 3, [Transfers, Snapshots, SmallKnobs], "dissertation §3.10";
+    transfers::transfer_to_a_learner, 3 of 3, [Transfers, Members, Learners], "raft-rs#165";
+    transfers::successor_is_removed, 3 of 3, [Transfers, Members], "dissertation §3.10";
+    transfers::transfer_after_two_changes, 3 of 5, [Transfers, Members, SmallKnobs], "raft-rs#226";
+    lone_voter::lone_voter_before_its_write, 1 of 1, [SmallClusters], "etcd#14370";
+    lone_voter::lone_voter_reads_after_a_restart, 1 of 1, [SmallClusters], "sofa-jraft#1049";
+    lone_voter::lone_voter_compacts, 1 of 1, [SmallClusters, Snapshots, SmallKnobs], "paper §7";
+    lone_voter::lone_voter_adds_a_second, 1 of 2, [SmallClusters, Members], "dissertation §4.4";
+    lone_voter::lone_voter_with_a_learner, 1 of 2, [SmallClusters, Members, Learners], "paper §5.3";
+    lone_voter::quorum_shrinks_to_one, 2 of 2, [SmallClusters, Members], "raft-rs#363";
+    lone_voter::leader_leaves_a_lone_voter, 2 of 2, [SmallClusters, Members], "dissertation, Figure 4.6";
 };
 
 impl Need {
@@ -100,6 +147,10 @@ impl Need {
             Self::StickyLeaders => (rules.is_sticky, "Rules::sticky_leaders"),
             Self::Snapshots => (rules.has(Feature::Snapshots), "Rules::snapshots"),
             Self::Members => (rules.has(Feature::Members), "Rules::changes_members"),
+            Self::LargeChanges => (rules.has(Feature::Members) && !rules.changes_one_member, "changes of any size"),
+            Self::Learners => (rules.has(Feature::Learners), "Rules::learners"),
+            Self::SmallClusters => (rules.has_small_clusters, "Rules::small_clusters"),
+            Self::Retries => (rules.retries_succeed, "Rules::retries_succeed"),
             Self::Transfers => (rules.has(Feature::Transfers), "Rules::transfers_leadership"),
             Self::SmallKnobs => return None,
         };
@@ -107,7 +158,8 @@ impl Need {
     }
 }
 
-/// Plays all classic stories on a Raft with its default settings, and prints the table of their verdicts.
+/// Plays all classic stories on a Raft with its default settings, and prints the table of their verdicts. Each kind of
+/// advice is one warning.
 ///
 /// # Panics
 /// If one fails. The text has the table, and the transcript of the first that has failed.
@@ -144,7 +196,14 @@ impl Story {
         let has_small_knobs = self.has_small_knobs || classic.needs.contains(&Need::SmallKnobs);
         let story = Self { has_small_knobs, ..self.clone().servers(classic.servers.0).voters(classic.servers.1) };
         match story.play_once(classic.name, &classic.script) {
-            Ok((transcript, problem)) => (problem.map_or(Verdict::Passed, Verdict::Failed), Some(transcript)),
+            Ok((transcript, problem)) => {
+                let verdict = match (problem, &transcript.outcome.ending) {
+                    (Some(problem), _) => Verdict::Failed(problem),
+                    (None, Some(Ending::Declined(need))) => Verdict::NotApplicable((*need).to_owned()),
+                    (None, _) => Verdict::Passed,
+                };
+                (verdict, Some(transcript))
+            }
             Err(problem) => (Verdict::Failed(problem), None),
         }
     }
@@ -154,6 +213,7 @@ impl Story {
         let environment = Environment::read()?;
         let mut table = format!("The classic stories on {}:\n", self.settings.subject.name);
         let (mut counts, mut first, mut others) = ([0; 3], String::new(), String::new());
+        let mut advised = Vec::new();
         for classic in CLASSICS {
             let (verdict, transcript) = self.play_classic(classic);
             let (column, word, remark) = match &verdict {
@@ -162,6 +222,12 @@ impl Story {
                 Verdict::NotApplicable(feature) => (2, "not applicable", format!("needs {feature}")),
             };
             counts[column] += 1;
+            for advice in transcript.iter().flat_map(|it| Judged::of(&it.world, SEED).totals.features.advice) {
+                if !advised.contains(&advice.code) {
+                    cargo_test::tapes::warn(&advice.in_words(&format!("the story {}", classic.name)));
+                    advised.push(advice.code);
+                }
+            }
             table += &format!("  {:<32} {word:<15} {remark}\n", classic.name);
             if let Verdict::Failed(problem) = verdict {
                 let Some(transcript) = transcript else { return Err(problem) };

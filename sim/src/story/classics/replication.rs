@@ -1,6 +1,6 @@
 //! Which entries are committed, and how logs are repaired.
 
-use super::elections::leader_of_all;
+use super::common::*;
 use crate::story::{Answer, Script};
 
 /// Leaders that crash leave logs with missing entries, with extra ones, and with both. The next leader makes them all
@@ -94,6 +94,25 @@ pub(super) fn stale_tail(s: &mut Script<'_>) {
     s.commit(entry, "n3");
     s.catch_up("n2", "n1");
     assert!(!s.is_committed(stale));
+}
+
+/// Two logs conflict for a hundred entries, and the follower's are of the earlier term, or of the later one. A leader
+/// with [fast backtracking](crate::raft::Rules::fast_backtracking) must not try each of them (paper §5.3; raft-rs#367).
+pub(super) fn long_conflicting_tail(s: &mut Script<'_>) {
+    for (winner, loser) in [("n2", "n1"), ("n1", "n2")] {
+        s.restart("n1 n2");
+        for leader in ["n1", "n2"] {
+            s.elect(leader, "n3");
+            s.propose_many(leader, 100);
+            s.restart(leader);
+        }
+        // A new leader begins its search at the end of its log.
+        s.elect(winner, "n3");
+        let entry = s.propose(winner);
+        s.commit(entry, loser);
+        s.catch_up(winner, &list(&[loser, "n3"]));
+        assert_eq!(s.log(loser), s.log(winner));
+    }
 }
 
 /// A leader loses its entries, and leads again. An acknowledgement of that earlier term says nothing about the entries

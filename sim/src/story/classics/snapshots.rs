@@ -1,6 +1,7 @@
 //! What a snapshot replaces.
 
-use super::elections::{any_leader_of_all, leader_of_all};
+use super::common::*;
+use super::disks::fail_any_writes;
 use crate::story::Script;
 
 /// A deposed leader has a long log that conflicts with the snapshot that it gets. All of that log must go, also the
@@ -34,6 +35,27 @@ pub(super) fn lost_snapshot(s: &mut Script<'_>) {
     let (leader, laggard) = snapshot_is_under_way(s);
     s.messages(leader, laggard).of("snapshot").drop();
     s.settle();
+}
+
+/// A follower fails to write a snapshot. It must not acknowledge it, and must get it again (paper §7).
+pub(super) fn snapshot_write_fails(s: &mut Script<'_>) {
+    let (leader, laggard) = snapshot_is_under_way(s);
+    s.stall_disk(laggard);
+    s.exchange(leader, laggard);
+    fail_any_writes(s, laggard);
+    commits_again(s);
+}
+
+/// A snapshot may have replaced a whole log. Its last term and index then count in elections, for the candidate and for
+/// the voter (paper §7; NuRaft#668).
+pub(super) fn election_with_compacted_logs(s: &mut Script<'_>) {
+    leader_of_all(s);
+    let entry = s.propose("n1");
+    s.compact(entry, "n2");
+    s.restart("n1");
+    s.crash("n2");
+    s.never(s.timeouts(8), |s| s.elect("n3", "n1"));
+    s.elect("n1", "n3");
 }
 
 /// Returns its sender and its receiver.
