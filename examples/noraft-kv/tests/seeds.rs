@@ -10,7 +10,7 @@ use sim::subject::Synchronous;
 #[test]
 fn the_store_survives_faults() {
     let scenario = sim::raft::scenario::<Synchronous<Node<connection::Kv>>>(Nemesis::raft(), ());
-    sim::check(&scenario, 20);
+    sim::check(&scenario, 200);
 }
 
 #[test]

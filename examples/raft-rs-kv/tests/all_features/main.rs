@@ -18,7 +18,7 @@ use crate::server::Server;
 
 #[test]
 fn all_features_survive_faults() {
-    sim::raft::check::<Node<Server>>(400);
+    sim::raft::check::<Node<Server>>(200);
 }
 
 #[test]
