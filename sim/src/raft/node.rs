@@ -261,10 +261,7 @@ impl<R: Raft> Subject for Node<R> {
     fn coming_memberships(&self) -> impl Iterator<Item = Membership> {
         let (log, (_, _, applied)) = (self.raft.log(), self.raft.status());
         let last = if R::RULES.applies_members { log.last_index() } else { 0 };
-        // A server that waits for its disk has not shown the configuration of its step yet.
-        let unshown = self.view.is_stale.then(|| self.raft.members()).flatten();
-        let unshown = unshown.filter(|members| Some(*members) != self.view.members);
-        (applied + 1..=last).filter_map(|index| entry_at(log, index)?.members).chain(unshown)
+        (applied + 1..=last).filter_map(|index| entry_at(log, index)?.members)
     }
 
     fn snapshot_term(&self) -> Option<u64> {

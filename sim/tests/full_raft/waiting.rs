@@ -50,7 +50,7 @@ fn a_classic_finds_the_read_that_an_old_reply_confirms() {
 }
 
 #[test]
-fn the_healthy_quorum_suits_a_configuration_that_is_still_being_written_when_the_faults_end() {
+fn a_configuration_that_is_still_being_written_when_the_faults_end_causes_no_false_alarm() {
     let mut plan = Plan { members: NodeSet::all(3), ..plan(4, WAITS, &[Outside::Down]) };
     plan.heal.iter_mut().for_each(|heal| heal.election_timeout_ns = ELECTION);
     plan.clients = Clients::Closed { count: 0, think_ns: (MS, MS), timeout_ns: MS };

@@ -97,12 +97,14 @@ impl<O: Observer> Simulator<O> {
         );
         // A leader notices that its disk hangs only when it must write.
         self.recovery.is_quiet = hung.is_empty() && self.draw_quiet();
+        // A node that waits for its disk has not shown its step yet, nor handled the messages that have arrived since.
+        let may_hide_change = |node| self.hosts[node].operations > 0 || self.cluster.open_step(node).is_some();
         self.recovery.quorum = Quorum {
             members,
             bystanders,
             hung,
             membership_changes: self.cluster.view.membership_changes(),
-            has_earlier_change: members.union(hung).iter().any(|node| self.hosts[node].operations > 0),
+            has_earlier_change: members.union(hung).iter().any(may_hide_change),
             leaderless: self.cluster.subject.asks_for(SPLIT_VOTES).then(Default::default),
             ..Quorum::default()
         };
