@@ -202,23 +202,30 @@ impl Script<'_> {
         self.make(write);
     }
 
-    /// The writes on a [stalled](Self::stall_disk) disk fail with an I/O error, and then the disk works again. A server
+    /// The writes on [stalled](Self::stall_disk) disks fail with an I/O error, and then the disks work again. A server
     /// that stops because of the error restarts at once.
     #[track_caller]
-    pub fn fail_writes(&mut self, server: &str) {
-        let node = self.node(server);
-        self.begin(format!("fail the writes of {node}"));
-        let (write, effect) = (self.oldest_write(node), Effect::FailWrites { error: WriteError::Io, down_ns: 0 });
-        self.inject(HostSet::only(node), effect);
-        self.make(write);
-        self.stalled = self.stalled.without(node);
-        self.undo(&|fault| fault.effect == effect);
+    pub fn fail_writes(&mut self, servers: &str) {
+        let (nodes, effect) = (self.set(servers), Effect::FailWrites { error: WriteError::Io, down_ns: 0 });
+        self.begin(format!("fail the writes of {}", names(nodes)));
+        self.need_running(nodes);
+        for node in nodes.iter() {
+            let write = self.oldest_write(node);
+            self.inject(HostSet::only(node), effect);
+            self.make(write);
+            if !self.is_running(node) {
+                self.diary.add_step(&format!("    ({node} stops, and restarts)"));
+            }
+            self.stalled = self.stalled.without(node);
+            self.undo(&|fault| fault.effect == effect);
+        }
     }
 
     fn oldest_write(&mut self, node: NodeId) -> HandMove {
+        let hint = if self.stalled.contains(node) { "" } else { "Writes wait only after stall_disk." };
         match self.hand.take_due(false, &|writer| writer == node) {
             Some(write) => HandMove::Finish(write),
-            None => self.end(Ending::Missed(format!("{node} has no unfinished write"), String::new())),
+            None => self.end(Ending::Missed(format!("{node} has no unfinished write"), hint.to_owned())),
         }
     }
 

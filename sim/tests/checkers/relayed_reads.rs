@@ -25,7 +25,7 @@ fn follows(node: NodeId, applied: u64) -> (NodeId, Act) {
 }
 
 fn sends(from: NodeId, to: NodeId) -> (NodeId, Act) {
-    (from, Says(LeadershipMessage::Leads(0), to))
+    (from, Says(LeadershipMessage::Leads(1), to))
 }
 
 #[test]

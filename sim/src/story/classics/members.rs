@@ -28,7 +28,9 @@ pub(super) fn single_server_changes(s: &mut Script<'_>) {
 pub(super) fn change_is_rolled_back(s: &mut Script<'_>) {
     leader_of_all(s);
     let change = s.change_members("n1", "n1 n2");
-    s.run_until("n1 has appended the change", |s| s.holds("n1", change));
+    if !s.manages(|s| s.run_until("n1 has appended the change", |s| s.holds("n1", change))) {
+        declines_change(s);
+    }
     s.elect("n2", "n3");
     let entry = s.propose("n2");
     s.commit(entry, "n3");
@@ -43,7 +45,9 @@ pub(super) fn removed_server_campaigns(s: &mut Script<'_>) {
     s.partition_one_way("n1", "n3");
     s.change_members("n1", "n1 n2");
     s.run(s.timeouts(5));
-    assert_eq!(s.voters("n1"), "n1 n2");
+    if s.voters("n1") != "n1 n2" && (s.leader(), s.term("n1")) == (Some("n1"), term) {
+        declines_change(s);
+    }
     assert_eq!((s.leader(), s.term("n1")), (Some("n1"), term), "n3 has deposed the leader");
 }
 
@@ -54,6 +58,7 @@ pub(super) fn leader_removes_itself(s: &mut Script<'_>) {
     s.partition(leader, other);
     s.change_members(leader, &list(&[one, other]));
     s.propose(leader);
+    s.read(leader);
     s.exchange(leader, one);
     s.heal();
     changes_to(s, &[one, other], &[]);

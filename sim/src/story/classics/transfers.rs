@@ -18,8 +18,10 @@ pub(super) fn transfer_to_a_laggard(s: &mut Script<'_>) {
 
 /// A leader accepts no proposals during a transfer. So it must give up one that does not end (dissertation §3.10).
 pub(super) fn transfer_to_a_dead_server(s: &mut Script<'_>) {
-    let [leader, _, dead] = any_leader_of_all(s);
+    let [_, _, dead] = any_leader_of_all(s);
     s.crash(dead);
+    // A successor that has the whole log is asked at once, which may end the transfer.
+    let (leader, _) = commits_again(s);
     s.transfer(leader, dead);
     commits_again(s);
 }
