@@ -116,6 +116,30 @@ fn a_campaign_keeps_the_files_of_the_user_and_finds_its_own_again() {
 }
 
 #[test]
+fn a_campaign_names_the_failures_that_it_drops_from_its_folder() {
+    let here = folder("outputs-dropped");
+    let first = format!("{FUZZ} --no-shrink --out out");
+    let second = first.replace("38..39", "0..1");
+    run(&here, &first, 1);
+    assert!(!run(&here, &first, 1).contains("replaces"));
+    let warnings = run(&here, &second, 1);
+    assert!(warnings.contains("not checked its failure of election_safety") && warnings.contains("0x26"), "{warnings}");
+    assert!(!run(&here, &format!("{first} --against out"), 1).contains("replaces"));
+}
+
+#[test]
+fn the_folder_of_a_failing_run_stands_for_its_tape() {
+    let here = folder("outputs-folder-as-tape");
+    run(&here, &format!("{SHRINK} 38 --out found"), 1);
+    run(&here, &format!("{FUZZ} --no-shrink --out out"), 1);
+    for folder in ["found".to_owned(), format!("out/{RUN}")] {
+        let output = shell(&here, &format!("raft-sim replay {folder}"));
+        assert!(words(&output.stdout).contains("election_safety"), "{output:?}");
+    }
+    assert!(run(&here, "raft-sim replay .", 2).contains(".: this folder has no tape.json"));
+}
+
+#[test]
 fn campaigns_from_other_configuration_files_share_a_folder() {
     let here = folder("outputs-conf");
     for (name, is_new) in [("a", false), ("b", true), ("a", false), ("b", true)] {

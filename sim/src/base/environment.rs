@@ -141,8 +141,12 @@ pub(super) fn parse_seconds(text: &str) -> Result<u64, String> {
 /// # Errors
 /// One line that says what is wrong with `text`, for example that the range is empty.
 pub fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
-    let (start, end) =
-        text.split_once("..").ok_or_else(|| format!("'{text}' is not a range of seeds such as 0..1000"))?;
+    let (start, end) = text.split_once("..").ok_or_else(|| match parse_seed(text) {
+        Ok(seed) if seed < u64::MAX => {
+            format!("'{text}' is not a range of seeds; for that one seed, write {seed}..{}", seed + 1)
+        }
+        _ => format!("'{text}' is not a range of seeds such as 0..1000"),
+    })?;
     let range = parse_seed(start)?..parse_seed(end)?;
     if range.is_empty() {
         return Err(format!("'{text}' contains no seed: the end must be greater than the start, and is not included"));

@@ -442,7 +442,7 @@ impl Test {
     /// The test as a scenario: for the command line, for proptest, or for [long runs](Scenario::with_long_runs).
     ///
     /// # Panics
-    /// If the test has no client, no workload and no condition.
+    /// If the test has no client, no workload, no condition and no facts.
     #[must_use]
     #[track_caller]
     pub fn scenario(&self, name: &'static str) -> Scenario<Process<System>> {
@@ -451,10 +451,10 @@ impl Test {
             None => self.clone(),
         };
         let system = test.system(name);
-        let SubjectInfo { has_scripts, has_clients, has_eventually, client_hosts, .. } = system.0.subject;
+        let SubjectInfo { has_scripts, has_clients, has_eventually, client_hosts, options, .. } = system.0.subject;
         assert!(
-            has_scripts || has_clients || has_eventually,
-            "the test checks nothing: call `client`, `workload`, `calls` or `eventually`"
+            has_scripts || has_clients || has_eventually || options.has_raft_facts,
+            "the test checks nothing: call `client`, `workload`, `calls`, `eventually` or `raft_facts`"
         );
         let mut nemesis = self.nemesis.clone().unwrap_or_else(|| Nemesis::plain(&[]));
         nemesis.nodes = vec![((test.names.len() as u8).saturating_sub(client_hosts), 1)];

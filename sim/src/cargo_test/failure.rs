@@ -34,9 +34,10 @@ fn shrunk(
     // Unlike `eprintln`, this is shown while the test still runs.
     let _ = writeln!(
         io::stderr(),
-        "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way.\n{next}",
+        "\n{} fails with seed {seed:#x} ({}).\n\n{}\n\nLooking for a short run that fails in the same way.\n{next}",
         scenario.subject().name,
         failure.checker_in_words(),
+        failure.paragraph(),
     );
     let how = Effort { may_go_on: is_gravest, ..Effort::of(small_budget(scenario.subject())) };
     shrink_any_seed(scenario, seed, &how).ok()?

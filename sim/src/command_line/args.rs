@@ -126,7 +126,7 @@ pub(super) fn not_with_a_tape(option: &str) -> String {
 
 #[derive(ClapArgs, Debug)]
 pub(super) struct ReplayArgs {
-    /// The seed to run, in decimal or hexadecimal (42 or 0x2a), or a tape file
+    /// The seed to run, in decimal or hexadecimal (42 or 0x2a), or a tape file or its folder
     #[arg(value_name = "SEED|TAPE", required_unless_present = "tape")]
     pub(super) seed_or_tape: Option<String>,
     /// Replay the run in this file, which `shrink` and `fuzz` write, instead of a seed
@@ -165,7 +165,7 @@ pub(super) struct ReplayArgs {
 
 #[derive(ClapArgs, Debug)]
 pub(super) struct ExplainArgs {
-    /// The failing seed, in decimal or hexadecimal (42 or 0x2a), or a tape file
+    /// The failing seed, in decimal or hexadecimal (42 or 0x2a), or a tape file or its folder
     #[arg(value_name = "SEED|TAPE")]
     pub(super) seed_or_tape: String,
     #[command(flatten)]
@@ -185,7 +185,7 @@ pub(super) struct ExplainArgs {
 
 #[derive(ClapArgs, Debug)]
 pub(super) struct ShrinkArgs {
-    /// The failing seed, in decimal or hexadecimal (42 or 0x2a), or a tape file
+    /// The failing seed, in decimal or hexadecimal (42 or 0x2a), or a tape file or its folder
     #[arg(value_name = "SEED|TAPE")]
     pub(super) seed_or_tape: String,
     #[command(flatten)]

@@ -96,6 +96,8 @@ pub fn usage_error(error: &clap::Error) -> String {
     let tip =
         similar.into_iter().find_map(|kind| error.get(kind)).map(ToString::to_string).filter(|tip| !tip.is_empty());
     let tip = tip.map_or(String::new(), |names| format!("; did you mean {}?", names.replace(", ", " or ")));
+    let is_one_seed = error.get(ContextKind::InvalidArg).is_some_and(|option| option.to_string() == "--seed");
+    let tip = if is_one_seed && !tip.is_empty() { tip + " To run one seed, use `replay SEED`" } else { tip };
     format!("{}{tip} (see --help)", line.trim_start_matches("error: "))
 }
 

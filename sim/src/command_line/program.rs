@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::builder::StyledStr;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, value_parser};
 
 use super::again::command_of_this_process;
@@ -242,7 +242,7 @@ impl Program {
             Err(help) if matches!(help.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) => {
                 return help.print().map(|()| ExitCode::SUCCESS).map_err(|error| error.to_string());
             }
-            Err(error) => return Err(output::usage_error(&error)),
+            Err(error) => return Err(output::usage_error(&without_hidden_suggestion(error, &self.parser()))),
         };
         if let Some((name, of_command)) = matches.subcommand()
             && let Some(command) = self.commands.iter().find(|command| command.name == name)
@@ -466,4 +466,14 @@ impl std::fmt::Debug for Program {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Program").field("name", &self.name).finish_non_exhaustive()
     }
+}
+
+/// clap also suggests options that `--help` does not show.
+fn without_hidden_suggestion(mut error: clap::Error, parser: &Command) -> clap::Error {
+    let suggested = error.get(ContextKind::SuggestedArg).map(ToString::to_string).unwrap_or_default();
+    let mut hidden = parser.get_subcommands().flat_map(Command::get_arguments).filter(|option| option.is_hide_set());
+    if hidden.any(|option| option.get_long().is_some() && option.get_long() == suggested.strip_prefix("--")) {
+        error.insert(ContextKind::SuggestedArg, ContextValue::None);
+    }
+    error
 }

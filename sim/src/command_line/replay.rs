@@ -66,7 +66,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
     let path = file.path.to_string_lossy();
     let argument = path_argument(&path) + &session.option_of(subject);
     let is_own = |title: &str| is_title_of(title, &tape.plan.settings, &tape.scenario, tape.seed);
-    let files = &ReplayFiles::choose(args, Some(file.path), &argument, &is_own)?;
+    let files = &ReplayFiles::choose(args, Some(&file.path), &argument, &is_own)?;
     if args.until.is_some() || args.disks.is_some() {
         let run =
             Run { files, scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default(), is_seed: false };

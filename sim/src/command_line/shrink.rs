@@ -77,7 +77,7 @@ pub(super) fn of_tape(
     let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());
     let sizes = scenario.map_or(Sizes::default(), Sizes::of);
     let replay = session.replay_tape(&args.seed_or_tape) + &session.option_of(subject);
-    shrink_and_show(session, subject, args, &replay, &Start::Tape { seed: tape.seed, file: file.path }, |how| {
+    shrink_and_show(session, subject, args, &replay, &Start::Tape { seed: tape.seed, file: &file.path }, |how| {
         shrink_tape_to(tape, sizes, how).map_err(|error| error.to_string())
     })
 }

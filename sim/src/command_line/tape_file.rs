@@ -1,11 +1,13 @@
 //! Tapes as arguments of commands.
 
+use std::borrow::Cow;
 use std::path::Path;
 
 use super::args::{ReplayArgs, not_with_a_tape};
 use super::output::warn;
 use super::protocol::Files;
 use crate::base::{parse_seed, text_file};
+use crate::shrink::folder::{ORIGINAL_TAPE, TAPE};
 use crate::subject::{SubjectInfo, TapePaths};
 use crate::tape::{AnyTape, Evidence, MOST_BYTES, label, warnings};
 
@@ -49,19 +51,25 @@ impl<'a> SeedOrTape<'a> {
 
 /// The text of a tape, and the subject that it is for.
 pub(super) struct TapeFile<'a> {
-    pub(super) path: &'a Path,
+    pub(super) path: Cow<'a, Path>,
     text: String,
     pub(super) subject: String,
 }
 
 impl<'a> TapeFile<'a> {
-    /// Reads the file at `path`.
+    /// Reads the file at `path`. In the folder of a failing run, that is the shrunk tape, or else the original one.
     ///
     /// # Errors
     /// If the file cannot be read, or is no tape. The message is one line and names the file.
     pub(super) fn read(path: &'a Path) -> Result<Self, String> {
+        let mut inside = [TAPE, ORIGINAL_TAPE].map(|name| path.join(name)).into_iter();
+        let path = match inside.find(|file| file.exists()) {
+            Some(file) => Cow::Owned(file),
+            None if path.is_dir() => return Err(format!("{}: this folder has no {TAPE}", path.display())),
+            None => Cow::Borrowed(path),
+        };
         let at = |problem: String| format!("{}: {problem}", path.display());
-        let text = text_file::read_at_most(path, MOST_BYTES).map_err(|error| at(error.to_string()))?;
+        let text = text_file::read_at_most(&path, MOST_BYTES).map_err(|error| at(error.to_string()))?;
         let label = label(&text).map_err(|problem| at(problem.to_string()))?;
         Ok(Self { path, text, subject: label.subject })
     }
@@ -72,7 +80,7 @@ impl<'a> TapeFile<'a> {
     /// If the text is not a valid tape. The message is one line, with the file and the field.
     pub(super) fn tape(&self, subject: &SubjectInfo, files: &Files) -> Result<AnyTape, String> {
         let path = self.path.display();
-        let paths = TapePaths { tape: Some(self.path), cluster: files.get(subject.name) };
+        let paths = TapePaths { tape: Some(&self.path), cluster: files.get(subject.name) };
         let tape = AnyTape::from_json_at(subject, &self.text, paths).map_err(|problem| format!("{path}: {problem}"))?;
         self.warnings(subject).iter().for_each(|warning| warn(&format!("{path}: {warning}")));
         Ok(tape)

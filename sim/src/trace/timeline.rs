@@ -32,18 +32,18 @@ pub enum Length {
 /// The [`timeline`] for people, in lines of `width` columns: a legend comes first. It folds the timer events that
 /// change nothing.
 pub(crate) fn with_legend(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
-    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, true)
+    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, Style::Folded)
 }
 
 /// Like [`with_legend`], but each timer event keeps its line.
 pub(crate) fn with_all_ticks(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
-    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, false)
+    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, Style::AllTicks)
 }
 
 /// The [`timeline`] of `slice`, in which the timer events that change nothing are folded.
 #[cfg(feature = "proptest")]
 pub(crate) fn folded_slice(nodes: u8, records: &[Record], slice: &Slice) -> String {
-    timeline_within(nodes, records, slice, Length::Slice, WIDTH, true)
+    timeline_within(nodes, records, slice, Length::Slice, WIDTH, Style::Folded)
 }
 
 /// How to read the timeline of these records.
@@ -90,9 +90,19 @@ pub const MOST_ON_A_PAGE: usize = 100;
 /// The number of events before a failure that [`Length::Short`] shows.
 const TAIL: usize = 10;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Style {
+    /// As users keep it in snapshot tests. It cuts long names above the columns.
+    Stable,
+    AllTicks,
+    /// Timer events that change nothing are folded.
+    Folded,
+}
+
 /// The column of one node.
 #[derive(Clone, Copy, Default)]
 struct Lane {
+    width: usize,
     /// With its term. `None` until the node has shown one.
     role: Option<(Role, Option<u64>)>,
     is_down: bool,
@@ -113,16 +123,19 @@ struct Lane {
 /// If a Raft is stuck, lists follow: the open request or operation, the last messages, and those that repeat.
 #[must_use]
 pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) -> String {
-    timeline_within(nodes, records, slice, length, WIDTH, false)
+    timeline_within(nodes, records, slice, length, WIDTH, Style::Stable)
 }
 
-fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize, folds: bool) -> String {
-    let (_names, nodes) = (names_in(records).enter(), lanes_of(nodes, records));
+fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize, style: Style) -> String {
+    let (_names, nodes, folds) = (names_in(records).enter(), lanes_of(nodes, records), style == Style::Folded);
+    let mut lanes = Vec::new();
     let mut text = format!("{:>12} {:>6}  ", "ms", "event");
     for name in NodeId::all(nodes).map(|node| node.to_string()) {
+        let width = if style == Style::Stable { LANE } else { LANE.max(name.len() + 1) };
         // The names of one role differ at their ends.
         let end = &name[name.ceil_char_boundary(name.len().saturating_sub(LANE - 2))..];
-        text += &format!(" {:<1$}", if name.len() < LANE { name.clone() } else { format!("…{end}") }, LANE - 1);
+        text += &format!(" {:<1$}", if name.len() < width { name.clone() } else { format!("…{end}") }, width - 1);
+        lanes.push(Lane { width, ..Lane::default() });
     }
     let heading = "what happened => what it changed";
     text += &if text.chars().count() + heading.len() < width {
@@ -132,7 +145,6 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     };
     let has_roles = has_roles(records);
     let tail = if slice.is_empty() { records.len() } else { records.len().saturating_sub(TAIL) };
-    let mut lanes = vec![Lane::default(); usize::from(nodes)];
     let (mut gap, idle) = (Gap::default(), folds.then(|| idle_ticks(records)));
     let has_lines = |record: &&Record| length != Length::Slice || slice.contains(record.event);
     let is_summary = matches!(length, Length::Short | Length::Page);
@@ -184,7 +196,7 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
 
 /// The column at which the text of an event begins.
 fn indent(lanes: &[Lane]) -> usize {
-    HEAD + LANE * lanes.len() + 1
+    HEAD + lanes.iter().map(|lane| lane.width).sum::<usize>() + 1
 }
 
 fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: bool, is_in_slice: bool, width: usize) {
@@ -194,7 +206,7 @@ fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: boo
     for (node, lane) in (0..).map(NodeId).zip(lanes) {
         let is_touched = record.concerns(node);
         let (left, right) = if is_touched { ('[', ']') } else { (' ', ' ') };
-        row += &format!("{:<LANE$}", format!("{left}{}{right}", lane.text(has_roles)));
+        row += &format!("{:<1$}", format!("{left}{}{right}", lane.text(has_roles)), lane.width);
     }
     let indent = indent(lanes);
     row += " ";
@@ -237,7 +249,7 @@ fn update_lane(lanes: &mut [Lane], change: &Change) {
     match change {
         Change::State(state) => lane.role = state.role.map(|role| (role, state.term)).or(lane.role),
         Change::Crashes { .. } => lane.is_down = true,
-        Change::Starts { .. } => *lane = Lane::default(),
+        Change::Starts { .. } => *lane = Lane { width: lane.width, ..Lane::default() },
         Change::Pauses { .. } => lane.is_paused = true,
         Change::GoesOn { .. } => lane.is_paused = false,
         Change::Remark { .. } => {}

@@ -119,6 +119,21 @@ fn crashing_servers() -> Test {
     Test::new().hosts("server", 3, serve).eventually("idle", async || Ok(())).faults(nemesis).raft_facts()
 }
 
+#[test]
+fn facts_alone_are_a_check_and_the_report_has_whole_names() {
+    let leads_in = |term: fn(u8) -> u8| {
+        let serve = async move |number: u8| -> io::Result<()> {
+            log::info!("raft-fact: leader term={} :end", term(number));
+            Ok(())
+        };
+        Test::new().hosts("server", 2, serve).raft_facts()
+    };
+    leads_in(|number| number).check(2);
+    let panic = catch_unwind(AssertUnwindSafe(|| leads_in(|_| 1).check(1))).expect_err("two leaders");
+    let text = panic.downcast_ref::<String>().expect("a text");
+    assert!(text.contains("two leaders in term 1") && text.contains("event   server-1 server-2 "), "{text}");
+}
+
 /// How often each host crashes in some runs.
 fn crashes(test: &Test) -> [u32; 4] {
     let (scenario, mut counts) = (test.scenario("crashes"), [0; 4]);

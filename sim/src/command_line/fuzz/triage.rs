@@ -191,6 +191,9 @@ impl Triage {
         };
         let (known, others) = reporter.known_and_others(tally);
         let failures: Vec<_> = known.iter().chain(&others).map(|group| group.failure.clone()).collect();
+        if !is_endless {
+            warn_of_dropped(reporter, &failures, earlier.as_ref());
+        }
         let known: Vec<_> = known.iter().map(way_of).collect();
         let mut ways: Vec<_> = others.iter().map(way_of).collect();
         let with = |ways| Self {
@@ -382,6 +385,24 @@ fn files_of(Reporter { session, scenario, .. }: &Reporter<'_>) -> Vec<String> {
     match cluster_of(scenario) {
         Some(file) => vec![absolute(&file)],
         None => session.files.0.iter().map(|(_, path)| absolute(path)).collect(),
+    }
+}
+
+/// A campaign replaces the list of an earlier one in its `--out`. This names each open failure that is thus dropped:
+/// it is not among the new `failures`, nor in the campaign that they are `compared` with.
+fn warn_of_dropped(reporter: &Reporter<'_>, failures: &[Failed], compared: Option<&Triage>) {
+    let Some(out) = &reporter.args.out else { return };
+    let is_kept = |way: &DistinctFailure| {
+        failures.iter().any(|failure| failure.has_signature(&way.signature))
+            || compared.is_some_and(|compared| compared.ways.iter().any(|other| other.signature == way.signature))
+    };
+    let replaced = Triage::read_if_there(out, reporter).ok().flatten();
+    for way in replaced.iter().flat_map(|replaced| &replaced.ways).filter(|way| !way.is_fixed() && !is_kept(way)) {
+        let (out, DistinctFailure { checker, replay, .. }) = (out.display(), way);
+        warn(&format!(
+            "this campaign replaces one in {out}, and has not checked its failure of {checker}. That run stays: \
+             `{replay}`. With --against {out}, a campaign checks such failures and keeps them"
+        ));
     }
 }
 
