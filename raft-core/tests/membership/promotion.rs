@@ -68,6 +68,22 @@ fn a_round_ends_with_what_the_leader_had_when_it_began() {
     assert!(is_voter(&leader));
 }
 
+#[test]
+fn a_round_from_before_its_removal_does_not_count_for_a_newcomer() {
+    let mut leader = leader_with_newcomer();
+    propose(&mut leader);
+    leader.receive(4, accepted(1, 2));
+    for change in [remove(4), promote(4)] {
+        leader.change_membership(8, &[change]);
+        leader.persist();
+        leader.receive(2, accepted(1, leader.last()));
+    }
+    leader.receive(4, accepted(1, 3));
+    assert!(!is_voter(&leader), "it lacks the entry that has added it again");
+    leader.receive(4, accepted(1, 5));
+    assert!(is_voter(&leader));
+}
+
 /// Rounds that take so long each, with a new entry in each; whether the newcomer is a voter after ten of them.
 fn is_promoted_in_rounds_of(ms: u64) -> bool {
     let mut leader = leader_with_newcomer();
