@@ -313,6 +313,7 @@ impl Rules {
         (options.shows_start, options.shows_applied_index) = (true, true);
         options.has_exact_timer = self.has_exact_timer;
         options.snapshot_kind = if self.has(Feature::Snapshots) { Some(Meaning::SendsSnapshot.kind()) } else { None };
+        options.has_busy_operator = true;
         options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
         options.advice = if self.is_strict { None } else { Some(&[BACKTRACKING.name, CALM.name]) };

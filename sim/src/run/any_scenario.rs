@@ -331,10 +331,8 @@ impl RunSource {
     }
 
     fn add_recipes_for_rafts(&self, plan: &mut AnyPlan, seed: u64, timeout_ns: u64, choice: &mut Choice) {
-        let SubjectInfo { options, platform, .. } = *self.subject;
-        let has_knobs = self.has_fault_points == Some(true);
-        // The operations of processes take too long for that.
-        if seed % BUSY_ONE_IN == 1 && !platform.is_service && !platform.has_kernel {
+        let (options, has_knobs) = (self.subject.options, self.has_fault_points == Some(true));
+        if options.has_busy_operator && seed % BUSY_ONE_IN == 1 {
             add_busy_operator(plan, timeout_ns, has_knobs, choice);
         }
         if options.catches_up_when_idle

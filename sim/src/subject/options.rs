@@ -33,6 +33,8 @@ pub struct Options {
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
     pub(crate) has_exact_timer: bool,
+    /// True if some plans have many more operations.
+    pub(crate) has_busy_operator: bool,
     /// The message type of snapshots, if some plans are to lose one.
     pub(crate) snapshot_kind: Option<u8>,
     /// False if operators ask for no learners.
@@ -79,6 +81,7 @@ impl Options {
             tick_ns: None,
             retries_succeed: false,
             has_exact_timer: true,
+            has_busy_operator: false,
             snapshot_kind: None,
             has_learners: true,
             changes_one_member: false,
