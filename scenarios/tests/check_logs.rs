@@ -27,7 +27,7 @@ fn log_files_get_a_verdict_and_bad_input_gets_one_error() {
         (r"a c --pattern 'leader=I lead (?<term>\d+)'", 1, "| c:2: I lead 2"),
         (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'applied=x(?<index>1)'", 0, "pattern for applied."),
         (r"e <(cat e) --pattern 'follower=follow (?<term>2)' --pattern 'leader=x(?<term>1)'", 6, "pattern for leaders"),
-        ("--raft facts d e", 6, "no other names a leader"),
+        ("--raft facts d e", 6, "and none of the others"),
         ("--raft facts a c", 0, "NOT CHECKED\n      needs raft-fact: voted term=T for=ID :end"),
         ("--raft facts a c", 0, "cannot be read: 1."),
         ("--raft facts a c silent", 0, "no fact was found in silent"),

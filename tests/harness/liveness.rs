@@ -82,17 +82,13 @@ fn a_core_in_which_servers_vote_only_for_themselves_fails_without_excuse() {
     assert_no_liveness(
         Flaw::IgnoresCandidates,
         &[all_down()],
-        "no node of the healthy quorum leads; nothing excuses it",
+        "no node of the healthy quorum leads; the faults do not explain it",
     );
 }
 
 #[test]
 fn a_core_that_answers_no_client_fails() {
-    assert_no_liveness(
-        Flaw::IgnoresClients,
-        &[],
-        "no write that was asked for since the end of the faults was answered",
-    );
+    assert_no_liveness(Flaw::IgnoresClients, &[], "no write that was sent after the faults ended was answered");
 }
 
 /// By its deadline, the run would have 36 million events.
@@ -102,8 +98,8 @@ fn a_core_in_a_livelock_fails_while_the_run_is_short_enough_for_a_tape() {
     plan.heal = Some(Heal { catch_up_ns: 600_000 * MS, ..heal(&[]) });
     let failure = run_plan::<Flawed>(&plan, 1).expect("a plan that makes sense").failure.expect("a failure");
     assert_eq!(failure.checker, "liveness");
-    assert!(failure.detail.contains("no write that was asked for since"), "{}", failure.detail);
-    assert!(failure.detail.contains("a livelock ended the time to recover early"), "{}", failure.detail);
+    assert!(failure.detail.contains("no write that was sent after"), "{}", failure.detail);
+    assert!(failure.detail.contains("the recovery was cut short as a livelock"), "{}", failure.detail);
     assert!(failure.virtual_ms > FAULTS_END_NS / MS + 40 * TIMEOUTS_MS.1, "a busy cluster keeps the usual time");
     assert!(failure.event < 2_000_000, "{}", failure.event);
 }
@@ -120,7 +116,7 @@ fn a_core_that_lost_a_request_long_before_and_never_answered_it_fails() {
 
 #[test]
 fn a_core_whose_leader_refuses_to_read_fails() {
-    assert_no_liveness(Flaw::RefusesReads, &[], "which has settled, and refused");
+    assert_no_liveness(Flaw::RefusesReads, &[], "which has recovered, but refused");
 }
 
 #[test]
@@ -133,7 +129,7 @@ fn a_core_that_answers_no_read_before_somebody_writes_fails() {
     };
     // Some of the runs begin their healed phase with reads alone.
     let is_idle = |seed: &u64| {
-        end_of(Flaw::RefusesReads, *seed).is_some_and(|failure| failure.detail.contains("while nobody wrote"))
+        end_of(Flaw::RefusesReads, *seed).is_some_and(|failure| failure.detail.contains("while no client wrote"))
     };
     let idle: Vec<u64> = (0..20).filter(is_idle).collect();
     assert!(!idle.is_empty() && idle.len() < 20, "{idle:?}");
@@ -153,7 +149,7 @@ fn a_server_whose_disk_hangs_for_good_does_not_keep_the_core_from_recovering() {
 
 #[test]
 fn a_core_whose_leader_refuses_to_write_once_it_has_settled_fails() {
-    assert_no_liveness(Flaw::RefusesSecondWrite, &[], "which has settled, and refused");
+    assert_no_liveness(Flaw::RefusesSecondWrite, &[], "which has recovered, but refused");
 }
 
 /// A leader may be too busy for a moment, for example when a learner has just become a voter.
@@ -166,7 +162,7 @@ fn a_core_whose_leader_refuses_to_write_once_is_asked_again() {
 
 #[test]
 fn a_core_of_which_one_node_stays_behind_fails() {
-    assert_no_liveness(Flaw::IgnoresEntries, &[bad_down()], &format!("{BAD} has committed up to"));
+    assert_no_liveness(Flaw::IgnoresEntries, &[bad_down()], &format!("{BAD} has commit index"));
 }
 
 #[test]
@@ -200,7 +196,7 @@ fn an_operation_that_never_ends_fails() {
         for seed in 0..5 {
             let failure = asked(Flaw::IgnoresClientsOnceAsked, then, seed).failure.expect("a failure");
             assert_eq!((failure.kind, failure.checker.as_str()), (FailureKind::Liveness, "liveness"));
-            assert!(failure.detail.contains("no write that was asked for since"), "{}", failure.detail);
+            assert!(failure.detail.contains("no write that was sent after"), "{}", failure.detail);
         }
     }
 }
@@ -210,7 +206,7 @@ fn an_operator_who_is_never_told_what_became_of_it_is_noticed() {
     for seed in 0..5 {
         let failure = asked(Flaw::LosesOperations, OperationClass::ChangeMembership, seed).failure.expect("a failure");
         assert_eq!((failure.kind, failure.checker.as_str()), (FailureKind::Liveness, "liveness"));
-        assert!(failure.detail.contains("not said what became of an operation"), "{}", failure.detail);
+        assert!(failure.detail.contains("not reported the outcome of an operator's request"), "{}", failure.detail);
     }
 }
 

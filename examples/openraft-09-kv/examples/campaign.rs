@@ -192,7 +192,7 @@ mod tests {
             ("stale-replication", "log_matching: "),
             ("demoted-leader", "liveness: no node of the healthy quorum leads"),
             ("closed-channel", "replication channel closed"),
-            ("redirected-write", "has no effect, and it is committed"),
+            ("redirected-write", "has no effect, but it is committed"),
             ("stale-read", "linearizable_reads: "),
             ("early-purge", "cannot start: when Read LogIndex"),
         ]);

@@ -40,7 +40,7 @@ export function stateTable(run, event, until, showUntil) {
 
 /** The first log index that the failure names, if `event` is the failure. Infinity otherwise. */
 function indexAtFault({ failure }, event) {
-  return Number((failure?.event === event && failure.detail.match(/entry (?:of term \d+ at )?(\d+)/)?.[1]) || Infinity);
+  return Number((failure?.event === event && failure.detail.match(/(?:entry|index) (\d+)/)?.[1]) || Infinity);
 }
 
 /** The title of each column, and the function that gives its value for a node. */

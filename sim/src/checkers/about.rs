@@ -24,11 +24,13 @@ pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failed) -> Option<&'stati
 pub(super) const OF_SIMULATOR: &[About] = &[
     About {
         name: "runaway",
-        property: "no timer fires endlessly at one instant, no node dials endlessly without a pause, and the number of messages stays bounded",
+        property: "no timer fires endlessly at one instant, no node reconnects endlessly without a pause, and the \
+                   number of messages stays bounded",
     },
     About {
         name: "liveness",
-        property: "after the faults, clients get replies and the protocol's own condition becomes true; a Raft quorum also elects a leader, commits, and stays stable",
+        property: "after the faults end, clients get replies and any condition that the test declares becomes true; a \
+                   Raft with a healthy quorum also elects a leader, commits on all its members, and keeps that leader",
     },
     MEMBERS_SERVE,
     CHANGES_END,

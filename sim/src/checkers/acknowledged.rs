@@ -15,7 +15,8 @@ const NAME: &str = "acknowledged";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "acknowledged commands are committed in real-time order, rejected commands are never committed, and every reply matches a request",
+    property: "an acknowledged command is committed, after all that were acknowledged before it was sent; a rejected \
+               command is never committed; every reply matches a request",
 }];
 
 /// Remembers the requests of clients and the answers to them.

@@ -11,8 +11,11 @@ use crate::world::{Checked, Cluster, Observer, SnapshotChange};
 
 const NAME: &str = "applied";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a state machine applies the committed log, each entry once, in order" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "a state machine applies the committed log, each entry once, in order; if declared, only entries that \
+               are durable on its own server",
+}];
 
 /// Checks that `node` has applied only entries that are on its disk. It has applied all entries up to `index`, and the
 /// log on its disk ends at `last_durable`.

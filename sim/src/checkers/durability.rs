@@ -21,7 +21,10 @@ use crate::world::{Checked, Cluster, Observer, Start};
 
 pub(crate) const NAME: &str = "durability";
 
-pub(super) const ABOUT: &[About] = &[About { name: NAME, property: "committed entries stay durable on a quorum" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "an entry is committed only once it is durable on a quorum, and stays durable there",
+}];
 
 /// Remembers how much of the committed log each disk has.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

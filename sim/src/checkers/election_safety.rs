@@ -23,8 +23,10 @@ use crate::world::{Appended, Checked, Cluster, Observer, Start};
 
 const NAME: &str = "election_safety";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a term has at most one leader, which has the durable votes of a quorum" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "a term has at most one leader, and a quorum has persisted its votes for that leader",
+}];
 
 /// Remembers the leader of every term, and every vote that was made durable.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -19,7 +19,8 @@ use crate::world::{Checked, Cluster, Observer, Start};
 /// campaign. Runs in which clocks are set or stopped are not checked.
 pub const HUNG_DISKS: About = About {
     name: "hung_disks",
-    property: "with PreVote, a server starts no election once an earlier term has waited an election timeout for its disk",
+    property: "with PreVote, a server starts no new election while its disk hangs, that is, while an earlier term is \
+               still not durable after an election timeout",
 };
 
 pub(super) const ABOUT: &[About] = &[HUNG_DISKS];

@@ -9,7 +9,8 @@ use crate::world::{Checked, Cluster, LogChange, Observer};
 
 const NAME: &str = "leader_append_only";
 
-pub(super) const ABOUT: &[About] = &[About { name: NAME, property: "a leader only appends to its log" }];
+pub(super) const ABOUT: &[About] =
+    &[About { name: NAME, property: "a leader never overwrites or deletes entries in its log; it only appends" }];
 
 /// Checks that a leader only appends to its log. `node`, which leads `term`, has changed its log from the index
 /// `changed_from` on. Before that, the log ended at `last_before`.

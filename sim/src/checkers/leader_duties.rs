@@ -20,7 +20,8 @@ use crate::world::{Appended, Checked, Cluster, Observer};
 /// operators end joint configurations sets [`REDIRECTS_JOINT_CHANGES`](crate::Subject::REDIRECTS_JOINT_CHANGES).
 pub const LEADER_DUTIES: About = About {
     name: "leader_duties",
-    property: "a leader promotes only learners that have caught up, leaves a committed joint configuration, and holds no lease after a handover",
+    property: "a leader promotes only learners that have caught up, leaves a joint configuration once it is committed, \
+               and holds no lease after it starts a leadership transfer",
 };
 
 pub(super) const ABOUT: &[About] = &[LEADER_DUTIES];

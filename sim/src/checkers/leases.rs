@@ -16,7 +16,8 @@ const NAME: &str = "leases";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a lease expires before the servers that granted it may vote again, and none of them votes while it is valid",
+    property: "a leader's lease expires before the followers that it relies on may vote again, and none of them votes \
+               while it is valid",
 }];
 
 /// Checks that `voter` breaks no promise when it votes for `candidate` in `term`. `vouchers` are the nodes that have

@@ -20,7 +20,8 @@ const NAME: &str = "linearizable_reads";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a read that bypasses the log sees every entry that was committed when it arrived; if a leader serves it, no later term had a leader by then",
+    property: "a read that bypasses the log sees every entry that was committed before the read arrived, and is not \
+               served by a leader that was already replaced by then",
 }];
 
 /// Remembers the state of the cluster at the time when each read arrived.

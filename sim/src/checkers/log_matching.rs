@@ -19,7 +19,8 @@ const NAME: &str = "log_matching";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "if two logs have an entry with the same index and term, they are identical up to that index",
+    property: "if two logs have an entry with the same index and term, they are identical up to that index; a server \
+               reports its log and each change of it correctly",
 }];
 
 impl LogMatching {

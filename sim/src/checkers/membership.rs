@@ -23,7 +23,9 @@ const NAME: &str = "membership";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "membership changes follow Raft's rules: a server uses the latest configuration in its log, learners start no elections, and a removed leader steps down",
+    property: "membership changes by one voter or by joint consensus, one change at a time, after a commit in the \
+               leader's term; servers use their latest configuration; only voters campaign; a removed leader steps \
+               down",
 }];
 
 impl Memberships {

@@ -17,8 +17,10 @@ use crate::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "one_vote";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a server votes for at most one candidate per term, even across a crash" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "a server votes for at most one candidate per term, and remembers that vote, even across a crash",
+}];
 
 /// Remembers every vote that was sent.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -17,8 +17,8 @@ const NAME: &str = "progress_order";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a follower's match index covers only entries that it acknowledged, and never decreases; if \
-               declared, it is less than its next index",
+    property: "a leader's match index for a follower covers only entries that the follower acknowledged, and never \
+               decreases within a term; if declared, the next index stays above it",
 }];
 
 impl Acknowledgements {

@@ -14,8 +14,8 @@ const NAME: &str = "snapshots";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a snapshot replaces only entries that are committed and applied, never replaces a newer snapshot, and \
-               loses no matching entries after it",
+    property: "a snapshot covers only committed and applied entries, has the term of the last one, never replaces a \
+               newer snapshot, and discards no matching entries after it",
 }];
 
 /// Checks that `node` never replaces its snapshot by an older one. Its log in memory began after a snapshot of the

@@ -15,8 +15,11 @@ use crate::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "state_machine_safety";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "no two servers commit different entries at the same index" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "no two servers commit or apply different entries at the same index; a server keeps the entries that it \
+               has committed, and applies no others",
+}];
 
 impl StateMachineSafety {
     /// Called when `node` commits `entry` at `index`. Checks that no node has committed another entry there. Returns
@@ -26,7 +29,9 @@ impl StateMachineSafety {
     /// Where a node has committed another entry there.
     pub(super) fn check_committed(&mut self, node: NodeId, index: u64, entry: LogEntry) -> Checked<bool> {
         match self.at(index) {
-            Some(known) => agrees(node, index, entry, known).map(|()| false),
+            Some(known) => {
+                agrees(node, index, entry, known, || Finding::CommittedBefore { known: known.term }).map(|()| false)
+            }
             None => {
                 debug_assert_eq!(index, self.last_index() + 1, "nodes commit in order");
                 self.push(entry);
@@ -66,8 +71,24 @@ impl StateMachineSafety {
 ///
 /// # Errors
 /// Where the two differ.
-fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry) -> Checked {
-    rules::same_commit(node, index, (entry.term, entry.digest), (known.term, known.digest))
+fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry, earlier: impl FnOnce() -> Finding) -> Checked {
+    rules::same_commit(node, index, (entry.term, entry.digest), (known.term, known.digest), earlier)
+}
+
+/// Names a server other than `node` that has committed `known` at `index`, if one still shows that. The leader of the
+/// entry's term comes first, since it is usually the first to commit it.
+#[cold]
+fn who_committed(cluster: &Cluster, node: NodeId, index: u64, known: LogEntry) -> Finding {
+    let has_committed = |other: &NodeId| {
+        *other != node
+            && cluster.seen(*other).commit_index >= index
+            && cluster.view.nodes[*other].log.get(index as usize - 1) == Some(&known)
+    };
+    let leader = cluster.view.leaders.get(&known.term).copied();
+    match leader.into_iter().chain(NodeId::all(cluster.view.servers)).find(has_committed) {
+        Some(other) => Finding::CommittedBy { other, known: known.term },
+        None => Finding::CommittedBefore { known: known.term },
+    }
 }
 
 /// The checker. The view has the committed log.
@@ -82,7 +103,8 @@ impl Observer for Checker {
             return Ok(());
         }
         // The node replaces an entry that it believed to be committed. The new entry must be the committed one.
-        cluster.view.committed.at(index).map_or(Ok(()), |known| agrees(change.node, index, entry, known))
+        let Some(known) = cluster.view.committed.at(index) else { return Ok(()) };
+        agrees(change.node, index, entry, known, || Finding::Overwritten { known: known.term })
     }
 
     #[inline]
@@ -93,7 +115,8 @@ impl Observer for Checker {
 
     #[inline]
     fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
-        cluster.view.committed.at(index).map_or(Ok(()), |known| agrees(change.node, index, entry, known))
+        let Some(known) = cluster.view.committed.at(index) else { return Ok(()) };
+        agrees(change.node, index, entry, known, || who_committed(cluster, change.node, index, known))
     }
 
     #[inline]

@@ -14,7 +14,8 @@ use crate::world::{Answered, Arrival, Checked, Cluster, Observer, Start};
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS). It needs `observe`.
 pub const STRANDED_REQUESTS: About = About {
     name: "stranded_requests",
-    property: "a server keeps a timer while it waits for a request that it has forwarded, or for any request after its removal",
+    property: "a server that waits for the outcome of a forwarded request, or of any request after its own removal, \
+               keeps a timer to retry or give up",
 };
 
 pub(super) const ABOUT: &[About] = &[STRANDED_REQUESTS];

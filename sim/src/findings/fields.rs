@@ -24,6 +24,8 @@ macro_rules! kinds {
 
 kinds! {
     Host = NodeId;
+    /// A host that the text names, but whose history the timeline need not show.
+    Witness = NodeId;
     Hosts = HostSet;
     Members = Membership;
     Term = u64;
@@ -102,7 +104,8 @@ impl Finding {
                     Field::Calls(calls) => all.calls.extend(calls),
                     Field::Foreign(text) => mentions(text, all),
                     Field::Part(part) => part.add_concerns(all, mentions),
-                    Field::Number(_) | Field::Time(_) | Field::Checker(_) | Field::Name(_) | Field::Lines(_) => {}
+                    Field::Witness(_) | Field::Number(_) | Field::Time(_) => {}
+                    Field::Checker(_) | Field::Name(_) | Field::Lines(_) => {}
                 }
             }
         });
@@ -133,7 +136,7 @@ impl Field<'_> {
     /// `part` is what follows the name of the field in the text, after a dot.
     fn write(self, text: &mut String, part: &str, text_of: &dyn Fn(Code) -> &'static str) {
         let _ = match self {
-            Self::Host(host) => write!(text, "{host}"),
+            Self::Host(host) | Self::Witness(host) => write!(text, "{host}"),
             Self::Hosts(hosts) => write!(text, "{hosts:?}"),
             Self::Members(membership) => write!(text, "{membership}"),
             Self::Term(number) | Self::Index(number) | Self::Number(number) => write!(text, "{number}"),
@@ -159,7 +162,7 @@ mod tests {
         finding.add_concerns(&mut concerns, &|_, _| {});
         let hosts = vec![NodeId(1), NodeId(4)];
         assert_eq!(concerns, Concerns { hosts, terms: vec![8, 7], is_about_hearing: true, ..Concerns::default() });
-        assert!(finding.text().starts_with("n2 gives n5 its vote in term 8, and has heard"), "{}", finding.text());
+        assert!(finding.text().starts_with("n2 grants its vote to n5 in term 8, but"), "{}", finding.text());
     }
 
     #[test]

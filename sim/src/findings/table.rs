@@ -9,28 +9,32 @@ findings! {
     Safety "election_safety" {
         TwoLeaders { term: Term, first: Host, second: Host } "two leaders in term {term}: {first} and {second}",
         FollowerActsAsLeader { node: Host, term: Term }
-            "{node} sends a leader's message of term {term}, but it is a follower, and nobody has won that term",
+            "{node} sends a message as leader of term {term}, but it is a follower, and no server has won that term",
         EntryOfUnprovenLeader { node: Host, term: Term, leader: Host }
-            "{node} has an entry of term {term}, and {leader}'s own vote, by which it leads, is not durable",
+            "{node} has an entry of term {term}, but {leader}, which leads that term as the only voter, has not \
+             persisted its vote for itself",
         CommitOfUnprovenLeader { leader: Host, term: Term }
-            "{leader} commits in term {term}, and its own vote, by which it leads, is not durable",
+            "{leader} commits in term {term} as the only voter, but has not persisted its vote for itself",
         TooFewDurableVotes { node: Host, term: Term, voters: Hosts, membership: Members }
-            "{node} leads term {term} with the durable votes of {voters} only, which is no majority of {membership}",
+            "{node} leads term {term}, but has durable votes only from {voters}, not a quorum of \
+             {membership}",
     }
     Safety "election_quorum" {
         TooFewVotes { node: Host, term: Term, voters: Hosts, membership: Members }
-            "{node} leads term {term} and only {voters} have sent it their votes, no quorum of {membership}",
+            "{node} leads term {term}, but was granted votes only by {voters}, not a quorum of \
+             {membership}",
         OutdatedQuorum { node: Host, term: Term, voters: Hosts, index: Index, membership: Members }
-            "{node} leads term {term} with the votes of {voters}, by an outdated configuration. Its log has the \
-             committed configuration {membership} at index {index}, by which the others can elect a second leader",
+            "{node} leads term {term} with the votes of {voters}, by an outdated configuration. But its log has the \
+             committed configuration {membership} at index {index}, in which the other servers can elect a second \
+             leader",
     }
     Safety "election_restriction" {
         OlderLog { candidate: Host, term: Term, last: Index, last_term: Term, voter: Host, own: Index, own_term: Term,
             answer: Part }
-            "the log of {candidate}, which campaigns in term {term}, ends at {last} of term {last_term}, and {voter}, \
-             whose own ends at {own} of term {own_term}, {answer}",
-        GivesVote {} "gives it its vote",
-        SaysItWouldVote {} "says that it would vote for it",
+            "{voter} {answer} {candidate} in term {term}, but the candidate's log is less up-to-date: it ends at index \
+             {last} of term {last_term}, and {voter}'s at index {own} of term {own_term}",
+        GivesVote {} "grants its vote to",
+        SaysItWouldVote {} "grants a pre-vote to",
     }
     Safety "one_vote" {
         SecondVote { voter: Host, candidate: Host, term: Term, first: Host }
@@ -42,277 +46,316 @@ findings! {
         VoteForLeader { vote: Part, leader: Host } "{vote}; {leader} leads that term already",
         ForgottenVote { node: Host, first: Host, term: Term } "{node} forgets that it voted for {first} in term {term}",
         InventedVote { node: Host, candidate: Host, term: Term }
-            "{node} restarts with a vote for {candidate} in term {term}, its disk knows of none",
+            "{node} restarts with a vote for {candidate} in term {term}, but its disk has no vote in that term",
     }
     Safety "pre_vote" {
         NoPreVotes { node: Host, term: Term, membership: Members }
-            "{node} campaigns in term {term}, and nobody has said that they would vote for it then, no quorum of \
-             {membership} with it",
+            "{node} starts an election for term {term}, but no other server has granted it a pre-vote for that term, \
+             and it needs a quorum of {membership}",
         TooFewPreVotes { node: Host, term: Term, voters: Hosts, membership: Members }
-            "{node} campaigns in term {term}, and only {voters} have said that they would vote for it then, no quorum \
-             of {membership} with it",
+            "{node} starts an election for term {term}, but only {voters} have granted it a pre-vote for that term. \
+             With its own, that is not a quorum of {membership}",
     }
     Safety "election_timeout" {
         CampaignsTooSoon { node: Host, term: Term, waited_ns: Time, since: Part, shortest_ns: Time }
-            "{node} campaigns in term {term} {waited_ns} after {since}, sooner than after the shortest election \
-             timeout, {shortest_ns}",
+            "{node} campaigns in term {term} only {waited_ns} after {since}, but its shortest election timeout is \
+             {shortest_ns}",
         SinceStart {} "it started",
-        SinceHeard {} "it heard from who leads",
-        SinceVote {} "it gave another its vote",
-        SinceCampaign {} "it campaigned last",
+        SinceHeard {} "it heard from a leader",
+        SinceVote {} "it granted its vote",
+        SinceCampaign {} "its last campaign began",
         SleepsTooLong { node: Host, sleeps_ns: Time, waited_ns: Time, longest_ns: Time }
-            "{node} sleeps for {sleeps_ns}, has waited for {waited_ns} already, and would have to campaign after the \
-             longest election timeout, {longest_ns}",
+            "{node} has waited {waited_ns} for a leader and sets its timer to {sleeps_ns} more, but it must start an \
+             election within its longest election timeout, {longest_ns}",
         SleepsForEver { node: Host, waited_ns: Time, longest_ns: Time }
-            "{node} sleeps for ever, has waited for {waited_ns} already, and would have to campaign after the longest \
-             election timeout, {longest_ns}",
+            "{node} has waited {waited_ns} for a leader and sets no timer, but it must start an election within its \
+             longest election timeout, {longest_ns}",
     }
     Safety "silence" {
         ListensTooSoon { voter: Host, answer: Part, led: Term }
-            "{voter} {answer}, and has heard from the leader of term {led} within the shortest election timeout",
-        VotesInSilence { candidate: Host, term: Term } "gives {candidate} its vote in term {term}",
-        WouldVoteInSilence { candidate: Host, term: Term } "tells {candidate} that it would vote for it in term {term}",
-        TakesTermInSilence { term: Term, candidate: Host } "takes up term {term} at {candidate}'s word",
+            "{voter} {answer}, but it has heard from the leader of term {led} within the shortest election timeout",
+        VotesInSilence { candidate: Host, term: Term } "grants its vote to {candidate} in term {term}",
+        WouldVoteInSilence { candidate: Host, term: Term }
+            "tells {candidate} that it would vote for it in term {term} (PreVote)",
+        TakesTermInSilence { term: Term, candidate: Host } "adopts term {term} from a RequestVote of {candidate}",
     }
     Safety "later_terms" {
         IgnoresLaterTerm { node: Host, later: Term, own: Term }
-            "{node} has received a message of term {later}, and stays in term {own}",
+            "{node} has received a message of term {later}, but stays in term {own}",
     }
     Safety "hung_disks" {
         CampaignsWithHungDisk { node: Host, term: Term, earlier: Term, waited_ns: Time, longest_ns: Time }
-            "{node} campaigns in term {term}, although its disk still lacks term {earlier} after {waited_ns}. Its \
-             longest election timeout is {longest_ns}",
+            "{node} campaigns in term {term}, but its disk hangs: term {earlier} is still not durable after \
+             {waited_ns}. Its longest election timeout is {longest_ns}",
     }
     Safety "monotonic_term" {
         TermFalls { node: Host, before: Term, now: Term } "{node}'s term falls from {before} to {now}",
         DurableTermFalls { node: Host, before: Term, now: Term }
             "the term on {node}'s disk falls from {before} to {now}",
         RestartsInEarlierTerm { node: Host, found: Term, durable: Term }
-            "{node} restarts in term {found}, its disk says {durable}",
+            "{node} restarts in term {found}, but it had persisted term {durable}",
     }
 
     // ---- Leaders ----
     Safety "check_quorum" {
         LeadsAlone { node: Host, term: Term, membership: Members }
-            "{node} goes on leading term {term}, and has for longer than it may heard from nobody, no quorum of \
-             {membership}",
+            "{node} still leads term {term}, but has heard from no other server within its CheckQuorum timeout, and it \
+             needs a quorum of {membership}",
         LeadsWithoutQuorum { node: Host, term: Term, heard: Hosts, membership: Members }
-            "{node} goes on leading term {term}, and has for longer than it may heard from only {heard}, no quorum of \
-             {membership}",
+            "{node} still leads term {term}, but has heard only from {heard} within its CheckQuorum timeout. With \
+             itself, that is not a quorum of {membership}",
     }
     Safety "steady_leader" {
         StepsDownNeedlessly { leader: Host, term: Term, heard: Hosts }
-            "{leader} stops leading term {term}, although {heard} have answered it within an election timeout",
+            "{leader} steps down as leader of term {term}, but it still has a quorum: {heard} have replied within its \
+             CheckQuorum timeout",
         LeaderWouldVote { leader: Host, candidate: Host }
-            "{leader} leads, and tells {candidate} that it would vote for it",
+            "{leader} grants a pre-vote to {candidate}, but is itself still the leader",
     }
     Safety "heartbeats" {
         LateHeartbeat { node: Host, member: Host, silent_ns: Number, interval_ns: Number }
-            "{node}: it leads, and will send {member} nothing for {silent_ns} ns, but its heartbeat interval is \
-             {interval_ns} ns",
+            "the leader {node} sets its timer so that {member} gets no message for {silent_ns} ns, but its heartbeat \
+             interval is {interval_ns} ns",
     }
     Safety "handovers" {
         HandoverToNonVoter { leader: Host, to: Host, membership: Members }
-            "{leader} asks {to} to take its place, which has no vote in {membership}",
+            "{leader} sends TimeoutNow to {to} to transfer leadership, but {to} is not a voter of {membership}",
         EarlyHandover { leader: Host, last: Index, to: Host, acknowledged: Number }
-            "{leader}, whose log ends at {last}, asks {to} to take its place, which has acknowledged no more than \
-             {acknowledged}",
+            "{leader} sends TimeoutNow to {to} to transfer leadership, but {to} has acknowledged only up to index \
+             {acknowledged}, and the leader's log ends at index {last}",
     }
     Safety "leader_duties" {
         EarlyPromotion { node: Host, learner: Host, has: Number, needed: Number }
-            "{node}: it promotes {learner}, which has acknowledged only {has} entries and needs {needed}",
+            "{node} promotes the learner {learner} to a voter, but {learner} has acknowledged only up to index {has}, \
+             and must reach index {needed} first",
         LeaseAfterHandover { node: Host, term: Term }
-            "{node}: it holds a lease in term {term}, in which it has asked a server to campaign",
-        StaysJoint { node: Host } "{node}: it leads, and does not leave a joint configuration that is committed",
+            "{node} still holds a lease in term {term}, but has sent TimeoutNow in that term to transfer leadership",
+        StaysJoint { node: Host }
+            "the leader {node} has committed a joint configuration, but does not append the new configuration that \
+             ends it",
     }
     Safety "leader_hints" {
-        FalseHint { node: Host } "{node} does not lead, and tells a client that it does",
+        FalseHint { node: Host } "{node} redirects a client to itself, but is not the leader",
     }
     Safety "progress_order" {
         InventedMatch { leader: Host, follower: Host, matched: Index, term: Term, said: Number }
-            "{leader} holds {follower} to match up to {matched} in term {term}, which has said {said}",
+            "the leader {leader} has match index {matched} for {follower}, but {follower} has acknowledged only up to \
+             index {said} in term {term}",
         MatchFalls { leader: Host, follower: Host, before: Index, now: Index, term: Term }
-            "{leader} takes {follower}'s match index back from {before} to {now} in term {term}",
+            "the leader {leader} lowers its match index for {follower} from {before} to {now} within term {term}",
         NextBelowMatch { leader: Host, follower: Host, next: Index, matched: Index }
-            "{leader} would send {follower} entry {next}, which matches up to {matched}",
+            "the leader {leader} has next index {next} for {follower}, but that is not above its match index {matched}",
     }
 
     // ---- Logs and commits ----
     Safety "log_matching" {
         OtherPredecessor { node: Host, term: Term, index: Index, previous: Term, known: Term }
-            "{node} has the entry of term {term} at {index} after one of term {previous}, another log after one of \
-             term {known}",
+            "{node} and another log both have an entry of term {term} at index {index}, but the entry before it has \
+             term {previous} on {node} and term {known} in the other log",
         OtherEntry { node: Host, term: Term, index: Index }
-            "{node} has an entry of term {term} at {index} that differs from another log's",
-        ChangedEntry { node: Host, index: Index } "{node}'s entry {index} has changed without a word",
+            "{node} has an entry of term {term} at index {index}, but another log has had a different entry with the \
+             same index and term",
+        ChangedEntry { node: Host, index: Index }
+            "the entry at index {index} of {node}'s log has changed, but {node} did not report a change of its log \
+             there",
         MissingEntry { node: Host, last: Index, index: Index }
-            "{node} has a log that ends at {last} and no entry at {index}",
+            "{node} reports that its log ends at index {last}, but returns no entry for index {index}",
     }
     Safety "leader_append_only" {
         LeaderChangesLog { node: Host, term: Term, from: Index, last: Index }
-            "{node} leads term {term} and changes its log from {from} on, which ended at {last}",
+            "{node} overwrites or deletes its own entries from index {from} on, but it is the leader of term {term}. \
+             Its log ended at index {last}",
     }
     Safety "leader_completeness" {
         ElectedWithoutEntry { node: Host, term: Term, index: Index, earlier: Term }
-            "{node} leads term {term} without entry {index}, which was committed in term {earlier}",
+            "{node} leads term {term}, but its log lacks entry {index}, which was committed in term {earlier}",
         CommittedWithoutLeader { index: Index, term: Term, node: Host, later: Term }
-            "entry {index} was committed in term {term}, and {node} leads term {later} without it",
+            "entry {index} is committed in term {term}, but {node} was already elected leader of term {later} without \
+             it",
     }
     Safety "commit_rule" {
         CommitsEarlierTerm { node: Host, term: Term, index: Index, entry_term: Term }
-            "{node} leads term {term} and commits entry {index} of term {entry_term} by counting replicas",
+            "{node}, the leader of term {term}, commits entry {index} by counting replicas, but that entry is of term \
+             {entry_term}",
     }
     Safety "state_machine_safety" {
-        DropsCommitted { node: Host, from: Index } "{node} drops entries that it held for committed, from {from} on",
+        DropsCommitted { node: Host, from: Index }
+            "{node} deletes its entries from index {from} on, but it had committed that index",
         IndexesOutOfOrder { node: Host, applied: Number, committed: Number, last: Index }
-            "{node} has applied {applied}, committed {committed}, and a log that ends at {last}",
-        CommitsOtherEntry { node: Host, index: Index, term: Term, known: Term }
-            "{node} holds entry {index} of term {term} for committed, where another of term {known} was",
+            "{node} has applied index {applied}, commit index {committed} and last log index {last}, but applied <= \
+             commit <= last must hold",
+        CommitsOtherEntry { node: Host, index: Index, term: Term, known: Term, earlier: Part }
+            "{node} committed an entry of term {term} at index {index}, but {earlier}",
         AppliesOtherEntry { node: Host, index: Index, other: Host }
-            "{node} applies an entry {index} that differs from the one that {other} has applied",
+            "{node} applies an entry at index {index}, but {other} has applied a different one there",
+        CommittedBy { other: Witness, known: Number } "{other} committed a different one there, of term {known}",
+        CommittedBefore { known: Number } "a different one, of term {known}, was already committed there",
+        Overwritten { known: Number } "that overwrites a different one, of term {known}, which it had committed there",
     }
     Safety "monotonic_commit" {
         CommitFalls { node: Host, before: Index, now: Index } "{node}'s commit index falls from {before} to {now}",
     }
     Safety "monotonic_applied" {
-        AppliedFalls { node: Host, before: Index, now: Index } "what {node} has applied falls from {before} to {now}",
+        AppliedFalls { node: Host, before: Index, now: Index }
+            "{node}'s last applied index falls from {before} to {now}",
     }
     Safety "applied" {
         AppliedBeyondDisk { node: Host, index: Index, last: Index }
-            "{node} has applied up to {index}, and its disk ends at {last}",
+            "{node} has applied up to index {index}, but its durable log ends at index {last}",
         AppliedOtherLog { node: Host, index: Index }
-            "{node} has applied up to {index}, and its state machine was not given the committed log up to there",
+            "{node} has applied up to index {index}, but the entries that its state machine got differ from the \
+             committed log up to there",
     }
     Safety "same_state" {
         StateChanged { index: Index, node: Host }
-            "after entry {index} the state of {node} is not the one it had before",
+            "{node} has applied up to entry {index} again, but its state differs from the one that it had there before",
         StatesDiffer { index: Index, node: Host, other: Host }
-            "after entry {index} the state of {node} is not that of {other}",
+            "{node} and {other} have both applied up to entry {index}, but their states differ",
     }
     Safety "decided" {
         DecidesUnasked { node: Host, digest: Number, index: Index }
-            "{node} has decided {digest} at {index}, which no client has asked for",
+            "{node} has decided the command with digest {digest} at position {index}, but no client has sent that \
+             command",
         DecidesLess { node: Host, now: Index, before: Index }
-            "{node} has decided up to {now}, and in the same life it had up to {before}",
+            "{node} had decided up to position {before}, but now only up to {now}, without a restart",
         DecidesOtherwise { node: Host, digest: Number, index: Index, other: Host, decided: Number }
-            "{node} has decided {digest} at {index}, where {other} had decided {decided}",
+            "{node} has decided the command with digest {digest} at position {index}, but {other} had decided \
+             {decided} there",
     }
 
     // ---- Disks and snapshots ----
     Safety "durability" {
         NotDurable { index: Index, holders: Number, voters: Number, membership: Members }
-            "entry {index} is committed and on the disks of only {holders} of {voters} voters of {membership}",
+            "entry {index} is committed, but durable on only {holders} of {voters} voters of {membership}",
         NotDurableInJoint { index: Index, holders: Number, voters: Number, old_holders: Number, old_voters: Number,
             membership: Members }
-            "entry {index} is committed and on the disks of only {holders} of {voters} and {old_holders} of \
-             {old_voters} voters of {membership}",
+            "entry {index} is committed, but durable on only {holders} of {voters} new and {old_holders} of \
+             {old_voters} old voters of the joint configuration {membership}",
         LostInCrash { index: Index, holders: Number, voters: Number }
-            "entry {index} is committed, and after a crash only {holders} of {voters} voters would still have it",
+            "entry {index} is committed, but after a crash only {holders} of {voters} voters would still have it",
     }
     Safety "promises" {
         VoteNotDurable { node: Host, candidate: Host, term: Term }
-            "{node} gives {candidate} its vote in term {term}, and its disk does not know",
+            "{node} grants its vote to {candidate} in term {term}, but has not persisted that vote",
         VoteLostInCrash { node: Host, candidate: Host, term: Term, known: Term }
-            "{node} gives {candidate} its vote in term {term}, and after a crash it would be in term {known}",
+            "{node} grants its vote to {candidate} in term {term}, but has not persisted that term: after a crash it \
+             would be in term {known}",
         CandidacyNotDurable { node: Host, term: Term, last: Index, last_term: Term }
-            "{node} asks for votes in term {term} with entry {last} of term {last_term}, and its disk has neither \
-             that term nor that entry. After a crash, it could win the term with a shorter log",
+            "{node} asks for votes in term {term} with last entry {last} of term {last_term}, but has persisted \
+             neither the new term nor that entry. After a crash, it could win the term with a shorter log",
         AcknowledgedNotDurable { node: Host, index: Index, term: Term, disk: Part }
-            "{node} acknowledges entry {index} in term {term}, which its disk does not hold: {disk}",
-        DiskIsBehind { durable: Term, last: Index } "it is in term {durable} and ends at {last}",
+            "{node} acknowledges entry {index} in term {term}, but has not persisted that entry or that term: {disk}",
+        DiskIsBehind { durable: Term, last: Index } "its disk has term {durable} and a log that ends at index {last}",
         DiskHasOtherEntry { durable: Term, last: Index, index: Index, held: Term }
-            "it is in term {durable} and ends at {last}, but has another entry {index}, of term {held}",
+            "its disk has term {durable} and a log that ends at index {last}, with a different entry {index}, of term \
+             {held}",
     }
     Safety "snapshots" {
         SnapshotFalls { node: Host, before: Number, now: Number }
-            "{node} goes back from its snapshot of {before} to one of {now}",
+            "{node} replaces its snapshot up to index {before} with an older one, up to index {now}",
         SnapshotBeyondCommit { node: Host, index: Number, committed: Number }
-            "{node} has a snapshot of {index} entries, and only {committed} are committed",
+            "{node} has a snapshot up to index {index}, but the log is committed only up to index {committed}",
         SnapshotOfOtherTerm { node: Host, index: Number, term: Term, right: Number }
-            "{node} takes the last entry of its snapshot, {index}, for one of term {term}, not {right}",
+            "{node} has a snapshot up to index {index} with last included term {term}, but the entry at that index is \
+             of term {right}",
         SnapshotDropsLog { node: Host, last: Index, index: Number }
-            "{node} drops its entries up to {last} for a snapshot of {index} that matches its log",
+            "{node} discards its log up to index {last} for a snapshot up to index {index}, but the snapshot matches \
+             its log, so it must keep the entries after it",
         SnapshotDropsSpareLog { node: Host, last: Index, index: Number }
-            "{node} drops its entries up to {last} for a snapshot of {index} that matches its log, and has not \
-             acknowledged them yet",
+            "{node} discards its log up to index {last} for a snapshot up to index {index}, but the snapshot matches \
+             its log, so it should keep the entries after it. It has not acknowledged them yet",
         CompactsUnapplied { node: Host, index: Index, applied: Number }
-            "{node} has compacted its log up to {index} and applied only {applied}",
+            "{node} has compacted its log up to index {index}, but has applied only up to index {applied}",
         DurableSnapshotFalls { node: Host, before: Index, now: Index }
-            "the snapshot on {node}'s disk falls from {before} to {now}",
+            "{node} replaces the snapshot on its disk, up to index {before}, with an older one, up to index {now}",
         SnapshotLosesAcknowledged { node: Host, index: Number, last: Index, acknowledged: Number }
-            "{node}'s disk has a snapshot of {index} and ends at {last}, after it acknowledged {acknowledged}",
+            "{node} has acknowledged up to index {acknowledged}, but after it stores a snapshot up to index {index}, \
+             its durable log ends at index {last}",
         RestartsFromOlderSnapshot { node: Host, found: Number, durable: Number }
-            "{node} restarts from a snapshot of {found} entries, its disk has one of {durable}",
+            "{node} restarts from a snapshot up to index {found}, but its disk has a newer one, up to index {durable}",
     }
 
     // ---- Members ----
     Safety "membership" {
         AppendsUnsafeChange { node: Host, index: Index, membership: Members, before: Members }
-            "{node} appends at {index} the configuration {membership} after {before}",
+            "{node} appends the configuration {membership} at index {index}, but the previous one is {before}: that is \
+             neither a valid change of one voter nor a valid step of joint consensus",
         SecondOpenChange { node: Host, membership: Members, index: Index, pending: Index }
-            "{node} appends the configuration {membership} at {index}, and that at {pending} is not committed",
+            "{node} appends the configuration {membership} at index {index}, but the previous change, at index \
+             {pending}, is not committed yet",
         ChangeBeforeCommit { node: Host, membership: Members, index: Index, term: Term }
-            "{node} appends the configuration {membership} at {index} before it has committed in term {term}",
+            "{node} appends the configuration {membership} at index {index}, but has not yet committed an entry of its \
+             own term {term}",
         RemovedLeaderLeads { node: Host, membership: Members, index: Index }
-            "{node} leads on though the configuration {membership}, at {index}, is committed and has no vote for it",
+            "{node} still leads, but is not a voter of the configuration {membership}, which is committed at index \
+             {index}",
         CommitsUnsafeChange { membership: Members, index: Index, before: Members, before_index: Index }
-            "the configuration {membership} is committed at {index}, after {before}, which is at {before_index}",
+            "the configuration {membership} is committed at index {index}, but the previous one is {before}, at index \
+             {before_index}: that is neither a valid change of one voter nor a valid step of joint consensus",
         UsesOtherConfiguration { node: Host, used: Members, last: Members }
-            "{node} goes by the configuration {used}, and the last of its log is {last}",
+            "{node} uses the configuration {used}, but the latest one in its log is {last}",
         UsesUnappliedConfiguration { node: Host, used: Members, applied: Members }
-            "{node} uses the configuration {used}, and the last that it has applied is {applied}",
+            "{node} uses the configuration {used}, but the last one that it has applied is {applied}",
         LearnerCampaigns { node: Host, membership: Members }
-            "{node} stands for election and is a learner of {membership}",
+            "{node} stands for election, but is a learner of {membership}",
         NonVoterCampaigns { node: Host, membership: Members }
-            "{node} stands for election and is no voter of {membership}",
+            "{node} stands for election, but is not a voter of {membership}",
         ConfigurationChanged { node: Host, index: Index, known: Members, now: Members }
-            "{node}'s entry {index} holds the configuration {known}, and now {now}",
+            "entry {index} held the configuration {known}, but on {node} the same entry now holds {now}",
         ConfigurationVanished { node: Host, index: Index, known: Members }
-            "{node}'s entry {index} holds the configuration {known}, and now none",
+            "entry {index} held the configuration {known}, but on {node} the same entry now holds none",
     }
 
     // ---- Clients ----
     Safety "acknowledged" {
         DoneButNotCommitted { id: Request }
-            "client {id.client} was told that its command {id.number} took effect, and it is not committed",
+            "client {id.client} was told that its command {id.number} took effect, but it is not committed",
         RefusedButMayCommit { id: Request, node: Host }
-            "client {id.client} was told that its command {id.number} has no effect, and {node} has it behind all that \
-             is committed, and may yet commit it",
+            "client {id.client} was told that its command {id.number} has no effect, but {node} has it in its log \
+             after all committed entries, and may yet commit it",
         RefusedButCommitted { id: Request }
-            "client {id.client} was told that its command {id.number} has no effect, and it is committed",
+            "client {id.client} was told that its command {id.number} has no effect, but it is committed",
         DoneTooEarly { id: Request, index: Index, after: Number }
-            "client {id.client}'s command {id.number} took effect at {index}, before {after}, which was acknowledged \
-             before it was asked for",
+            "client {id.client}'s command {id.number} took effect at index {index}, but the command at index {after} \
+             was acknowledged before the client sent it",
         DoneElsewhere { id: Request, index: Index, hint: Lines }
-            "client {id.client} was told that its command {id.number} is committed at {index}, where it is not{hint}",
+            "client {id.client} was told that its command {id.number} is committed at index {index}, but the committed \
+             log does not have it there{hint}",
         AnswersUnasked { node: Host, id: Request }
             "{node} answers request {id.number} of client {id.client} twice, or without being asked",
         EndsUnaskedOperation { node: Host }
-            "{node} says what became of an operation twice, or without being asked for it",
+            "{node} reports the outcome of an operator's request twice, or without being asked",
     }
     Safety "linearizable_reads" {
         ReadBeforeApplied { node: Host, applied: Number, committed: Index }
-            "{node} answers a read with {applied} entries applied, and {committed} were committed when it came",
+            "{node} answers a read with applied index {applied}, but index {committed} was committed before the read \
+             arrived",
         ReadByDeposedLeader { node: Host, term: Term, led: Term }
-            "{node} answers a read as leader of term {term}, and term {led} had one when it came",
+            "{node} answers a read as leader of term {term}, but term {led} already had a leader when the read arrived",
     }
     Safety "read_confirmation" {
         UnconfirmedRead { leader: Host, term: Term, membership: Members, confirmed: Hosts }
-            "{leader} answers a read as leader of term {term} by {membership}, and since the read came it can have \
-             made sure of no more than {confirmed}",
+            "{leader} answers a read as leader of term {term}, but since the read arrived only {confirmed} can have \
+             confirmed its leadership, which is not a quorum of {membership}",
     }
     Safety "leases" {
         VotesDuringLease { voter: Host, candidate: Host, term: Term, leader: Host }
-            "{voter} gives {candidate} its vote in term {term}, and {leader} still holds a lease on its word",
+            "{voter} grants its vote to {candidate} in term {term}, but {leader} still holds a lease that relies on \
+             {voter} not voting",
         LeaseTooLong { leader: Host, voter: Host }
-            "{leader}'s lease lasts longer than the leader stickiness of {voter} that it rests on",
+            "{leader}'s lease relies on {voter} not voting, but lasts longer than {voter} ignores candidates (leader \
+             stickiness)",
     }
     Safety "stranded_requests" {
-        StrandedRead { node: Host } "{node}: it has no timer left, but a read that it has forwarded has no outcome",
+        StrandedRead { node: Host }
+            "{node} still waits for the outcome of a read that it has forwarded, but has no timer left to retry or \
+             give up",
         StrandedCommand { node: Host }
-            "{node}: it has no timer left, but a command that it has forwarded has no outcome",
+            "{node} still waits for the outcome of a command that it has forwarded, but has no timer left to retry or \
+             give up",
         StrandedProposals { node: Host, count: Number }
-            "{node}: it is no member and has no timer left, but {count} of its proposals have no outcome",
+            "{node} is not a member and still waits for the outcome of {count} of its proposals, but has no timer left \
+             to give up",
     }
     Safety "linearizability" {
         ImpossibleOutcome { verb: Name, outcome: Name }
@@ -324,12 +367,12 @@ findings! {
     }
     Safety "exactly_once" {
         OtherOutcome { id: Request, verb: Name, now: Name, before: Name }
-            "client {id.client}'s request {id.number}, {verb}, was asked for again and answered with {now}, after \
-             {before}",
+            "client {id.client}'s request {id.number}, {verb}, was first answered with {before}, but its retry with \
+             {now}",
         PutCommittedTwice { value: Number, first: Index, index: Index }
             "the put of the value {value} is committed twice, at {first} and at {index}",
         OtherOutput { id: Request, now: Foreign, before: Foreign }
-            "client {id.client}'s request {id.number} was asked for again and answered with {now}, after {before}",
+            "client {id.client}'s request {id.number} was first answered with {before}, but its retry with {now}",
     }
     Safety "workload" {
         Anomaly { report: Foreign } "{report}",
@@ -360,67 +403,68 @@ findings! {
     Liveness "liveness" {
         NoProgress { problem: Part, verdict: Part, livelock: Lines } "{problem}; {verdict}{livelock}",
         Unsettled { leader: Host, term: Term, problem: Part }
-            "the healthy quorum settled under {leader} in term {term}, and did not stay so: {problem}",
+            "the healthy quorum had recovered under {leader} in term {term}, but did not stay stable: {problem}",
         NoLeader {} "no node of the healthy quorum leads",
         OtherLeader { leader: Host, term: Term, before: Host, before_term: Term }
-            "{leader} leads term {term} after {before} in term {before_term}",
+            "{leader} leads term {term}, after {before} led term {before_term}",
         OtherTerm { leader: Host, term: Term, node: Host, own: Term }
-            "{leader} leads term {term}, and {node} is in term {own}",
-        NoRead { leader: Host } "{leader} leads, and no read was answered while nobody wrote",
-        NoWrite { leader: Host }
-            "{leader} leads, and no write that was asked for since the end of the faults was answered",
-        EndlessChange { leader: Host } "{leader} leads, and a change of membership does not end",
+            "{leader} leads term {term}, but {node} is in term {own}",
+        NoRead { leader: Host } "{leader} leads, but no read was answered while no client wrote",
+        NoWrite { leader: Host } "{leader} leads, but no write that was sent after the faults ended was answered",
+        EndlessChange { leader: Host } "{leader} leads, but does not leave its joint configuration",
         WriteNotCommitted { leader: Host, committed: Index, write: Index }
-            "{leader} leads and has committed up to {committed}, and an answered write stands at {write}",
+            "the leader {leader} has commit index {committed}, but an acknowledged write is at index {write}",
         FollowerBehind { node: Host, own: Index, leader: Host, committed: Index }
-            "{node} has committed up to {own}, and its leader {leader} up to {committed}",
+            "{node} has commit index {own}, but its leader {leader} has {committed}",
         FollowerStuck { node: Host, leader: Host, last: Index }
-            "{node} does not get entry {last} from its leader {leader} while no client asks for anything",
+            "{node} does not get entry {last} from its leader {leader} while clients are idle",
         RequestStuck { leader: Host, id: Request }
-            "{leader} leads, and does not end request {id.number} of client {id.client} while no other one arrives",
+            "{leader} leads, but does not answer request {id.number} of client {id.client} unless another request \
+             arrives",
         BehindUnderLoad { node: Host, index: Index }
             "{node} does not catch up to entry {index} while clients write all the time",
         NoPromotionWhenIdle { node: Host, leader: Host }
-            "{node} was to get a vote, and {leader} leaves it a learner while nobody writes",
+            "{node} should become a voter, but {leader} leaves it a learner while no client writes",
         NoPromotionUnderLoad { node: Host, leader: Host }
-            "{node} was to get a vote, and {leader} leaves it a learner while clients write all the time",
+            "{node} should become a voter, but {leader} leaves it a learner while clients write all the time",
         OpenTransfer { to: Host } "{to} does not lead yet",
         FailedTransfer { to: Host, leader: Host }
-            "{to} was to be given the leadership after the healthy quorum had settled, and {leader} leads it",
+            "the operator asked for a leadership transfer to {to} after the healthy quorum had recovered, but {leader} \
+             leads",
         TransferNeverSucceeds { to: Host, leader: Host, attempts: Number }
-            "the operator has asked the settled quorum {attempts} times for a transfer to {to}, and {leader} \
-             still leads",
+            "the operator has asked the recovered cluster {attempts} times for a leadership transfer to {to}, but \
+             {leader} still leads",
         ChangeNeverSucceeds { voters: Hosts, leader: Host, now: Members, attempts: Number }
-            "the operator has asked the settled quorum {attempts} times for the voters {voters}, and its leader \
+            "the operator has asked the recovered cluster {attempts} times for the voters {voters}, but its leader \
              {leader} still has {now}",
         UnansweredFinalRequest { node: Host, id: Request }
-            "{node} was given request {id.number} after the healthy quorum had settled, and never answered it",
+            "{node} got request {id.number} after the healthy quorum had recovered, but never answered it",
         RefusedFinalWrite { node: Host, id: Request }
-            "{node} leads the healthy quorum, which has settled, and refused request {id.number}, a write",
+            "{node} leads the healthy quorum, which has recovered, but refused request {id.number}, a write",
         RefusedFinalRead { node: Host, id: Request }
-            "{node} leads the healthy quorum, which has settled, and refused request {id.number}, a read",
+            "{node} leads the healthy quorum, which has recovered, but refused request {id.number}, a read",
         UnendedRequest { node: Host, id: Request }
-            "{node} has neither answered request {id.number} of client {id.client} nor given it up, and the healthy \
-             quorum has long settled",
+            "{node} has neither answered request {id.number} of client {id.client} nor given it up, but the healthy \
+             quorum recovered long ago",
         UnendedOperation { node: Host }
-            "{node} has not said what became of an operation that it was asked for, and the healthy quorum has long \
-             settled",
+            "{node} has not reported the outcome of an operator's request, but the healthy quorum recovered long ago",
         ExcusedNoQuorum { quorum: Hosts, membership: Members }
-            "the faults explain it: {quorum} is no quorum of {membership}",
-        ExcusedLostCommits { quorum: Hosts } "the faults explain it: nobody of {quorum} has all that is committed",
+            "the faults explain it: {quorum} is not a quorum of {membership}",
+        ExcusedLostCommits { quorum: Hosts } "the faults explain it: no server of {quorum} has all committed entries",
         ExcusedNoCandidate { quorum: Hosts }
-            "no voter of {quorum} can win against those with later logs, so a server without a vote must campaign",
-        NoExcuse { quorum: Hosts } "nothing excuses it: {quorum} is a quorum, and has all that is committed",
+            "no voter of {quorum} can win an election, since other logs are more up-to-date, so a server without a \
+             vote must campaign",
+        NoExcuse { quorum: Hosts } "the faults do not explain it: {quorum} is a quorum, and has all committed entries",
         NoExcuseDespiteLosses { quorum: Hosts, gone: Hosts }
-            "nothing excuses it: {quorum} is a quorum without {gone}, whose disks are gone, and has all that is \
-             committed",
+            "the faults do not explain it: {quorum} is a quorum without {gone}, whose disks are gone, and has all \
+             committed entries",
     }
     Liveness "members_serve" {
         MemberDoesNotServe { role: Name, node: Host, attempts: Number, requests: Name, client: Number }
             "the {role} {node} has neither carried out nor redirected any of {attempts} {requests} of client {client}, \
-             and the healthy quorum has settled",
+             but the healthy quorum has recovered",
         NeverApplied { node: Host, applied: Index, index: Index }
-            "{node} has applied up to {applied}, and entry {index} has long been committed",
+            "{node} has applied only up to index {applied}, but entry {index} has long been committed",
     }
     Safety "changes_end" {
         ChangeNotDone { node: Host, goal: Members, now: Members }
@@ -428,8 +472,8 @@ findings! {
     }
     Liveness "changes_end" {
         UnfinishedChange { node: Host, goal: Members, index: Index, leader: Host, now: Members }
-            "{node} has accepted the change to {goal} at index {index}, but the healthy quorum has settled under \
-             {leader} with {now}",
+            "{node} has accepted the change to {goal} at index {index}, but the healthy quorum has recovered under \
+             {leader} with the configuration {now}",
     }
     Liveness "split_votes" {
         SplitVotes { quorum: Hosts, terms: Number }
@@ -437,12 +481,13 @@ findings! {
     }
     Liveness "calm" {
         LostInCalm { node: Host, id: Request }
-            "{node} has lost or given up request {id.number} of client {id.client}, although the cluster is calm",
+            "{node} has lost or given up request {id.number} of client {id.client}, although the leader has a healthy \
+             quorum",
         LateInCalm { node: Host, id: Request, round_trips: Number }
-            "requests take more than {round_trips} round trips each, although the cluster is calm. {node} has not \
-             answered request {id.number} of client {id.client}",
+            "requests take more than {round_trips} round trips each, although the leader has a healthy quorum. {node} \
+             has not answered request {id.number} of client {id.client}",
         DeposedInCalm { leader: Host, term: Term }
-            "{leader} has lost the lead of term {term}, although the cluster is calm",
+            "{leader} is no longer the leader of term {term}, although it had a healthy quorum",
         SnapshotAfterSnapshot { node: Host, count: Number }
             "{node} has got {count} snapshots in a row, each much larger than what was written meanwhile. It may never \
              catch up",
@@ -450,13 +495,14 @@ findings! {
             "{node} does not catch up over a slow link. It has not committed entry {index}, although it was sent \
              {bytes} bytes since the last write",
         SpeaksToRemovedServer { leader: Host, node: Host }
-            "{leader} keeps sending messages to {node}, which has long been no member",
+            "{leader} keeps sending messages to {node}, which was removed from the cluster long ago",
         RemovedServerSpeaks { node: Host, leader: Host }
-            "{node} keeps sending messages to {leader}, which has removed it long ago, while all links worked",
+            "{node} keeps sending messages to {leader}, but was removed from the cluster long ago, while all links \
+             worked",
     }
     Liveness "leftovers" {
         Leftovers { node: Host, size: Number, name: Name }
-            "{node} still has {size} {name}, and the healthy quorum has long been idle",
+            "{node} still has {size} {name}, but the healthy quorum has long been idle",
     }
 
     // ---- The recovery phase of any protocol, and scripts ----
@@ -494,9 +540,10 @@ findings! {
     // ---- Runs that do not end ----
     Liveness "runaway" {
         TooManyEvents { events: Number, ms: Number, waiting: Number, messages: Lines }
-            "{events} events in {ms} ms, with {waiting} more to come{messages}",
+            "the run has too many events: {events} in {ms} ms, with {waiting} more to come{messages}",
         StuckTimer { node: Host, times: Number, ms: Number }
-            "{node} is woken {times} times at {ms} ms, by a timer whose deadline it leaves as it is",
+            "{node} is woken {times} times at {ms} ms, because it does not move the deadline of a timer that has \
+             expired",
         NoBackoff { node: Host, more: Lines } "{node}: it connects again and again without a pause{more}",
         RepeatedWork { example: Foreign } "the faults have ended early, since servers kept repeating work{example}",
         OwnRunaway { node: Host, problem: Foreign } "{node}: {problem}",
@@ -516,7 +563,8 @@ findings! {
         SubjectUsesRealMachine { what: Foreign } "a function of the subject {what}",
         UnknownChecker { node: Host, checker: Name, problem: Foreign }
             "{node} stops: it reports the checker `{checker}`, which is not in CHECKERS: {problem}",
-        UnknownNode { node: Host, stranger: Host, nodes: Number } "{node} names {stranger}, of a cluster of {nodes}",
+        UnknownNode { node: Host, stranger: Host, nodes: Number }
+            "{node} names {stranger}, but the cluster has only {nodes} nodes",
         UnknownKind { kind: Number, message: Foreign, names: Number }
             "Subject::message_kind returns {kind} for {message}, but MESSAGE_KINDS has {names} names",
         UnknownSize { name: Name, node: Host }

@@ -4,7 +4,8 @@ use crate::base::{About, NodeId, PerNode};
 
 pub(super) const BACKTRACKING: About = About {
     name: "backtracking",
-    property: "a leader goes back in a follower's log by whole terms or by halves, not by single entries",
+    property: "after a rejected AppendEntries, a leader lowers the follower's next index by whole terms or by binary \
+               search, not one entry at a time",
 };
 
 /// By follower: how far the leader has gone back in its term.

@@ -192,13 +192,13 @@ impl FactCounts {
             _ if self.matched_facts == 0 && !patterns.all.is_empty() => Some("no line has matched a pattern for facts"),
             // Every Raft has leaders, so these are mistakes in its lines or in their pattern.
             _ if self.terms_with_leader == 0 && self.has_unreadable() => {
-                Some("some facts of Raft cannot be read, and no other names a leader")
+                Some("some facts of Raft cannot be read, and none of the others names a leader")
             }
             _ if self.terms_with_leader == 0 && patterns.own_kinds.contains(&"leader") => {
                 Some("no line has matched the pattern for leaders")
             }
             _ if self.catch_ups > 0 || RULES.iter().any(|rule| (rule.evidence)(self) > 0) => None,
-            _ => Some("the facts of Raft have no leader, no vote, and no entry of two servers"),
+            _ => Some("the facts of Raft have no leader, no vote, and no entry that two servers both report"),
         }
     }
 
@@ -215,7 +215,7 @@ impl FactCounts {
 
     /// Without final full stops.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let harmless = "second votes that may be for the leader of their term, and so fail nothing";
+        let harmless = "second votes that do not fail the run, since they may be for the leader of their term";
         let all = [("facts of Raft that cannot be read", &self.unreadable), (harmless, &self.votes_for_leaders)];
         let warning = |(what, Cases { count, first }): (&str, &Cases)| {
             Some(format!("{what}: {count}. The first: {}", first.as_ref()?))

@@ -45,7 +45,9 @@ impl Entries {
 
     pub(super) fn committed(&mut self, index: u64, fact: &Fact, quote: &Arc<Quote>, results: &mut Results) {
         let ([digest, term], node) = (self.0.entry((index, None)).or_default(), quote.node);
-        let same_term = |(term, known), _| rules::same_commit(node, index, (term, 0), (known, 0));
+        let same_term = |(term, known), other| {
+            rules::same_commit(node, index, (term, 0), (known, 0), || Finding::CommittedBy { other, known })
+        };
         let same_digest = |(digest, known), other| match digest == known {
             true => Ok(()),
             false => Err(Finding::AppliesOtherEntry { node, index, other }.boxed()),

@@ -25,11 +25,18 @@ pub(crate) fn same_predecessor(node: NodeId, (index, term): (u64, u64), (previou
     Err(Finding::OtherPredecessor { node, term, index, previous, known }.boxed())
 }
 
-/// State Machine Safety (Figure 3). An entry is given by its term and its digest.
+/// State Machine Safety (Figure 3). An entry is given by its term and its digest. `earlier` says who has
+/// committed `known`, and is called only if the entries differ.
 #[inline]
-pub(crate) fn same_commit(node: NodeId, index: u64, entry: (u64, u64), known: (u64, u64)) -> Checked {
+pub(crate) fn same_commit(
+    node: NodeId,
+    index: u64,
+    entry: (u64, u64),
+    known: (u64, u64),
+    earlier: impl FnOnce() -> Finding,
+) -> Checked {
     if entry == known {
         return Ok(());
     }
-    Err(Finding::CommitsOtherEntry { node, index, term: entry.0, known: known.0 }.boxed())
+    Err(Finding::CommitsOtherEntry { node, index, term: entry.0, known: known.0, earlier: earlier().boxed() }.boxed())
 }

@@ -39,14 +39,18 @@ fn lines_that_contradict_each_other_fail_in_any_order() {
         ("1 leader term=2", "2 Leader Term=2", "two leaders in term 2"),
         ("1 leader term=2 group=a", "2 leader group=a term=2", "two leaders in term 2"),
         ("1 voted term=2 for=b", "1 voted term=2 for=c", "after voting for"),
-        ("1 appended index=5 term=2 digest=a", "2 appended index=5 term=2 digest=b", "differs from another log's"),
-        ("1 appended index=5 term=2 digest=a", "1 appended index=5 term=2 digest=b", "differs from another log's"),
-        ("1 appended index=0 term=2 previous_term=-1", "2 appended index=0 term=2 previousTerm=2", "after one of"),
-        ("1 applied index=5 digest=a", "2 applied index=5 digest=b", "applies an entry 5 that differs"),
-        ("1 snapshot index=5 term=1", "2 committed index=5 term=2", "for committed, where another"),
-        ("1 committed index=5 in_term=2", "2 leader term=3 last_index=4", "n2 leads term 3 without entry 5"),
-        ("1 applied index=5 term=2 in_term=2", "2 leader term=3 last_index=9 last_term=1", "without entry 5"),
-        ("1 committed index=5 term=2 in_term=4", "2 leader term=5 last_index=5 last_term=3", "without entry 5"),
+        ("1 appended index=5 term=2 digest=a", "2 appended index=5 term=2 digest=b", "has had a different entry"),
+        ("1 appended index=5 term=2 digest=a", "1 appended index=5 term=2 digest=b", "has had a different entry"),
+        (
+            "1 appended index=0 term=2 previous_term=-1",
+            "2 appended index=0 term=2 previousTerm=2",
+            "the entry before it",
+        ),
+        ("1 applied index=5 digest=a", "2 applied index=5 digest=b", "applies an entry at index 5"),
+        ("1 snapshot index=5 term=1", "2 committed index=5 term=2", "committed a different one there"),
+        ("1 committed index=5 in_term=2", "2 leader term=3 last_index=4", "n2 leads term 3, but its log lacks entry 5"),
+        ("1 applied index=5 term=2 in_term=2", "2 leader term=3 last_index=9 last_term=1", "lacks entry 5"),
+        ("1 committed index=5 term=2 in_term=4", "2 leader term=5 last_index=5 last_term=3", "lacks entry 5"),
     ] {
         for facts in [format!("{one}; {other}"), format!("{other}; {one}")] {
             assert!(finding(&facts).contains(part), "{facts}: {}", finding(&facts));

@@ -664,7 +664,7 @@ fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -
     let has_decided = |node| cluster.node(adapter, node).is_some_and(|node| node.decided(1).next().is_some());
     if !subject.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.schedule.nodes).any(has_decided) {
         let problem =
-            format!("{} shows what it has decided, and is never asked: set SHOWS_DECIDED to true", subject.name);
+            format!("{} implements `decided`, but it is never checked: set SHOWS_DECIDED to true", subject.name);
         return Err(PlanError { field: "decided", problem });
     }
     Ok(())

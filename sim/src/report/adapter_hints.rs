@@ -89,13 +89,13 @@ fn equal_digests(world: &AnyWorld, adapter: &mut dyn AnyAdapter) -> Option<Strin
             let (other, command) = (adapter.describe_command(other), adapter.describe_command(&command));
             if other == command {
                 return Some(format!(
-                    "Subject::draw_command returns {command} for two requests, so that the checkers take them for one command. \
-                     Put the number of the client and of the request into it"
+                    "Subject::draw_command returns {command} for two requests, so the checkers cannot tell them \
+                     apart. Put the number of the client and of the request into it"
                 ));
             }
             return Some(format!(
-                "Subject::command_digest returns {digest} for {other} and for {command}, so that the checkers take them \
-                 for one command"
+                "Subject::command_digest returns {digest} for {other} and for {command}, so the checkers cannot tell \
+                 them apart"
             ));
         }
         known.insert(digest, command);
@@ -111,8 +111,8 @@ fn unreported_log_change(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<S
         let changed = (base + 1..=log.len() as u64)
             .find(|index| subject.log_entry(*index).is_some_and(|entry| entry != log[*index as usize - 1]))?;
         Some(format!(
-            "entry {changed} in the log of {node} has changed, but Observation::log_changed_from did not say so, so that \
-             the checkers see an old log"
+            "entry {changed} in the log of {node} has changed, but Observation::log_changed_from did not report it, \
+             so the checkers see an old log"
         ))
     })
 }

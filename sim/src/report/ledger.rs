@@ -96,7 +96,7 @@ impl<'a> Ledger<'a> {
         }
         if self.known.iter().map(|(_, runs)| runs).sum::<u64>() >= report.runs.max(1) {
             if self.known.iter().all(|(failure, _)| matches!(failure.class(), Class::Undecided | Class::Limit)) {
-                all.add_gap(Cause::NoVerdict, "every run has ended without a verdict, in a known way".to_owned());
+                all.add_gap(Cause::NoVerdict, "every run has ended without a verdict, for a known reason".to_owned());
             } else {
                 all.warnings.push("every run has ended in a known failure, which may hide others".to_owned());
             }
@@ -118,8 +118,8 @@ impl<'a> Ledger<'a> {
 }
 
 fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool, all: &mut Conclusion) {
-    const NOT_ASKED: &str = "servers state facts of Raft. With raft = { all_voters = true } in the file, faults aim at \
-        their leader, and the others must fail over";
+    const NOT_ASKED: &str = "servers state facts of Raft. With raft = { all_voters = true } in the cluster \
+        file, faults target their leader, and failover is checked";
     const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested";
     let settings = scenario.plan(0).settings;
     let SubjectInfo { options, platform, .. } = *settings.subject;
@@ -138,7 +138,7 @@ fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool
         }
         _ if counts.facts > 0 || counts.has_unreadable() => "",
         true => ".\nA server must flush its lines to standard output, standard error or raft.log_file",
-        false => ".\nLines must go through `tracing` or `log` above the level trace, to no logger of yours",
+        false => ".\nLines must go through `tracing` or `log` at level debug or higher. Install no logger of your own",
     };
     all.add_gap(Cause::NothingTested, [why, how].concat());
 }
@@ -159,7 +159,7 @@ pub(crate) fn unserved(subject: &SubjectInfo, [all, reads, writes]: RequestCount
     let unread =
         |asked| format!("{asked} reads of clients have failed, and none has got a value, so no write was checked");
     let unwritten =
-        |asked| format!("of {asked} writes of clients, none has succeeded, so the reads had nothing to show");
+        |asked| format!("of {asked} writes of clients, none has succeeded, so the reads had no value to check");
     unanswered(subject, all).or_else(|| all_failed(reads).map(unread)).or_else(|| all_failed(writes).map(unwritten))
 }
 
@@ -169,7 +169,7 @@ fn advice_for_goals(scenario: &AnyScenario) -> &'static str {
     } else if scenario.source.fixed != Fixed::default() {
         "They may need more nodes, or faults of another class"
     } else {
-        "The scenario names them. Either they need more seeds, the protocol lacks them, or a change has disabled them"
+        "The scenario requires these goals. They need more seeds, or the protocol lacks or has disabled those features"
     }
 }
 

@@ -244,7 +244,7 @@ fn leaders(records: &[Record], faults: &[Row], servers: u8) -> Vec<Row> {
             sends_most(&records[..row.event as usize], servers).filter(|node| last.replace(*node) != Some(*node))?;
         Some(Row {
             kind: Kind::Machine,
-            text: format!("{node} has lately sent most to the other servers, as a leader does"),
+            text: format!("{node} may be the leader: it has lately sent the most to the other servers"),
             ..*row
         })
     };

@@ -114,8 +114,8 @@ impl AnyWorld {
         let Some(first) = suspects.iter().find(|suspect| suspect.describe().is_some()) else { return };
         let Size { node, place, .. } = first.size;
         let mut detail = String::from(
-            "\nthe most in the first eighth of the run, then the least after a quarter, \
-             in the last quarter, and after three times its length:",
+            "\nthe maximum in the first eighth of the run, then the minimum after a quarter, \
+             in the last quarter, and in the last quarter of a run four times as long:",
         );
         for line in suspects.iter().filter_map(Suspect::describe) {
             detail += &format!("\n{line}");

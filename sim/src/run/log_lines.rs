@@ -3,7 +3,7 @@
 use super::AnyWorld;
 use crate::base::logs::Route;
 
-const WHY_MISSING: &str = "log lines are left out, because the run is another one with them: the arguments of a log \
+const WHY_MISSING: &str = "log lines are left out, because logging them changes the run: the arguments of a log \
                            statement have side effects or panic, or the run does not repeat itself";
 
 impl AnyWorld {

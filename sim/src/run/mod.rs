@@ -271,7 +271,7 @@ impl AnyTape {
         let decisions = Arc::new(self.decisions.clone());
         let (world, report) = run_taped(&self.schedule()?, self.seed, &decisions)?;
         if report.failure.is_none() && world.ignores_tape() {
-            let problem = "nothing that the tape decides happens in its run, as if it were for another protocol";
+            let problem = "none of the tape's decisions occurs in its run, so it may be for another protocol";
             return Err(PlanError { field: "decisions", problem: problem.to_owned() });
         }
         Ok(report)

@@ -12,7 +12,7 @@ impl Script<'_> {
     #[track_caller]
     pub fn never(&mut self, within: Duration, steps: impl FnOnce(&mut Self)) {
         self.begin(format!("never within {within:?}:"));
-        assert!(!within.is_zero(), "nothing happens within no time");
+        assert!(!within.is_zero(), "`never` needs a time above zero");
         let outer = self.bound.replace(within);
         let happens = self.attempt(steps);
         self.bound = outer;

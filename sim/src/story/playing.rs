@@ -144,7 +144,7 @@ pub(super) fn failure_text(transcript: &Transcript, problem: &str, environment: 
             if events.is_empty() {
                 String::new()
             } else {
-                format!("The last step began so:\n\n{}", transcript.events(events))
+                format!("The first events of the last step:\n\n{}", transcript.events(events))
             }
         }
         (None, None) => String::new(),

@@ -95,7 +95,7 @@ impl Script<'_> {
         self.with_nodes(&mut |world, adapter, _| drawn = world.request_by_hand(adapter, &is_wanted));
         let Some((command, id, access, digest)) = drawn else {
             self.refuse(&format!(
-                "Subject::access calls none of its commands a {}",
+                "Subject::access classifies none of its commands as a {}",
                 if is_read { "Get" } else { "Put" }
             ));
         };

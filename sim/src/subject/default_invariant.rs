@@ -28,7 +28,7 @@ pub(crate) fn check_invariant_is_asked(
     ask: impl FnOnce() -> Result<(), String>,
 ) -> Result<(), PlanError> {
     if !subject.has_invariant && has_own_invariant(ask) {
-        let problem = format!("{} has an invariant that is never asked: set HAS_INVARIANT to true", subject.name);
+        let problem = format!("{} has an invariant that is never checked: set HAS_INVARIANT to true", subject.name);
         return Err(PlanError { field: "invariant", problem });
     }
     Ok(())

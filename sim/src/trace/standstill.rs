@@ -101,7 +101,7 @@ impl Standstill {
     pub(super) fn text(&self, records: &[Record]) -> String {
         let mut text = String::new();
         for (title, rows) in [
-            ("What was asked for, and what became of it", &self.open),
+            ("Requests and their outcomes", &self.open),
             ("The configuration of each node", &self.members),
             ("The last message of each kind that does not repeat", &self.stopped),
             ("These messages repeat until the end", &self.cycle),

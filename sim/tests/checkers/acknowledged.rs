@@ -74,45 +74,45 @@ impl Service {
 #[test]
 fn an_acknowledgement_of_what_is_not_committed_yet_is_rejected() {
     let service = Service::default().committed(&[1]).asks(request(3, 8), (2, 1));
-    assert_rejected(service.try_tells(request(3, 8), 2), NAME, &["client 4", "command 9", "committed at 2"]);
+    assert_rejected(service.try_tells(request(3, 8), 2), NAME, &["client 4", "command 9", "committed at index 2"]);
 }
 
 #[test]
 fn an_acknowledgement_at_the_index_of_another_command_is_rejected() {
     let service = Service::default().committed(&[1, 1]).asks(request(3, 8), (2, 1));
-    assert_rejected(service.try_tells(request(3, 8), 1), NAME, &["client 4", "command 9", "committed at 1"]);
+    assert_rejected(service.try_tells(request(3, 8), 1), NAME, &["client 4", "command 9", "committed at index 1"]);
 }
 
 #[test]
 fn an_acknowledgement_of_a_command_that_another_leader_overwrote_is_rejected() {
     // The leader of term 1 was deposed before its entry 2 was committed; that of term 2 has another there.
     let service = Service::default().committed(&[1, 2]).asks(request(3, 8), (2, 1));
-    assert_rejected(service.try_tells(request(3, 8), 2), NAME, &["client 4", "command 9", "committed at 2"]);
+    assert_rejected(service.try_tells(request(3, 8), 2), NAME, &["client 4", "command 9", "committed at index 2"]);
 }
 
 #[test]
 fn an_acknowledgement_at_no_index_is_rejected() {
     let service = Service::default().committed(&[1]).asks(request(3, 8), (1, 1));
-    assert_rejected(service.try_tells(request(3, 8), 0), NAME, &["client 4", "command 9", "committed at 0"]);
+    assert_rejected(service.try_tells(request(3, 8), 0), NAME, &["client 4", "command 9", "committed at index 0"]);
 }
 
 #[test]
 fn an_acknowledgement_with_an_empty_log_is_rejected() {
     let service = Service::default().asks(request(3, 8), (1, 1));
-    assert_rejected(service.try_tells(request(3, 8), 1), NAME, &["client 4", "command 9", "committed at 1"]);
+    assert_rejected(service.try_tells(request(3, 8), 1), NAME, &["client 4", "command 9", "committed at index 1"]);
 }
 
 #[test]
 fn an_acknowledgement_of_anothers_command_is_rejected() {
     let service = Service::default().committed(&[1, 1]).asks(request(1, 0), (1, 1)).asks(request(2, 0), (2, 1));
-    assert_rejected(service.try_tells(request(2, 0), 1), NAME, &["client 3", "command 1", "committed at 1"]);
+    assert_rejected(service.try_tells(request(2, 0), 1), NAME, &["client 3", "command 1", "committed at index 1"]);
 }
 
 #[test]
 fn a_command_that_takes_effect_before_one_acknowledged_before_it_was_asked_for_is_rejected() {
     let service = Service::default().committed(&[1, 1]).asks(request(1, 0), (2, 1)).tells(request(1, 0), 2);
     let service = service.asks(request(2, 5), (1, 1));
-    let words = ["client 3", "command 6", "took effect at 1", "before 2"];
+    let words = ["client 3", "command 6", "took effect at index 1", "the command at index 2"];
     assert_rejected(service.try_tells(request(2, 5), 1), NAME, &words);
 }
 
@@ -120,7 +120,7 @@ fn a_command_that_takes_effect_before_one_acknowledged_before_it_was_asked_for_i
 fn one_clients_commands_take_effect_in_the_order_in_which_it_asks() {
     let service = Service::default().committed(&[1, 1, 1]).asks(request(1, 0), (3, 1)).tells(request(1, 0), 3);
     let service = service.asks(request(1, 1), (2, 1));
-    let words = ["client 2", "command 2", "took effect at 2", "before 3"];
+    let words = ["client 2", "command 2", "took effect at index 2", "the command at index 3"];
     assert_rejected(service.try_tells(request(1, 1), 2), NAME, &words);
 }
 
@@ -129,14 +129,18 @@ fn a_command_that_takes_effect_where_an_acknowledged_one_did_is_rejected() {
     // Two requests with one digest would be a subject's mistake; that both are served by one entry is noticed.
     let service = Service::default().committed(&[1]).asks(request(1, 0), (1, 1)).tells(request(1, 0), 1);
     let service = service.asks(request(2, 0), (1, 1));
-    assert_rejected(service.try_tells(request(2, 0), 1), NAME, &["client 3", "took effect at 1", "before 1"]);
+    assert_rejected(
+        service.try_tells(request(2, 0), 1),
+        NAME,
+        &["client 3", "took effect at index 1", "the command at index 1"],
+    );
 }
 
 #[test]
 fn the_highest_acknowledged_index_counts_and_not_the_latest() {
     let service = Service::default().committed(&[1, 1, 1]).asks(request(1, 0), (1, 1)).asks(request(2, 0), (3, 1));
     let service = service.tells(request(2, 0), 3).tells(request(1, 0), 1).asks(request(3, 0), (2, 1));
-    let words = ["client 4", "command 1", "took effect at 2", "before 3"];
+    let words = ["client 4", "command 1", "took effect at index 2", "the command at index 3"];
     assert_rejected(service.try_tells(request(3, 0), 2), NAME, &words);
 }
 
@@ -144,7 +148,7 @@ fn the_highest_acknowledged_index_counts_and_not_the_latest() {
 fn another_command_of_the_same_term_is_not_the_one_asked_for() {
     let mut service = Service::default().asks(request(1, 0), (1, 1));
     service.committed = vec![forged(1, 1)];
-    assert_rejected(service.try_tells(request(1, 0), 1), NAME, &["client 2", "committed at 1"]);
+    assert_rejected(service.try_tells(request(1, 0), 1), NAME, &["client 2", "committed at index 1"]);
 }
 
 #[test]
@@ -185,7 +189,7 @@ fn one_client_may_be_told_of_one_command_after_the_other() {
 
 // ---- Refusals ----
 
-const COMMITTED_AFTER_ALL: &str = "has no effect, and it is committed";
+const COMMITTED_AFTER_ALL: &str = "has no effect, but it is committed";
 
 #[test]
 fn a_refusal_of_a_committed_command_is_rejected() {
@@ -284,7 +288,11 @@ fn an_acknowledgement_of_a_write_that_is_nowhere_is_rejected() {
 fn a_write_that_was_acknowledged_without_an_index_counts_for_those_that_follow() {
     let service = Service::default().asks_for(request(1, 0), WRITE, (2, 1)).committed(&[1, 1]);
     let service = service.try_tells_no_index(request(1, 0)).expect("it is there").asks(request(2, 0), (1, 1));
-    assert_rejected(service.try_tells(request(2, 0), 1), NAME, &["client 3", "took effect at 1", "before 2"]);
+    assert_rejected(
+        service.try_tells(request(2, 0), 1),
+        NAME,
+        &["client 3", "took effect at index 1", "the command at index 2"],
+    );
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn leading() -> Contacts {
 
 #[test]
 fn a_leader_that_goes_on_and_hears_from_no_server_is_rejected() {
-    let words = &["n1 goes on leading term 5", "from nobody"];
+    let words = &["n1 still leads term 5", "from no other server"];
     assert_rejected(leading().goes_on(N1, 5, (1, of_three()), 1_001, 1_101), NAME, words);
 }
 
@@ -35,7 +35,7 @@ fn messages_that_make_a_quorum_with_the_leader_are_enough() {
     let mut contacts = leading();
     contacts.heard(N1, N3, 1_050);
     contacts.goes_on(N1, 5, (1, of_three()), 1_050, 1_150).expect("n1 and n3 are two of three");
-    assert_rejected(contacts.goes_on(N1, 5, (1, of_three()), 1_051, 1_151), NAME, &["from nobody"]);
+    assert_rejected(contacts.goes_on(N1, 5, (1, of_three()), 1_051, 1_151), NAME, &["from no other server"]);
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn messages_to_other_servers_do_not_count() {
     let mut contacts = leading();
     contacts.heard(N2, N3, 1_090);
     contacts.heard(N2, N1, 1_090);
-    assert_rejected(contacts.goes_on(N1, 5, (1, of_three()), 1_051, 1_151), NAME, &["from nobody"]);
+    assert_rejected(contacts.goes_on(N1, 5, (1, of_three()), 1_051, 1_151), NAME, &["from no other server"]);
 }
 
 #[test]
@@ -52,12 +52,16 @@ fn too_few_and_those_without_a_vote_are_no_quorum() {
     let mut contacts = Contacts::default();
     contacts.goes_on(N1, 5, (1, with_learner), 900, 1_000).expect("it has only begun");
     contacts.heard(N1, N4, 1_090);
-    assert_rejected(contacts.goes_on(N1, 5, (1, with_learner), 1_051, 1_151), NAME, &["only {n4}", "no quorum"]);
+    assert_rejected(
+        contacts.goes_on(N1, 5, (1, with_learner), 1_051, 1_151),
+        NAME,
+        &["only from {n4}", "not a quorum"],
+    );
     let of_four = Membership::of_all(4);
     let mut contacts = Contacts::default();
     contacts.goes_on(N1, 5, (1, of_four), 900, 1_000).expect("it has only begun");
     contacts.heard(N1, N4, 1_090);
-    assert_rejected(contacts.goes_on(N1, 5, (1, of_four), 1_051, 1_151), NAME, &["only {n4}", "no quorum"]);
+    assert_rejected(contacts.goes_on(N1, 5, (1, of_four), 1_051, 1_151), NAME, &["only from {n4}", "not a quorum"]);
 }
 
 #[test]
@@ -67,7 +71,7 @@ fn in_the_middle_of_a_change_both_halves_must_be_heard_from() {
     let mut contacts = Contacts::default();
     contacts.goes_on(N1, 5, (1, joint), 900, 1_000).expect("it has only begun");
     contacts.heard(N1, N2, 1_090);
-    assert_rejected(contacts.goes_on(N1, 5, (1, joint), 1_051, 1_151), NAME, &["only {n2}"]);
+    assert_rejected(contacts.goes_on(N1, 5, (1, joint), 1_051, 1_151), NAME, &["only from {n2}"]);
     contacts.heard(N1, N3, 1_090);
     contacts.goes_on(N1, 5, (1, joint), 1_051, 1_151).expect("both halves were heard from");
 }

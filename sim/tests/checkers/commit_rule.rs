@@ -9,17 +9,17 @@ const NAME: &str = "commit_rule";
 #[test]
 fn an_entry_of_an_earlier_term_committed_by_counting_is_rejected() {
     // Figure 8 (c): S1 leads term 4, and its entry of term 2 is on a majority.
-    assert_rejected(leader_committed(N1, 4, 2, 2), NAME, &["n1 leads term 4", "entry 2 of term 2"]);
+    assert_rejected(leader_committed(N1, 4, 2, 2), NAME, &["n1, the leader of term 4", "entry 2", "is of term 2"]);
 }
 
 #[test]
 fn an_entry_of_the_term_just_before_is_rejected() {
-    assert_rejected(leader_committed(N5, 3, 7, 2), NAME, &["n5 leads term 3", "entry 7 of term 2"]);
+    assert_rejected(leader_committed(N5, 3, 7, 2), NAME, &["n5, the leader of term 3", "entry 7", "is of term 2"]);
 }
 
 #[test]
 fn an_entry_of_a_later_term_is_rejected() {
-    assert_rejected(leader_committed(N1, 3, 7, 4), NAME, &["n1 leads term 3", "entry 7 of term 4"]);
+    assert_rejected(leader_committed(N1, 3, 7, 4), NAME, &["n1, the leader of term 3", "entry 7", "is of term 4"]);
 }
 
 #[test]

@@ -36,47 +36,55 @@ fn after(history: &[(NodeId, &[u64])]) -> Decided {
 #[test]
 fn another_command_at_a_position_that_somebody_has_decided_is_rejected() {
     let mut decided = after(&[(N1, &[1, 2])]);
-    assert_rejected(shows(&mut decided, N3, &[1, 3]), NAME, &["n3", "decided 3 at 2", "n1", "decided 2"]);
+    assert_rejected(shows(&mut decided, N3, &[1, 3]), NAME, &["n3", "digest 3 at position 2", "n1", "decided 2"]);
 }
 
 #[test]
 fn no_command_in_the_place_of_one_is_rejected() {
-    assert_rejected(shows(&mut after(&[(N1, &[1])]), N2, &[0]), NAME, &["n2", "decided 0 at 1", "n1", "decided 1"]);
+    assert_rejected(
+        shows(&mut after(&[(N1, &[1])]), N2, &[0]),
+        NAME,
+        &["n2", "digest 0 at position 1", "n1", "decided 1"],
+    );
 }
 
 #[test]
 fn two_nodes_that_decide_in_another_order_are_rejected() {
-    assert_rejected(shows(&mut after(&[(N1, &[1, 2])]), N2, &[2, 1]), NAME, &["n2", "decided 2 at 1", "n1"]);
+    assert_rejected(shows(&mut after(&[(N1, &[1, 2])]), N2, &[2, 1]), NAME, &["n2", "digest 2 at position 1", "n1"]);
 }
 
 #[test]
 fn a_node_that_decides_otherwise_after_a_restart_is_rejected() {
     let mut decided = after(&[(N1, &[1, 2])]);
     decided.started(N1);
-    assert_rejected(shows(&mut decided, N1, &[1, 3]), NAME, &["n1", "decided 3 at 2", "decided 2"]);
+    assert_rejected(shows(&mut decided, N1, &[1, 3]), NAME, &["n1", "digest 3 at position 2", "decided 2"]);
 }
 
 #[test]
 fn a_whole_cluster_that_decides_otherwise_after_a_restart_is_rejected() {
     let mut decided = after(&[(N1, &[1]), (N2, &[1]), (N3, &[1])]);
     [N1, N2, N3].into_iter().for_each(|node| decided.started(node));
-    assert_rejected(shows(&mut decided, N2, &[4]), NAME, &["n2", "decided 4 at 1", "n1"]);
+    assert_rejected(shows(&mut decided, N2, &[4]), NAME, &["n2", "digest 4 at position 1", "n1"]);
 }
 
 #[test]
 fn a_decision_that_is_taken_back_is_rejected() {
-    assert_rejected(shows(&mut after(&[(N1, &[1, 2])]), N1, &[1]), NAME, &["n1", "up to 1", "up to 2"]);
+    assert_rejected(shows(&mut after(&[(N1, &[1, 2])]), N1, &[1]), NAME, &["n1", "up to 1", "up to position 2"]);
 }
 
 #[test]
 fn the_last_decision_taken_back_is_noticed_by_asking_for_it_alone() {
     let mut decided = after(&[(N1, &[1, 2])]);
-    assert_rejected(decided.shows(N1, 2, std::iter::empty()).map(<[_]>::len), NAME, &["n1", "up to 1", "up to 2"]);
+    assert_rejected(
+        decided.shows(N1, 2, std::iter::empty()).map(<[_]>::len),
+        NAME,
+        &["n1", "up to 1", "up to position 2"],
+    );
 }
 
 #[test]
 fn a_command_that_nobody_has_asked_for_is_rejected() {
-    assert_rejected(shows(&mut asked(), N1, &[1, 77]), NAME, &["n1", "decided 77 at 2", "no client has asked"]);
+    assert_rejected(shows(&mut asked(), N1, &[1, 77]), NAME, &["n1", "digest 77 at position 2", "no client has sent"]);
 }
 
 #[test]
@@ -261,12 +269,12 @@ fn a_lawful_run_of_deciders_is_refused_by_nobody() {
 
 #[test]
 fn a_run_in_which_two_nodes_disagree_is_refused() {
-    assert_refused(&[(N1, Shows(&[1, 2])), (N2, Shows(&[2]))], NAME, &["n2", "decided 2 at 1", "n1"]);
+    assert_refused(&[(N1, Shows(&[1, 2])), (N2, Shows(&[2]))], NAME, &["n2", "digest 2 at position 1", "n1"]);
 }
 
 #[test]
 fn a_run_in_which_a_crash_undoes_a_decision_is_refused() {
-    assert_refused(&[(N2, Shows(&[1])), (N2, Crashes), (N2, Shows(&[3]))], NAME, &["n2", "decided 3 at 1"]);
+    assert_refused(&[(N2, Shows(&[1])), (N2, Crashes), (N2, Shows(&[3]))], NAME, &["n2", "digest 3 at position 1"]);
 }
 
 #[test]
@@ -276,14 +284,18 @@ fn a_run_in_which_a_decision_is_taken_back_is_refused() {
 
 #[test]
 fn an_earlier_decision_that_changes_unseen_is_found_when_the_node_goes_down_or_the_run_ends() {
-    assert_refused(&[(N2, Shows(&[1, 2])), (N2, Shows(&[3, 2]))], NAME, &["n2", "decided 3 at 1"]);
-    assert_refused(&[(N2, Shows(&[1, 2])), (N2, Shows(&[3, 2])), (N2, Crashes)], NAME, &["n2", "decided 3 at 1"]);
+    assert_refused(&[(N2, Shows(&[1, 2])), (N2, Shows(&[3, 2]))], NAME, &["n2", "digest 3 at position 1"]);
+    assert_refused(
+        &[(N2, Shows(&[1, 2])), (N2, Shows(&[3, 2])), (N2, Crashes)],
+        NAME,
+        &["n2", "digest 3 at position 1"],
+    );
 }
 
 #[test]
 fn a_client_that_is_told_of_an_index_where_nothing_is_decided_is_noticed() {
-    assert_refused(&[(N1, Answers(1))], "acknowledged", &["client 1", "committed at 1"]);
-    assert_refused(&[(N1, Shows(&[2, 1])), (N1, Answers(1))], "acknowledged", &["client 1", "committed at 1"]);
+    assert_refused(&[(N1, Answers(1))], "acknowledged", &["client 1", "committed at index 1"]);
+    assert_refused(&[(N1, Shows(&[2, 1])), (N1, Answers(1))], "acknowledged", &["client 1", "committed at index 1"]);
 }
 
 #[test]

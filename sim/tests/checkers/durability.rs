@@ -243,13 +243,13 @@ fn nothing_committed_needs_no_disk() {
 #[test]
 fn a_commit_on_the_new_voters_of_a_joint_configuration_alone_is_rejected() {
     let disks = cluster_of(5).under(joint(&[N1, N2, N3], &[N3, N4, N5])).on(&[N3, N4, N5], &[1]);
-    assert_rejected(disks.try_commits(&[1]), NAME, &["entry 1", "only 3 of 3 and 1 of 3 voters"]);
+    assert_rejected(disks.try_commits(&[1]), NAME, &["entry 1", "only 3 of 3 new and 1 of 3 old voters"]);
 }
 
 #[test]
 fn a_commit_on_the_old_voters_of_a_joint_configuration_alone_is_rejected() {
     let disks = cluster_of(5).under(joint(&[N1, N2, N3], &[N3, N4, N5])).on(&[N1, N2, N3], &[1]);
-    assert_rejected(disks.try_commits(&[1]), NAME, &["entry 1", "only 1 of 3 and 3 of 3 voters"]);
+    assert_rejected(disks.try_commits(&[1]), NAME, &["entry 1", "only 1 of 3 new and 3 of 3 old voters"]);
 }
 
 #[test]
@@ -298,13 +298,21 @@ fn an_old_voter_may_be_lost_once_nobody_goes_by_the_joint_configuration_any_more
 #[test]
 fn an_old_voter_that_is_lost_while_anybody_goes_by_the_joint_configuration_is_noticed() {
     let in_force = [voters(&[N1, N2]), joint(&[N3, N4], &[N1, N2])];
-    assert_rejected(joint_commits().try_loses(N3, &in_force), NAME, &["entry 1", "only 2 of 2 and 1 of 2 voters"]);
+    assert_rejected(
+        joint_commits().try_loses(N3, &in_force),
+        NAME,
+        &["entry 1", "only 2 of 2 new and 1 of 2 old voters"],
+    );
 }
 
 #[test]
 fn a_voter_that_is_lost_after_the_joint_configuration_is_noticed() {
     let in_force = [voters(&[N1, N2])];
-    assert_rejected(joint_commits().try_loses(N2, &in_force), NAME, &["entry 1", "only 1 of 2 and 2 of 2 voters"]);
+    assert_rejected(
+        joint_commits().try_loses(N2, &in_force),
+        NAME,
+        &["entry 1", "only 1 of 2 new and 2 of 2 old voters"],
+    );
     // Nor is a quorum of only one of the configurations enough, where servers go by two.
     let in_force = [voters(&[N1, N2]), voters(&[N3, N4])];
     assert_rejected(joint_commits().try_loses(N3, &in_force), NAME, &["entry 1"]);

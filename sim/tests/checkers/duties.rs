@@ -45,7 +45,10 @@ fn a_leader_must_send_every_member_something_in_each_interval() {
     assert_eq!(speaks_to([N2, N3, N2, N3], 2), "");
     assert_eq!(speaks_to([N2, N2, N2, N3], 4), "");
     let late = speaks_to([N2, N2, N2, N3], 3);
-    assert!(late.starts_with("heartbeats: n1: it leads, and will send n3 nothing for 4000000 ns"), "{late}");
+    assert!(
+        late.starts_with("heartbeats: the leader n1 sets its timer so that n3 gets no message for 4000000 ns"),
+        "{late}"
+    );
 }
 
 #[test]
@@ -57,7 +60,12 @@ fn a_leader_promotes_only_a_learner_that_has_an_entry_of_its_term() {
     };
     assert_eq!(verdict(play_with_duties(first, promoted_after(1))), "");
     let early = verdict(play_with_duties(first, promoted_after(0)));
-    assert!(early.starts_with("leader_duties: n1: it promotes n3, which has acknowledged only 0"), "{early}");
+    assert!(
+        early.starts_with(
+            "leader_duties: n1 promotes the learner n3 to a voter, but n3 has acknowledged only up to index 0"
+        ),
+        "{early}"
+    );
     assert_eq!(verdict(play_from(Some(first), promoted_after(0))), "", "the subject has not asked for the checker");
 }
 
@@ -76,7 +84,7 @@ fn a_leader_leaves_a_joint_configuration_in_the_step_that_commits_it() {
         verdict(play_with_duties(first, acts))
     };
     assert_eq!(commits(leader(3).holds(2, both).holds(3, next)), "");
-    assert!(commits(leader(2).holds(2, both)).starts_with("leader_duties: n1: it leads, and does not leave a joint"));
+    assert!(commits(leader(2).holds(2, both)).starts_with("leader_duties: the leader n1 has committed a joint"));
 }
 
 #[test]
@@ -87,7 +95,7 @@ fn a_leader_holds_no_lease_after_a_handover() {
         verdict(play_with_duties(first, [led(first), more, vec![leases]].concat()))
     };
     assert_eq!(leases_after(Vec::new()), "");
-    assert!(leases_after(vec![(N1, HandsOver(1, N2))]).starts_with("leader_duties: n1: it holds a lease in term 1"));
+    assert!(leases_after(vec![(N1, HandsOver(1, N2))]).starts_with("leader_duties: n1 still holds a lease in term 1"));
 }
 
 #[test]
@@ -102,7 +110,5 @@ fn a_removed_server_keeps_a_timer_until_it_has_answered() {
     };
     assert_eq!(steps_down(None, Vec::new()), "", "the next leader will send it the log");
     assert_eq!(steps_down(Some(others), vec![(N1, Answers(Some(1)))]), "");
-    assert!(
-        steps_down(Some(others), Vec::new()).starts_with("stranded_requests: n1: it is no member and has no timer")
-    );
+    assert!(steps_down(Some(others), Vec::new()).starts_with("stranded_requests: n1 is not a member and still waits"));
 }

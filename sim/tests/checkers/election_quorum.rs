@@ -10,7 +10,7 @@ const NAME: &str = "election_quorum";
 #[test]
 fn votes_of_learners_elect_nobody() {
     let membership = with_learners(voters(&[N1, N2, N3]), &[N4, N5]);
-    let words = ["n1 leads term 7", "only {n1 n4 n5}", "no quorum of {n1 n2 n3}, learners {n4 n5}"];
+    let words = ["n1 leads term 7", "only by {n1 n4 n5}", "not a quorum of {n1 n2 n3}, learners {n4 n5}"];
     assert_rejected(elected(N1, 7, membership, voters(&[N1, N4, N5]).voters), NAME, &words);
 }
 

@@ -14,19 +14,22 @@ fn candidate(term: u64, index: u64) -> Candidacy {
 
 #[test]
 fn a_vote_for_a_shorter_log_of_the_same_last_term_is_rejected() {
-    let words =
-        &["n2, which campaigns in term 6, ends at 7 of term 3", "n1, whose own ends at 8 of term 3, gives it its vote"];
+    let words = &["n1 grants its vote to n2 in term 6", "ends at index 7 of term 3", "n1's at index 8 of term 3"];
     assert_rejected(votes(N1, N2, candidate(3, 7), (3, 8)), NAME, words);
 }
 
 #[test]
 fn a_vote_for_a_longer_log_of_an_earlier_last_term_is_rejected() {
-    assert_rejected(votes(N1, N2, candidate(3, 90), (4, 8)), NAME, &["ends at 90 of term 3", "ends at 8 of term 4"]);
+    assert_rejected(
+        votes(N1, N2, candidate(3, 90), (4, 8)),
+        NAME,
+        &["ends at index 90 of term 3", "n1's at index 8 of term 4"],
+    );
 }
 
 #[test]
 fn a_pre_vote_for_an_older_log_is_rejected() {
-    let words = &["n2", "n1, whose own ends at 1 of term 1, says that it would vote for it"];
+    let words = &["n1 grants a pre-vote to n2", "n1's at index 1 of term 1"];
     assert_rejected(would_vote(N1, N2, candidate(0, 0), (1, 1)), NAME, words);
 }
 

@@ -68,7 +68,7 @@ fn the_first_leader_of_a_term_stays_its_leader_after_a_second_was_rejected() {
 
 #[test]
 fn a_leader_nobody_voted_for_is_rejected() {
-    assert_rejected(cluster_of(3).leads(N1, 2), NAME, &["n1", "term 2", "{}", "no majority"]);
+    assert_rejected(cluster_of(3).leads(N1, 2), NAME, &["n1", "term 2", "{}", "not a quorum"]);
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn votes_for_another_candidate_elect_nobody() {
 #[test]
 fn a_vote_that_has_moved_on_the_disk_is_not_counted_for_the_first_candidate() {
     let history = cluster_of(3).votes(4, N1, &[N1, N3]).votes(4, N2, &[N3]);
-    assert_rejected(history.leads(N1, 4), NAME, &["n1", "term 4", "{n1}", "no majority"]);
+    assert_rejected(history.leads(N1, 4), NAME, &["n1", "term 4", "{n1}", "not a quorum"]);
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn a_leader_that_is_seen_again_is_one_election() {
 fn one_majority_of_a_joint_configuration_elects_nobody() {
     let history = cluster_of(5).under(joint(&[N1, N2, N3], &[N3, N4, N5]));
     let history = history.votes(2, N1, &[N1, N2, N3]).votes(3, N3, &[N3, N4, N5]);
-    let words = ["n1", "term 2", "{n1 n2 n3}", "no majority of {n3 n4 n5} with {n1 n2 n3}"];
+    let words = ["n1", "term 2", "{n1 n2 n3}", "not a quorum of {n3 n4 n5} with {n1 n2 n3}"];
     let mut checker = history.checker;
     assert_rejected(checker.leader(N1, 2, history.membership), NAME, &words);
     assert_rejected(checker.leader(N3, 3, history.membership), NAME, &["n3", "term 3", "{n3 n4 n5}"]);

@@ -32,7 +32,7 @@ fn play(manners: Manners, acts: Script) -> Option<Failure> {
 fn assert_rejected(acts: Script) {
     let Failure { checker, detail, .. } = play(manners(), acts).expect("a failure");
     assert_eq!(checker, "hung_disks", "{detail}");
-    assert!(detail.starts_with("n1 campaigns in term 4, although its disk still lacks term 2"), "{detail}");
+    assert!(detail.starts_with("n1 campaigns in term 4, but its disk hangs: term 2"), "{detail}");
 }
 
 #[test]

@@ -8,12 +8,12 @@ const NAME: &str = "leader_append_only";
 
 #[test]
 fn a_leader_that_overwrites_its_last_entry_is_rejected() {
-    assert_rejected(log_changed(N1, 3, 5, 5), NAME, &["n1 leads term 3", "from 5 on", "ended at 5"]);
+    assert_rejected(log_changed(N1, 3, 5, 5), NAME, &["n1", "leader of term 3", "from index 5 on", "ended at index 5"]);
 }
 
 #[test]
 fn a_leader_that_overwrites_its_first_entry_is_rejected() {
-    assert_rejected(log_changed(N2, 4, 9, 1), NAME, &["n2 leads term 4", "from 1 on", "ended at 9"]);
+    assert_rejected(log_changed(N2, 4, 9, 1), NAME, &["n2", "leader of term 4", "from index 1 on", "ended at index 9"]);
 }
 
 #[test]

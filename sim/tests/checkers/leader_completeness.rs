@@ -66,14 +66,14 @@ impl Leaders {
 #[test]
 fn a_leader_elected_with_a_log_that_ends_before_the_commit_is_rejected() {
     let history = Leaders::default().elects(N1, 1, &[]).commits(1, &[1, 1]);
-    let words = ["n2 leads term 2", "without entry 2", "committed in term 1"];
+    let words = ["n2 leads term 2", "lacks entry 2", "committed in term 1"];
     assert_rejected(history.try_elects(N2, 2, &[1]), NAME, &words);
 }
 
 #[test]
 fn a_leader_elected_with_an_empty_log_is_rejected() {
     let history = Leaders::default().elects(N1, 1, &[]).commits(1, &[1]);
-    let words = ["n3 leads term 4", "without entry 1", "committed in term 1"];
+    let words = ["n3 leads term 4", "lacks entry 1", "committed in term 1"];
     assert_rejected(history.try_elects(N3, 4, &[]), NAME, &words);
 }
 
@@ -81,35 +81,35 @@ fn a_leader_elected_with_an_empty_log_is_rejected() {
 fn a_leader_elected_with_another_entry_at_the_commit_is_rejected() {
     // Figure 8 (d), had the entry of term 2 been committed: S5 comes with its entry of term 3.
     let history = Leaders::default().elects(N1, 2, &[1]).commits(2, &[1, 2]);
-    let words = ["n5 leads term 5", "without entry 2", "committed in term 2"];
+    let words = ["n5 leads term 5", "lacks entry 2", "committed in term 2"];
     assert_rejected(history.try_elects(N5, 5, &[1, 3]), NAME, &words);
 }
 
 #[test]
 fn a_longer_log_with_another_entry_at_the_commit_is_rejected() {
     let history = Leaders::default().elects(N1, 2, &[1]).commits(2, &[1, 2]);
-    let words = ["n5 leads term 5", "without entry 2", "committed in term 2"];
+    let words = ["n5 leads term 5", "lacks entry 2", "committed in term 2"];
     assert_rejected(history.try_elects(N5, 5, &[1, 3, 3, 4]), NAME, &words);
 }
 
 #[test]
 fn a_leader_many_terms_after_the_commit_is_rejected() {
     let history = Leaders::default().elects(N1, 1, &[]).commits(1, &[1, 1]).elects(N2, 2, &[1, 1]);
-    let words = ["n3 leads term 9", "without entry 2", "committed in term 1"];
+    let words = ["n3 leads term 9", "lacks entry 2", "committed in term 1"];
     assert_rejected(history.try_elects(N3, 9, &[1]), NAME, &words);
 }
 
 #[test]
 fn a_leader_between_two_commits_is_held_to_the_first() {
     let history = Leaders::default().elects(N1, 2, &[]).commits(2, &[2]).elects(N2, 5, &[2]).commits(5, &[2, 5, 5]);
-    let words = ["n3 leads term 4", "without entry 1", "committed in term 2"];
+    let words = ["n3 leads term 4", "lacks entry 1", "committed in term 2"];
     assert_rejected(history.try_elects(N3, 4, &[]), NAME, &words);
 }
 
 #[test]
 fn a_leader_is_held_to_the_last_of_several_commits() {
     let history = Leaders::default().elects(N1, 2, &[]).commits(2, &[2]).elects(N2, 5, &[2]).commits(5, &[2, 5]);
-    let words = ["n3 leads term 6", "without entry 2", "committed in term 5"];
+    let words = ["n3 leads term 6", "lacks entry 2", "committed in term 5"];
     assert_rejected(history.try_elects(N3, 6, &[2]), NAME, &words);
 }
 
@@ -117,13 +117,13 @@ fn a_leader_is_held_to_the_last_of_several_commits() {
 fn a_commit_of_an_older_term_that_becomes_known_late_still_binds() {
     // Term 4 is known to have committed entry 1, and then term 2 to have committed entry 2 before.
     let history = Leaders::default().commits(4, &[1]).commits(2, &[1, 2]);
-    assert_rejected(history.try_elects(N3, 3, &[1]), NAME, &["n3 leads term 3", "without entry 2", "in term 2"]);
+    assert_rejected(history.try_elects(N3, 3, &[1]), NAME, &["n3 leads term 3", "lacks entry 2", "in term 2"]);
 }
 
 #[test]
 fn a_commit_of_an_older_term_that_becomes_known_late_binds_later_terms_too() {
     let history = Leaders::default().commits(4, &[1]).commits(2, &[1, 2]);
-    assert_rejected(history.try_elects(N3, 5, &[1]), NAME, &["n3 leads term 5", "without entry 2"]);
+    assert_rejected(history.try_elects(N3, 5, &[1]), NAME, &["n3 leads term 5", "lacks entry 2"]);
 }
 
 // ---- The leader is known first ----
@@ -131,21 +131,21 @@ fn a_commit_of_an_older_term_that_becomes_known_late_binds_later_terms_too() {
 #[test]
 fn a_commit_behind_the_back_of_a_later_leader_with_a_shorter_log_is_rejected() {
     let history = Leaders::default().elects(N1, 1, &[]).follower(N1, &[1, 1]).elects(N2, 2, &[1]);
-    let words = ["entry 2", "committed in term 1", "n2 leads term 2 without it"];
+    let words = ["entry 2", "committed in term 1", "n2 was already elected leader of term 2 without it"];
     assert_rejected(history.try_commits(1, &[1, 1]), NAME, &words);
 }
 
 #[test]
 fn a_commit_behind_the_back_of_a_later_leader_with_an_empty_log_is_rejected() {
     let history = Leaders::default().elects(N1, 1, &[]).elects(N2, 2, &[]);
-    let words = ["entry 1", "committed in term 1", "n2 leads term 2 without it"];
+    let words = ["entry 1", "committed in term 1", "n2 was already elected leader of term 2 without it"];
     assert_rejected(history.try_commits(1, &[1]), NAME, &words);
 }
 
 #[test]
 fn a_commit_behind_the_back_of_a_later_leader_with_another_entry_is_rejected() {
     let history = Leaders::default().elects(N1, 2, &[1]).follower(N5, &[1, 3]).elects(N5, 5, &[1, 3]);
-    let words = ["entry 2", "committed in term 2", "n5 leads term 5 without it"];
+    let words = ["entry 2", "committed in term 2", "n5 was already elected leader of term 5 without it"];
     assert_rejected(history.try_commits(2, &[1, 2]), NAME, &words);
 }
 
@@ -153,21 +153,21 @@ fn a_commit_behind_the_back_of_a_later_leader_with_another_entry_is_rejected() {
 fn a_commit_is_looked_for_down_a_chain_of_many_terms() {
     // The log of the leader of term 9 grew under five leaders, and none of them had the entry of term 2.
     let history = Leaders::default().elects(N1, 2, &[1]).elects(N5, 9, &[1, 3, 4, 4, 6, 7, 8]);
-    let words = ["entry 2", "committed in term 2", "n5 leads term 9 without it"];
+    let words = ["entry 2", "committed in term 2", "n5 was already elected leader of term 9 without it"];
     assert_rejected(history.try_commits(2, &[1, 2]), NAME, &words);
 }
 
 #[test]
 fn a_later_leader_that_has_only_the_first_of_two_commits_is_rejected_at_the_second() {
     let history = Leaders::default().elects(N1, 2, &[1]).elects(N2, 3, &[1, 2]).commits(2, &[1, 2]);
-    let words = ["entry 3", "committed in term 2", "n2 leads term 3 without it"];
+    let words = ["entry 3", "committed in term 2", "n2 was already elected leader of term 3 without it"];
     assert_rejected(history.try_commits(2, &[1, 2, 2]), NAME, &words);
 }
 
 #[test]
 fn every_later_leader_is_looked_at_and_not_the_next_alone() {
     let history = Leaders::default().elects(N1, 2, &[1]).elects(N2, 3, &[1, 2]).elects(N3, 6, &[1]);
-    let words = ["entry 2", "committed in term 2", "n3 leads term 6 without it"];
+    let words = ["entry 2", "committed in term 2", "n3 was already elected leader of term 6 without it"];
     assert_rejected(history.try_commits(2, &[1, 2]), NAME, &words);
 }
 
@@ -175,14 +175,14 @@ fn every_later_leader_is_looked_at_and_not_the_next_alone() {
 fn a_later_leader_with_the_term_of_the_commit_at_a_later_index_only_is_rejected() {
     // The two logs share no entry, so Log Matching has nothing to say.
     let history = Leaders::default().elects(N1, 2, &[]).elects(N3, 3, &[1, 2]);
-    let words = ["entry 1", "committed in term 2", "n3 leads term 3 without it"];
+    let words = ["entry 1", "committed in term 2", "n3 was already elected leader of term 3 without it"];
     assert_rejected(history.try_commits(2, &[2]), NAME, &words);
 }
 
 #[test]
 fn what_a_later_leader_appends_after_its_election_does_not_make_it_complete() {
     let history = Leaders::default().elects(N1, 2, &[1]).elects(N2, 3, &[1]).follower(N2, &[1, 3, 3]);
-    let words = ["entry 2", "committed in term 2", "n2 leads term 3 without it"];
+    let words = ["entry 2", "committed in term 2", "n2 was already elected leader of term 3 without it"];
     assert_rejected(history.try_commits(2, &[1, 2]), NAME, &words);
 }
 
@@ -191,7 +191,7 @@ fn the_entry_of_figure_8_c_may_not_be_committed_before_the_election_of_d() {
     // S1 leads term 4 and counts the entry of term 2 for committed; S5 leads term 5 with its entry of term 3.
     let history = Leaders::default().elects(N1, 2, &[1]).elects(N5, 3, &[1]).elects(N1, 4, &[1, 2]);
     let history = history.commits(4, &[1, 2]);
-    let words = ["n5 leads term 5", "without entry 2", "committed in term 4"];
+    let words = ["n5 leads term 5", "lacks entry 2", "committed in term 4"];
     assert_rejected(history.try_elects(N5, 5, &[1, 3]), NAME, &words);
 }
 

@@ -8,7 +8,7 @@ use crate::checkers::verdicts::{N1, N2, assert_rejected};
 #[test]
 fn a_server_that_does_not_lead_may_not_name_itself() {
     for role in [Role::Follower, Role::PreCandidate, Role::Candidate] {
-        assert_rejected(named(N1, role, N1), "leader_hints", &["n1 does not lead"]);
+        assert_rejected(named(N1, role, N1), "leader_hints", &["n1 redirects a client to itself"]);
     }
 }
 

@@ -20,13 +20,13 @@ fn arrived() -> LinearizableReads {
 
 #[test]
 fn an_answer_from_before_what_was_committed_when_the_read_came_is_rejected() {
-    let words = &["n2 answers a read with 2 entries applied", "3 were committed"];
+    let words = &["n2 answers a read with applied index 2", "index 3 was committed"];
     assert_rejected(arrived().served(N2, read(0), 2, None), NAME, words);
 }
 
 #[test]
 fn an_answer_of_a_leader_that_had_a_successor_when_the_read_came_is_rejected() {
-    let words = &["n2 answers a read as leader of term 3", "term 4 had one"];
+    let words = &["n2 answers a read as leader of term 3", "term 4 already had a leader"];
     assert_rejected(arrived().served(N2, read(0), 3, Some(3)), NAME, words);
 }
 

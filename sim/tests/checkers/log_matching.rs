@@ -35,46 +35,50 @@ impl Logs {
 #[test]
 fn another_command_at_the_same_index_and_term_is_rejected() {
     let mut logs = Logs::default().log(N1, &[1, 1, 2]);
-    assert_rejected(logs.0.appended(N2, 2, forged(2, 1), 1), NAME, &["n2", "term 1 at 2", "differs"]);
+    assert_rejected(logs.0.appended(N2, 2, forged(2, 1), 1), NAME, &["n2", "term 1 at index 2", "different entry"]);
 }
 
 #[test]
 fn another_first_entry_of_the_same_term_is_rejected() {
     let mut logs = Logs::default().log(N1, &[1]);
-    assert_rejected(logs.0.appended(N2, 1, forged(1, 1), 0), NAME, &["n2", "term 1 at 1", "differs"]);
+    assert_rejected(logs.0.appended(N2, 1, forged(1, 1), 0), NAME, &["n2", "term 1 at index 1", "different entry"]);
 }
 
 #[test]
 fn an_entry_after_one_of_another_term_is_rejected() {
     let logs = Logs::default().log(N1, &[1, 1, 3]).log(N2, &[1, 2]);
-    let words = ["n2", "entry of term 3 at 3", "after one of term 2", "another log after one of term 1"];
+    let words = ["n2", "entry of term 3 at index 3", "has term 2 on n2", "term 1 in the other log"];
     assert_rejected(logs.try_tail(N2, 3, 2, &[3]), NAME, &words);
 }
 
 #[test]
 fn a_shared_entry_over_an_older_difference_is_rejected_where_the_logs_join() {
-    // The logs differ at 1 and share the entry of term 3 at 3. The step from 2 to 3 looks the same in both.
+    // The logs differ at 1 and share the entry of term 3 at index 3. The step from 2 to 3 looks the same in both.
     let logs = Logs::default().log(N1, &[1, 2, 3]);
-    assert_rejected(logs.try_log(N2, &[2, 2, 3]), NAME, &["n2", "term 2 at 2", "after one of term 2", "of term 1"]);
+    assert_rejected(
+        logs.try_log(N2, &[2, 2, 3]),
+        NAME,
+        &["n2", "term 2 at index 2", "has term 2 on n2", "term 1 in the other log"],
+    );
 }
 
 #[test]
 fn a_log_is_held_against_logs_that_are_long_gone() {
     let logs = Logs::default().log(N1, &[1, 1]).log(N1, &[1, 2]).log(N2, &[1, 2]).log(N3, &[1, 2, 4]);
     let mut logs = logs.log(N1, &[1, 2, 4]);
-    assert_rejected(logs.0.appended(N4, 2, forged(2, 1), 1), NAME, &["n4", "term 1 at 2"]);
+    assert_rejected(logs.0.appended(N4, 2, forged(2, 1), 1), NAME, &["n4", "term 1 at index 2"]);
 }
 
 #[test]
 fn a_server_is_held_against_its_own_past() {
     let mut logs = Logs::default().log(N1, &[1, 1]).log(N1, &[1, 2]);
-    assert_rejected(logs.0.appended(N1, 2, forged(2, 1), 1), NAME, &["n1", "term 1 at 2"]);
+    assert_rejected(logs.0.appended(N1, 2, forged(2, 1), 1), NAME, &["n1", "term 1 at index 2"]);
 }
 
 #[test]
 fn the_third_term_seen_at_an_index_is_remembered_too() {
     let mut logs = Logs::default().log(N1, &[1, 2]).log(N2, &[1, 3]).log(N3, &[1, 4]);
-    assert_rejected(logs.0.appended(N5, 2, forged(2, 4), 1), NAME, &["n5", "term 4 at 2"]);
+    assert_rejected(logs.0.appended(N5, 2, forged(2, 4), 1), NAME, &["n5", "term 4 at index 2"]);
 }
 
 #[test]
@@ -82,7 +86,7 @@ fn a_command_where_another_log_has_none_is_rejected() {
     let mut logs = Logs::default();
     let no_command = sim::LogEntry { term: 2, digest: sim::LogEntry::NO_COMMAND };
     logs.0.appended(N1, 1, no_command, 0).expect("the first log");
-    assert_rejected(logs.0.appended(N2, 1, entry(1, 2), 0), NAME, &["n2", "term 2 at 1"]);
+    assert_rejected(logs.0.appended(N2, 1, entry(1, 2), 0), NAME, &["n2", "term 2 at index 1"]);
 }
 
 #[test]
@@ -142,7 +146,7 @@ fn the_same_command_may_stand_at_two_indexes() {
 
 #[test]
 fn a_log_that_changes_without_a_report_is_rejected() {
-    let words = ["n1's entry 4", "without a word"];
+    let words = ["index 4 of n1's log", "did not report"];
     assert_rejected(unchanged(N1, 4, entry(4, 2), Some(entry(4, 3))), NAME, &words);
     assert_rejected(unchanged(N1, 4, entry(4, 2), None), NAME, &words);
     unchanged(N1, 4, entry(4, 2), Some(entry(4, 2))).expect("the same entry");
@@ -150,7 +154,7 @@ fn a_log_that_changes_without_a_report_is_rejected() {
 
 #[test]
 fn a_log_with_a_hole_is_rejected() {
-    assert_rejected(present(N2, 3, 5, None), NAME, &["n2", "ends at 5", "no entry at 3"]);
+    assert_rejected(present(N2, 3, 5, None), NAME, &["n2", "ends at index 5", "no entry for index 3"]);
     assert_eq!(present(N2, 3, 5, Some(entry(3, 1))), Ok(entry(3, 1)));
 }
 
@@ -160,9 +164,9 @@ fn an_entry_that_is_forgotten_may_be_another_and_its_neighbours_may_not() {
     for seen in [&[&[1, 2][..]][..], &[&[1, 2, 2]], &[&[1, 1], &[1, 2]]] {
         let mut logs = seen.iter().fold(Logs::default(), |logs, terms| logs.log(N1, terms));
         logs.0.forget(2, 2);
-        assert_rejected(logs.0.appended(N2, 1, forged(1, 1), 0), NAME, &["n2", "term 1 at 1", "differs"]);
+        assert_rejected(logs.0.appended(N2, 1, forged(1, 1), 0), NAME, &["n2", "term 1 at index 1", "different entry"]);
         assert!(logs.0.appended(N2, 2, forged(2, 2), 1).is_ok_and(|is_new| is_new), "{seen:?}");
-        assert_rejected(logs.0.appended(N3, 2, entry(2, 2), 1), NAME, &["n3", "term 2 at 2", "differs"]);
+        assert_rejected(logs.0.appended(N3, 2, entry(2, 2), 1), NAME, &["n3", "term 2 at index 2", "different entry"]);
     }
 }
 
@@ -170,5 +174,5 @@ fn an_entry_that_is_forgotten_may_be_another_and_its_neighbours_may_not() {
 fn what_else_was_seen_at_the_index_of_a_forgotten_entry_stays() {
     let mut logs = Logs::default().log(N1, &[1, 2]).log(N2, &[1, 1]);
     logs.0.forget(2, 2);
-    assert_rejected(logs.0.appended(N3, 2, forged(2, 1), 1), NAME, &["n3", "term 1 at 2", "differs"]);
+    assert_rejected(logs.0.appended(N3, 2, forged(2, 1), 1), NAME, &["n3", "term 1 at index 2", "different entry"]);
 }

@@ -69,7 +69,7 @@ impl Logs {
 
 #[test]
 fn two_voters_more_in_one_step_are_rejected() {
-    let words = ["n1 appends at 4", "{n1 n2 n3 n4 n5}", "after {n1 n2 n3}"];
+    let words = ["n1 appends", "at index 4", "{n1 n2 n3 n4 n5}", "previous one is {n1 n2 n3}"];
     let history = cluster_of(voters(&[N1, N2, N3]));
     assert_rejected(history.try_creates(N1, 4, voters(&[N1, N2, N3, N4, N5])), NAME, &words);
 }
@@ -77,18 +77,26 @@ fn two_voters_more_in_one_step_are_rejected() {
 #[test]
 fn one_voter_for_another_in_one_step_is_rejected() {
     let history = cluster_of(voters(&[N1, N2, N3]));
-    assert_rejected(history.try_creates(N1, 4, voters(&[N1, N2, N4])), NAME, &["{n1 n2 n4} after {n1 n2 n3}"]);
+    assert_rejected(
+        history.try_creates(N1, 4, voters(&[N1, N2, N4])),
+        NAME,
+        &["{n1 n2 n4} at", "previous one is {n1 n2 n3}"],
+    );
 }
 
 #[test]
 fn a_configuration_without_voters_is_rejected() {
-    assert_rejected(cluster_of(voters(&[N1])).try_creates(N1, 4, voters(&[])), NAME, &["{} after {n1}"]);
+    assert_rejected(
+        cluster_of(voters(&[N1])).try_creates(N1, 4, voters(&[])),
+        NAME,
+        &["{} at", "previous one is {n1}"],
+    );
 }
 
 #[test]
 fn a_joint_configuration_with_other_old_voters_is_rejected() {
     let history = cluster_of(voters(&[N1, N2, N3]));
-    let words = ["{n4 n5} with {n1 n2}", "after {n1 n2 n3}"];
+    let words = ["{n4 n5} with {n1 n2}", "previous one is {n1 n2 n3}"];
     assert_rejected(history.try_creates(N1, 4, joint(&[N1, N2], &[N4, N5])), NAME, &words);
 }
 
@@ -98,27 +106,35 @@ fn a_joint_configuration_that_ends_with_others_than_the_new_voters_is_rejected()
     assert_rejected(
         history.try_creates(N1, 2, voters(&[N3, N4, N5])),
         NAME,
-        &["{n3 n4 n5} after {n3 n4} with {n1 n2}"],
+        &["{n3 n4 n5} at", "previous one is {n3 n4} with {n1 n2}"],
     );
 }
 
 #[test]
 fn a_joint_configuration_that_goes_back_in_one_step_is_rejected() {
     let history = cluster_of(voters(&[N1, N2])).creates(N1, 1, joint(&[N1, N2], &[N3, N4]));
-    assert_rejected(history.try_creates(N1, 2, voters(&[N1, N2])), NAME, &["{n1 n2} after {n3 n4} with {n1 n2}"]);
+    assert_rejected(
+        history.try_creates(N1, 2, voters(&[N1, N2])),
+        NAME,
+        &["{n1 n2} at", "previous one is {n3 n4} with {n1 n2}"],
+    );
 }
 
 #[test]
 fn one_joint_configuration_after_another_is_rejected() {
     let history = cluster_of(voters(&[N1])).creates(N1, 1, joint(&[N1], &[N2]));
-    assert_rejected(history.try_creates(N1, 2, joint(&[N2], &[N3])), NAME, &["{n3} with {n2} after {n2} with {n1}"]);
+    assert_rejected(
+        history.try_creates(N1, 2, joint(&[N2], &[N3])),
+        NAME,
+        &["{n3} with {n2} at", "previous one is {n2} with {n1}"],
+    );
 }
 
 #[test]
 fn a_change_is_held_against_what_a_truncation_left() {
     // The fourth voter went with the entry that was truncated.
     let history = cluster_of(voters(&[N1, N2, N3])).creates(N1, 4, voters(&[N1, N2, N3, N4])).truncates(N1, 4);
-    assert_rejected(history.try_creates(N1, 4, voters(&[N1, N2, N3, N4, N5])), NAME, &["after {n1 n2 n3}"]);
+    assert_rejected(history.try_creates(N1, 4, voters(&[N1, N2, N3, N4, N5])), NAME, &["previous one is {n1 n2 n3}"]);
 }
 
 #[test]
@@ -129,7 +145,11 @@ fn a_change_that_no_log_shows_to_be_wrong_is_rejected_when_it_is_committed() {
     history.0.started(N1, Some(voters(&[N1, N2, N3])));
     history.0.started(N5, Some(Membership::default()));
     let history = history.creates(N5, 1, voters(&[N5]));
-    assert_rejected(history.try_commits(1), NAME, &["{n5} is committed at 1", "after {n1 n2 n3}, which is at 0"]);
+    assert_rejected(
+        history.try_commits(1),
+        NAME,
+        &["{n5} is committed at index 1", "previous one is {n1 n2 n3}, at index 0"],
+    );
 }
 
 #[test]
@@ -175,28 +195,28 @@ fn proposes(history: &Logs, membership: Membership, committed: (u64, u64)) -> Re
 #[test]
 fn a_change_before_the_last_one_is_committed_is_rejected() {
     let history = cluster_of(voters(&[N1, N2, N3])).creates(N1, 8, voters(&[N1, N2, N3, N4]));
-    let words = ["n1 appends", "{n1 n2 n3 n4 n5} at 9", "that at 8 is not committed"];
+    let words = ["n1 appends", "{n1 n2 n3 n4 n5} at index 9", "at index 8, is not committed"];
     assert_rejected(proposes(&history, voters(&[N1, N2, N3, N4, N5]), (7, 2)), NAME, &words);
 }
 
 #[test]
 fn the_end_of_a_joint_configuration_before_it_is_committed_is_rejected() {
     let history = cluster_of(voters(&[N1, N2])).creates(N1, 8, joint(&[N1, N2], &[N1, N3]));
-    assert_rejected(proposes(&history, voters(&[N1, N3]), (7, 2)), NAME, &["that at 8 is not committed"]);
+    assert_rejected(proposes(&history, voters(&[N1, N3]), (7, 2)), NAME, &["at index 8, is not committed"]);
 }
 
 #[test]
 fn a_change_of_voters_under_a_change_of_learners_still_waits() {
     let four = voters(&[N1, N2, N3, N4]);
     let history = cluster_of(voters(&[N1, N2, N3])).creates(N1, 6, four).creates(N1, 8, with_learners(four, &[N5]));
-    assert_rejected(proposes(&history, voters(&[N1, N2, N3, N4, N5]), (5, 2)), NAME, &["that at 6 is not committed"]);
+    assert_rejected(proposes(&history, voters(&[N1, N2, N3, N4, N5]), (5, 2)), NAME, &["at index 6, is not committed"]);
 }
 
 #[test]
 fn a_change_before_anything_of_the_leaders_own_term_is_committed_is_rejected() {
     // The bug in single-server changes (raft-dev, July 2015): the change of an earlier leader may still win.
     let history = cluster_of(voters(&[N1, N2, N3, N4]));
-    let words = ["{n1 n2 n3} at 9", "before it has committed in term 2"];
+    let words = ["{n1 n2 n3} at index 9", "not yet committed an entry of its own term 2"];
     assert_rejected(proposes(&history, voters(&[N1, N2, N3]), (8, 1)), NAME, &words);
     assert_rejected(proposes(&history, voters(&[N1, N2, N3]), (0, 0)), NAME, &words);
 }
@@ -232,20 +252,24 @@ fn a_change_of_voters_may_follow_a_change_of_learners_that_is_not_committed() {
 #[test]
 fn an_entry_that_holds_another_configuration_in_another_log_is_rejected() {
     let history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1]));
-    let words = ["n2's entry 3", "the configuration {n1}", "now {n2}"];
+    let words = ["entry 3", "on n2", "the configuration {n1}", "now holds {n2}"];
     assert_rejected(history.try_copies(N2, 3, Some(voters(&[N2]))), NAME, &words);
 }
 
 #[test]
 fn an_entry_that_holds_no_configuration_in_another_log_is_rejected() {
     let history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1]));
-    assert_rejected(history.try_copies(N2, 3, None), NAME, &["n2's entry 3", "now none"]);
+    assert_rejected(history.try_copies(N2, 3, None), NAME, &["entry 3", "on n2", "now holds none"]);
 }
 
 #[test]
 fn an_entry_that_holds_another_configuration_at_the_end_is_rejected() {
     let history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1]));
-    assert_rejected(history.0.audit(N1, 0, |_| Some(voters(&[N2]))), NAME, &["n1's entry 3", "{n1}, and now {n2}"]);
+    assert_rejected(
+        history.0.audit(N1, 0, |_| Some(voters(&[N2]))),
+        NAME,
+        &["entry 3", "{n1}, but on n1", "now holds {n2}"],
+    );
 }
 
 #[test]
@@ -266,26 +290,26 @@ fn an_entry_that_is_no_configuration_in_one_log_is_none_in_another() {
 fn a_server_that_goes_by_a_configuration_before_the_last_of_its_log_is_rejected() {
     // It waits for the commit.
     let mut history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1]));
-    let words = ["n1 goes by the configuration {n1 n2}", "the last of its log is {n1}"];
+    let words = ["n1 uses the configuration {n1 n2}", "the latest one in its log is {n1}"];
     assert_rejected(history.0.shown(N1, voters(&[N1, N2])), NAME, &words);
 }
 
 #[test]
 fn a_server_that_keeps_what_was_truncated_is_rejected() {
     let mut history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1])).truncates(N1, 3);
-    assert_rejected(history.0.shown(N1, voters(&[N1])), NAME, &["goes by the configuration {n1},", "is {n1 n2}"]);
+    assert_rejected(history.0.shown(N1, voters(&[N1])), NAME, &["uses the configuration {n1},", "is {n1 n2}"]);
 }
 
 #[test]
 fn a_server_that_keeps_its_first_configuration_over_that_of_a_snapshot_is_rejected() {
     let mut history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1])).commits(3).installs(N2, 5);
-    assert_rejected(history.0.shown(N2, voters(&[N1, N2])), NAME, &["the last of its log is {n1}"]);
+    assert_rejected(history.0.shown(N2, voters(&[N1, N2])), NAME, &["the latest one in its log is {n1}"]);
 }
 
 #[test]
 fn a_snapshot_with_a_configuration_of_behind_it_is_rejected() {
     let mut history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1])).commits(3).installs(N2, 2);
-    assert_rejected(history.0.shown(N2, voters(&[N1])), NAME, &["the last of its log is {n1 n2}"]);
+    assert_rejected(history.0.shown(N2, voters(&[N1])), NAME, &["the latest one in its log is {n1 n2}"]);
 }
 
 #[test]
@@ -321,7 +345,7 @@ fn a_learner_that_stands_for_election_is_rejected() {
 
 #[test]
 fn a_stranger_that_stands_for_election_is_rejected_where_only_members_do() {
-    assert_rejected(stands(N3, voters(&[N1, N2]), true), NAME, &["n3 stands for election", "no voter of {n1 n2}"]);
+    assert_rejected(stands(N3, voters(&[N1, N2]), true), NAME, &["n3 stands for election", "not a voter of {n1 n2}"]);
 }
 
 #[test]
@@ -369,7 +393,7 @@ fn a_leader_whose_removal_is_committed_leads_no_more() {
     let logs = logs.creates(N1, 5, voters(&[N2, N3]));
     logs.0.leads(N1, 4).expect("it commits the configuration that leaves it out");
     logs.0.leads(N2, 9).expect("n2's log has nothing of it");
-    assert_rejected(logs.0.leads(N1, 5), NAME, &["n1 leads on", "{n2 n3}, at 5, is committed"]);
+    assert_rejected(logs.0.leads(N1, 5), NAME, &["n1 still leads", "{n2 n3}, which is committed at index 5"]);
 }
 
 #[test]

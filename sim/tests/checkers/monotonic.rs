@@ -26,13 +26,13 @@ fn a_term_that_is_wiped_from_the_disk_is_rejected() {
 
 #[test]
 fn a_restart_in_an_earlier_term_than_the_disk_knows_is_rejected() {
-    let words = ["n3 restarts in term 6", "its disk says 7"];
+    let words = ["n3 restarts in term 6", "had persisted term 7"];
     assert_rejected(term_after_restart(N3, 7, 6), "monotonic_term", &words);
 }
 
 #[test]
 fn a_restart_that_begins_anew_is_rejected() {
-    let words = ["n3 restarts in term 0", "its disk says 7"];
+    let words = ["n3 restarts in term 0", "had persisted term 7"];
     assert_rejected(term_after_restart(N3, 7, 0), "monotonic_term", &words);
 }
 
@@ -90,7 +90,7 @@ fn a_commit_index_may_jump() {
 
 #[test]
 fn what_is_applied_and_taken_back_is_rejected() {
-    assert_rejected(applied(N3, 9, 4), "monotonic_applied", &["n3 has applied", "from 9 to 4"]);
+    assert_rejected(applied(N3, 9, 4), "monotonic_applied", &["n3's last applied index", "from 9 to 4"]);
 }
 
 #[test]

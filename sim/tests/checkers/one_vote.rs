@@ -75,13 +75,13 @@ fn a_vote_that_a_restart_forgets_is_rejected() {
 #[test]
 fn a_vote_that_a_restart_makes_up_is_rejected() {
     let made_up = OneVote::default().restarted(N1, in_term(5), voted(5, N2));
-    assert_rejected(made_up, NAME, &["n1 restarts with a vote for n2", "term 5", "knows of none"]);
+    assert_rejected(made_up, NAME, &["n1 restarts with a vote for n2", "term 5", "its disk has no vote"]);
 }
 
 #[test]
 fn a_vote_for_itself_that_a_restart_makes_up_is_rejected() {
     let made_up = OneVote::default().restarted(N1, in_term(5), voted(5, N1));
-    assert_rejected(made_up, NAME, &["n1 restarts with a vote for n1", "term 5", "knows of none"]);
+    assert_rejected(made_up, NAME, &["n1 restarts with a vote for n1", "term 5", "its disk has no vote"]);
 }
 
 #[test]

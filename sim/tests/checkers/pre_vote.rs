@@ -16,7 +16,7 @@ fn asking() -> PreVotes {
 
 #[test]
 fn a_server_that_begins_a_term_without_asking_is_rejected() {
-    let words = &["n1 campaigns in term 4", "nobody has said"];
+    let words = &["n1 starts an election for term 4", "no other server has granted"];
     assert_rejected(asking().campaigns(N1, 4, Membership::of_all(5)), NAME, words);
 }
 
@@ -37,7 +37,7 @@ fn pre_votes_for_another_server_or_term_do_not_count() {
         pre_votes.would_vote(voter, N4, 4);
         pre_votes.would_vote(voter, N1, 3);
     }
-    assert_rejected(pre_votes.campaigns(N1, 4, Membership::of_all(5)), NAME, &["nobody has said"]);
+    assert_rejected(pre_votes.campaigns(N1, 4, Membership::of_all(5)), NAME, &["no other server has granted"]);
     pre_votes.would_vote(N2, N1, 4);
     pre_votes.would_vote(N3, N1, 3);
     assert_rejected(pre_votes.campaigns(N1, 4, Membership::of_all(5)), NAME, &["only {n2} have"]);

@@ -20,7 +20,7 @@ fn observed(history: &[(u64, NodeId, u64, u64)]) -> ProgressOrder {
 #[test]
 fn a_match_index_that_falls_within_a_term_is_rejected() {
     let fallen = observed(&[(3, N2, 7, 8)]).observed(N1, 3, N2, 6, 8);
-    assert_rejected(fallen, NAME, &["n1 takes n2's match index back", "from 7 to 6", "term 3"]);
+    assert_rejected(fallen, NAME, &["n1 lowers its match index for n2", "from 7 to 6", "term 3"]);
 }
 
 #[test]
@@ -43,17 +43,17 @@ fn a_fall_is_noticed_after_other_followers_were_seen() {
 
 #[test]
 fn a_next_index_that_matches_already_is_rejected() {
-    assert_rejected(observed(&[]).observed(N1, 3, N2, 4, 4), NAME, &["n1 would send n2 entry 4", "matches up to 4"]);
+    assert_rejected(observed(&[]).observed(N1, 3, N2, 4, 4), NAME, &["n1 has next index 4 for n2", "match index 4"]);
 }
 
 #[test]
 fn a_next_index_far_below_the_match_is_rejected() {
-    assert_rejected(observed(&[]).observed(N1, 3, N3, 9, 2), NAME, &["n1 would send n3 entry 2", "matches up to 9"]);
+    assert_rejected(observed(&[]).observed(N1, 3, N3, 9, 2), NAME, &["n1 has next index 2 for n3", "match index 9"]);
 }
 
 #[test]
 fn a_next_index_of_nothing_is_rejected() {
-    assert_rejected(observed(&[]).observed(N1, 3, N2, 0, 0), NAME, &["entry 0", "matches up to 0"]);
+    assert_rejected(observed(&[]).observed(N1, 3, N2, 0, 0), NAME, &["next index 0", "match index 0"]);
 }
 
 #[test]
@@ -100,40 +100,40 @@ fn acknowledged(history: &[(u64, u64)]) -> Acknowledgements {
 
 #[test]
 fn a_match_that_was_never_acknowledged_is_rejected() {
-    let words = ["n1 holds n2 to match up to 3", "term 2", "has said 0"];
+    let words = ["n1 has match index 3 for n2", "term 2", "only up to index 0"];
     assert_rejected(acknowledged(&[]).back(N1, 2, N2, 3), NAME, &words);
 }
 
 #[test]
 fn a_match_beyond_what_was_acknowledged_is_rejected() {
-    let words = ["n1 holds n2 to match up to 5", "term 2", "has said 4"];
+    let words = ["n1 has match index 5 for n2", "term 2", "only up to index 4"];
     assert_rejected(acknowledged(&[(2, 4)]).back(N1, 2, N2, 5), NAME, &words);
 }
 
 #[test]
 fn a_match_acknowledged_in_an_earlier_term_only_is_rejected() {
     // The leader between the two may have had the follower drop it.
-    let words = ["n1 holds n2 to match up to 4", "term 3", "has said 0"];
+    let words = ["n1 has match index 4 for n2", "term 3", "only up to index 0"];
     assert_rejected(acknowledged(&[(2, 4)]).back(N1, 3, N2, 4), NAME, &words);
 }
 
 #[test]
 fn a_match_acknowledged_in_a_later_term_only_is_rejected() {
-    let words = ["n1 holds n2 to match up to 4", "term 2", "has said 1"];
+    let words = ["n1 has match index 4 for n2", "term 2", "only up to index 1"];
     assert_rejected(acknowledged(&[(2, 1), (3, 4)]).back(N1, 2, N2, 4), NAME, &words);
 }
 
 #[test]
 fn a_match_in_a_term_between_two_that_were_acknowledged_is_rejected() {
-    let words = ["n1 holds n2 to match up to 1", "term 3", "has said 0"];
+    let words = ["n1 has match index 1 for n2", "term 3", "only up to index 0"];
     assert_rejected(acknowledged(&[(2, 4), (5, 9)]).back(N1, 3, N2, 1), NAME, &words);
 }
 
 #[test]
 fn an_acknowledgement_that_is_said_late_counts_in_its_own_term_only() {
     let said = acknowledged(&[(2, 1), (5, 2), (3, 9)]);
-    assert_rejected(said.back(N1, 5, N2, 9), NAME, &["up to 9", "term 5", "has said 2"]);
-    assert_rejected(said.back(N1, 2, N2, 9), NAME, &["up to 9", "term 2", "has said 1"]);
+    assert_rejected(said.back(N1, 5, N2, 9), NAME, &["match index 9", "term 5", "only up to index 2"]);
+    assert_rejected(said.back(N1, 2, N2, 9), NAME, &["match index 9", "term 2", "only up to index 1"]);
     assert!(said.back(N1, 3, N2, 9).is_ok());
 }
 
@@ -175,5 +175,5 @@ fn a_follower_that_leaves_the_configuration_is_forgotten_and_the_others_are_not(
     order.observed(N1, 2, N3, 4, 5).expect("a match");
     order.configured(voters(&[N1, N2]));
     assert!(order.observed(N1, 2, N3, 0, 1).is_ok());
-    assert_rejected(order.observed(N1, 2, N2, 3, 4), NAME, &["n2's match index back from 4 to 3"]);
+    assert_rejected(order.observed(N1, 2, N2, 3, 4), NAME, &["match index for n2 from 4 to 3"]);
 }

@@ -26,24 +26,24 @@ fn acknowledged(promise: Promise, memory: &[u64], disk: &PaperDisk) -> Result<()
 
 #[test]
 fn a_vote_that_the_disk_does_not_know_is_rejected() {
-    assert_rejected(made(N2, vote(5, N1), None, 5, &disk(5)), NAME, &["n2 gives n1 its vote", "term 5"]);
+    assert_rejected(made(N2, vote(5, N1), None, 5, &disk(5)), NAME, &["n2 grants its vote to n1", "term 5"]);
 }
 
 #[test]
 fn a_vote_in_a_term_that_the_disk_does_not_know_is_rejected() {
     let old = disk(4).voted_for(N1);
-    assert_rejected(made(N2, vote(5, N1), None, 5, &old), NAME, &["n2 gives n1 its vote", "term 5"]);
+    assert_rejected(made(N2, vote(5, N1), None, 5, &old), NAME, &["n2 grants its vote to n1", "term 5"]);
 }
 
 #[test]
 fn a_vote_for_another_than_the_disk_says_is_rejected() {
     let other = disk(5).voted_for(N3);
-    assert_rejected(made(N2, vote(5, N1), None, 5, &other), NAME, &["n2 gives n1 its vote", "term 5"]);
+    assert_rejected(made(N2, vote(5, N1), None, 5, &other), NAME, &["n2 grants its vote to n1", "term 5"]);
 }
 
 #[test]
 fn a_candidate_that_asks_before_its_own_vote_is_durable_is_rejected() {
-    assert_rejected(made(N1, vote(5, N1), None, 5, &disk(4)), NAME, &["n1 gives n1 its vote", "term 5"]);
+    assert_rejected(made(N1, vote(5, N1), None, 5, &disk(4)), NAME, &["n1 grants its vote to n1", "term 5"]);
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn an_acknowledgement_beyond_the_end_of_the_disk_is_rejected() {
     assert_rejected(
         acknowledged(matches(3, 3), &[1, 3, 3], &short),
         NAME,
-        &["n2", "entry 3 in term 3", "in term 3 and ends at 2"],
+        &["n2", "entry 3 in term 3", "has term 3 and a log that ends at index 2"],
     );
 }
 
@@ -62,7 +62,7 @@ fn an_acknowledgement_in_a_term_that_the_disk_does_not_know_is_rejected() {
     assert_rejected(
         acknowledged(matches(3, 2), &[1, 2], &old),
         NAME,
-        &["n2", "entry 2 in term 3", "in term 2 and ends at 2"],
+        &["n2", "entry 2 in term 3", "has term 2 and a log that ends at index 2"],
     );
 }
 
@@ -71,7 +71,7 @@ fn an_acknowledgement_of_nothing_promises_its_term() {
     assert_rejected(
         acknowledged(matches(3, 0), &[], &disk(2)),
         NAME,
-        &["n2", "entry 0 in term 3", "in term 2 and ends at 0"],
+        &["n2", "entry 0 in term 3", "has term 2 and a log that ends at index 0"],
     );
 }
 
@@ -80,32 +80,32 @@ fn an_acknowledgement_on_the_strength_of_a_stale_tail_is_rejected() {
     // The disk ends with an entry 2 of term 1. The leader of term 2 has another there, which is in memory alone: the
     // disk is long enough to hide that a crash takes back what is acknowledged.
     let stale = disk(2).log(&[1, 1]);
-    let words = ["n2", "entry 2 in term 2", "in term 2 and ends at 2"];
+    let words = ["n2", "entry 2 in term 2", "has term 2 and a log that ends at index 2"];
     assert_rejected(acknowledged(matches(2, 2), &[1, 2], &stale), NAME, &words);
 }
 
 #[test]
 fn an_acknowledgement_far_below_the_end_of_a_stale_tail_is_rejected() {
     let stale = disk(3).log(&[1, 1, 1, 1]);
-    let words = ["n2", "entry 2 in term 3", "in term 3 and ends at 4"];
+    let words = ["n2", "entry 2 in term 3", "has term 3 and a log that ends at index 4"];
     assert_rejected(acknowledged(matches(3, 2), &[1, 3], &stale), NAME, &words);
 }
 
 #[test]
 fn an_acknowledgement_of_another_command_than_the_disk_holds_is_rejected() {
     let other = made(N2, matches(3, 2), Some(forged(2, 3)), 3, &disk(3).log(&[1, 3]));
-    assert_rejected(other, NAME, &["n2", "entry 2 in term 3", "in term 3 and ends at 2"]);
+    assert_rejected(other, NAME, &["n2", "entry 2 in term 3", "has term 3 and a log that ends at index 2"]);
 }
 
 #[test]
 fn an_acknowledgement_of_what_memory_does_not_hold_is_rejected() {
-    let words = ["n2", "entry 2 in term 3", "in term 3 and ends at 2"];
+    let words = ["n2", "entry 2 in term 3", "has term 3 and a log that ends at index 2"];
     assert_rejected(acknowledged(matches(3, 2), &[1], &disk(3).log(&[1, 3])), NAME, &words);
 }
 
 #[test]
 fn an_acknowledgement_of_what_never_came_to_the_disk_is_rejected_whatever_memory_has_there_since() {
-    let words = ["n2", "entry 2 in term 2", "in term 2 and ends at 1"];
+    let words = ["n2", "entry 2 in term 2", "has term 2 and a log that ends at index 1"];
     assert_rejected(acknowledged(matches(2, 2), &[1, 3], &disk(2).log(&[1])), NAME, &words);
 }
 
@@ -171,7 +171,7 @@ fn a_disk_that_shows_no_term_is_not_judged() {
 #[test]
 fn an_acknowledgement_beyond_a_snapshot_is_rejected() {
     let compacted = disk(3).log(&[1, 1]).snapshot(2);
-    let words = ["n2", "entry 3 in term 3", "in term 3 and ends at 2"];
+    let words = ["n2", "entry 3 in term 3", "has term 3 and a log that ends at index 2"];
     assert_rejected(acknowledged(matches(3, 3), &[1, 1, 3], &compacted), NAME, &words);
 }
 
@@ -197,6 +197,6 @@ fn an_acknowledgement_may_leave_after_a_later_leader_cut_its_entry_off_the_disk(
 
 #[test]
 fn a_later_term_on_the_disk_does_not_excuse_what_memory_still_has() {
-    let words = ["n2", "entry 2 in term 1", "in term 2 and ends at 1"];
+    let words = ["n2", "entry 2 in term 1", "has term 2 and a log that ends at index 1"];
     assert_rejected(made(N2, matches(1, 2), Some(entry(2, 1)), 2, &disk(2).log(&[1])), NAME, &words);
 }

@@ -30,7 +30,7 @@ fn round_trip(messages: &mut Confirmations, to: NodeId, sent: u64, answered: u64
 
 #[test]
 fn an_answer_at_once_is_rejected() {
-    let words = &["n1 answers a read as leader of term 5", "no more than {n1}"];
+    let words = &["n1 answers a read as leader of term 5", "only {n1} can"];
     assert_rejected(asked().answered(READ, N1, 5, three()), NAME, words);
 }
 

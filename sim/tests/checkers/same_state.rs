@@ -10,7 +10,7 @@ const NAME: &str = "same_state";
 fn another_state_after_the_same_entries_is_rejected() {
     let mut checker = SameState::default();
     checker.shown(N1, 7, 10).unwrap();
-    assert_rejected(checker.shown(N2, 7, 11), NAME, &["after entry 7 the state of n2 is not that of n1"]);
+    assert_rejected(checker.shown(N2, 7, 11), NAME, &["n2 and n1 have both applied up to entry 7"]);
 }
 
 #[test]
@@ -18,14 +18,14 @@ fn another_state_than_in_an_earlier_life_is_rejected() {
     // The state restored from the snapshot is not the one that was written to it.
     let mut checker = SameState::default();
     checker.shown(N1, 7, 10).unwrap();
-    assert_rejected(checker.shown(N1, 7, 11), NAME, &["after entry 7 the state of n1 is not the one it had before"]);
+    assert_rejected(checker.shown(N1, 7, 11), NAME, &["n1 has applied up to entry 7 again"]);
 }
 
 #[test]
 fn another_empty_state_is_rejected() {
     let mut checker = SameState::default();
     checker.shown(N1, 0, 10).unwrap();
-    assert_rejected(checker.shown(N2, 0, 0), NAME, &["after entry 0"]);
+    assert_rejected(checker.shown(N2, 0, 0), NAME, &["up to entry 0"]);
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn a_server_that_lags_is_compared_with_states_shown_long_ago() {
         checker.shown(N1, index, index * 3).unwrap();
     }
     checker.shown(N2, 4, 12).unwrap();
-    assert_rejected(checker.shown(N3, 5, 12), NAME, &["after entry 5 the state of n3 is not that of n1"]);
+    assert_rejected(checker.shown(N3, 5, 12), NAME, &["n3 and n1 have both applied up to entry 5"]);
 }
 
 #[test]

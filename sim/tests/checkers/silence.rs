@@ -17,7 +17,7 @@ fn in_touch() -> Silences {
 
 #[test]
 fn a_vote_by_a_server_that_has_just_heard_from_a_leader_is_rejected() {
-    let words = &["n2 gives n3 its vote in term 6", "heard from the leader of term 5"];
+    let words = &["n2 grants its vote to n3 in term 6", "heard from the leader of term 5"];
     assert_rejected(in_touch().listens(N2, N3, 6, Votes, 1_000, SILENT_NS), NAME, words);
     assert_rejected(in_touch().listens(N2, N3, 9, Votes, 1_099, SILENT_NS), NAME, &["in term 9"]);
 }
@@ -103,7 +103,7 @@ fn a_server_that_takes_up_the_term_of_a_candidate_it_must_ignore_is_rejected() {
     assert_rejected(
         Err::<(), _>(breach(N2, N3, 6, TakesUpTerm, 5)),
         NAME,
-        &["n2 takes up term 6 at n3's word", "term 5"],
+        &["n2 adopts term 6 from a RequestVote of n3", "term 5"],
     );
 }
 

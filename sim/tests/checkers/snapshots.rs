@@ -9,7 +9,7 @@ const NAME: &str = "snapshots";
 
 #[test]
 fn a_snapshot_that_falls_is_rejected() {
-    assert_rejected(replaced(N2, 9, 8), NAME, &["n2", "from its snapshot of 9 to one of 8"]);
+    assert_rejected(replaced(N2, 9, 8), NAME, &["n2", "up to index 9 with an older one, up to index 8"]);
 }
 
 #[test]
@@ -17,39 +17,43 @@ fn a_snapshot_of_what_was_never_committed_is_rejected() {
     assert_rejected(
         installed(N2, 3, None, &log(&[1, 1])),
         NAME,
-        &["n2", "snapshot of 3 entries", "only 2 are committed"],
+        &["n2", "snapshot up to index 3", "committed only up to index 2"],
     );
 }
 
 #[test]
 fn a_snapshot_whose_last_entry_is_taken_for_one_of_another_term_is_rejected() {
-    let words = ["n2", "last entry of its snapshot, 2", "term 3, not 1"];
+    let words = ["n2", "up to index 2 with last included term 3", "is of term 1"];
     assert_rejected(installed(N2, 2, Some(3), &log(&[1, 1, 3])), NAME, &words);
 }
 
 #[test]
 fn a_snapshot_that_takes_what_followed_it_is_rejected() {
-    assert_rejected(followed(N2, 5, 8, 5), NAME, &["n2 drops its entries up to 8", "snapshot of 5"]);
+    assert_rejected(followed(N2, 5, 8, 5), NAME, &["n2 discards its log up to index 8", "snapshot up to index 5"]);
 }
 
 #[test]
 fn a_log_that_is_compacted_beyond_what_was_applied_is_rejected() {
-    assert_rejected(applied(N3, 6, 5), NAME, &["n3", "up to 6", "applied only 5"]);
+    assert_rejected(applied(N3, 6, 5), NAME, &["n3", "up to index 6", "applied only up to index 5"]);
 }
 
 #[test]
 fn a_snapshot_that_falls_on_the_disk_is_rejected() {
-    assert_rejected(on_disk(N1, 6, 4, 9, 0), NAME, &["n1's disk", "from 6 to 4"]);
+    assert_rejected(on_disk(N1, 6, 4, 9, 0), NAME, &["n1", "disk, up to index 6", "older one, up to index 4"]);
 }
 
 #[test]
 fn a_snapshot_that_takes_what_was_acknowledged_is_rejected() {
-    assert_rejected(on_disk(N1, 0, 4, 4, 5), NAME, &["n1's disk", "snapshot of 4", "ends at 4", "acknowledged 5"]);
+    assert_rejected(
+        on_disk(N1, 0, 4, 4, 5),
+        NAME,
+        &["n1 has acknowledged up to index 5", "snapshot up to index 4", "ends at index 4"],
+    );
 }
 
 #[test]
 fn a_restart_without_the_snapshot_of_the_disk_is_rejected() {
-    assert_rejected(restarted(N1, 4, 0), NAME, &["n1 restarts", "snapshot of 0", "has one of 4"]);
+    assert_rejected(restarted(N1, 4, 0), NAME, &["n1 restarts", "snapshot up to index 0", "newer one, up to index 4"]);
 }
 
 #[test]

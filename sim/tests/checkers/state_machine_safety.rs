@@ -20,25 +20,25 @@ fn committed(node: NodeId, terms: &[u64]) -> StateMachineSafety {
 #[test]
 fn an_entry_of_another_term_at_a_committed_index_is_rejected() {
     let other = committed(N1, &[1, 2]).committed(N2, 2, entry(2, 3));
-    assert_rejected(other, NAME, &["n2", "entry 2 of term 3", "another of term 2"]);
+    assert_rejected(other, NAME, &["n2", "term 3 at index 2", "a different one, of term 2"]);
 }
 
 #[test]
 fn another_command_of_the_same_term_is_rejected() {
     let other = committed(N1, &[1, 2]).committed(N3, 1, forged(1, 1));
-    assert_rejected(other, NAME, &["n3", "entry 1 of term 1", "another of term 1"]);
+    assert_rejected(other, NAME, &["n3", "term 1 at index 1", "a different one, of term 1"]);
 }
 
 #[test]
 fn a_server_that_changes_its_own_mind_is_rejected() {
     let other = committed(N1, &[1, 2]).committed(N1, 2, entry(2, 4));
-    assert_rejected(other, NAME, &["n1", "entry 2 of term 4", "another of term 2"]);
+    assert_rejected(other, NAME, &["n1", "term 4 at index 2", "a different one, of term 2"]);
 }
 
 #[test]
 fn a_difference_deep_below_the_end_is_rejected() {
     let other = committed(N1, &[1, 2, 2, 2, 5]).committed(N2, 1, entry(1, 2));
-    assert_rejected(other, NAME, &["n2", "entry 1 of term 2", "another of term 1"]);
+    assert_rejected(other, NAME, &["n2", "term 2 at index 1", "a different one, of term 1"]);
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_command_where_none_was_committed_is_rejected() {
     let mut checker = StateMachineSafety::default();
     let no_command = LogEntry { term: 1, digest: LogEntry::NO_COMMAND };
     checker.committed(N1, 1, no_command).expect("the first to commit");
-    assert_rejected(checker.committed(N2, 1, entry(1, 1)), NAME, &["n2", "entry 1 of term 1"]);
+    assert_rejected(checker.committed(N2, 1, entry(1, 1)), NAME, &["n2", "term 1 at index 1"]);
 }
 
 #[test]
@@ -58,19 +58,19 @@ fn a_rejected_entry_does_not_replace_the_committed_one() {
 
 #[test]
 fn what_is_applied_before_it_is_committed_is_rejected() {
-    let words = ["n1", "applied 4", "committed 3", "ends at 9"];
+    let words = ["n1", "applied index 4", "commit index 3", "last log index 9"];
     assert_rejected(StateMachineSafety::indexes(N1, 4, 3, 9), NAME, &words);
 }
 
 #[test]
 fn what_is_committed_beyond_the_log_is_rejected() {
-    let words = ["n2", "applied 1", "committed 7", "ends at 6"];
+    let words = ["n2", "applied index 1", "commit index 7", "last log index 6"];
     assert_rejected(StateMachineSafety::indexes(N2, 1, 7, 6), NAME, &words);
 }
 
 #[test]
 fn what_is_applied_beyond_the_log_is_rejected() {
-    let words = ["n3", "applied 8", "committed 7", "ends at 7"];
+    let words = ["n3", "applied index 8", "commit index 7", "last log index 7"];
     assert_rejected(StateMachineSafety::indexes(N3, 8, 7, 7), NAME, &words);
 }
 
@@ -122,6 +122,6 @@ fn entries_without_a_command_are_not_counted_as_commands() {
 
 #[test]
 fn a_committed_entry_that_is_dropped_is_rejected() {
-    assert_rejected(StateMachineSafety::kept(N2, 5, 3), NAME, &["n2 drops entries", "from 4 on"]);
+    assert_rejected(StateMachineSafety::kept(N2, 5, 3), NAME, &["n2 deletes its entries from index 4 on"]);
     StateMachineSafety::kept(N2, 5, 5).expect("a log that holds all of it");
 }

@@ -16,7 +16,7 @@ fn answered() -> Answers {
 
 #[test]
 fn a_leader_that_steps_down_although_a_quorum_answers_is_rejected() {
-    let words = &["n1 stops leading term 5", "{n2}"];
+    let words = &["n1 steps down as leader of term 5", "{n2}"];
     assert_rejected(answered().steps_down(N1, 5, Membership::of_all(3), 900), NAME, words);
 }
 

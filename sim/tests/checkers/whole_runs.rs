@@ -172,21 +172,21 @@ fn log_matching_is_told_of_logs() {
 #[test]
 fn log_matching_is_told_at_the_end_of_a_log_that_has_changed_without_a_word() {
     let acts = [(N2, Shows(shows(2).log(&[1, 1, 2]))), (N2, Rewrites(&[1, 2, 2]))];
-    assert_refused(acts, "log_matching", &["n2's entry 2", "changed without a word"]);
+    assert_refused(acts, "log_matching", &["index 2 of n2's log", "did not report"]);
 }
 
 #[test]
 fn log_matching_is_told_at_the_end_of_the_first_entry_and_of_the_last() {
     let first = [(N3, Shows(shows(2).log(&[1, 1]))), (N3, Rewrites(&[2, 1]))];
-    assert_refused(first, "log_matching", &["n3's entry 1"]);
+    assert_refused(first, "log_matching", &["index 1 of n3's log"]);
     let last = [(N3, Shows(shows(2).log(&[1, 1]))), (N3, Rewrites(&[1, 2]))];
-    assert_refused(last, "log_matching", &["n3's entry 2"]);
+    assert_refused(last, "log_matching", &["index 2 of n3's log"]);
 }
 
 #[test]
 fn log_matching_is_told_at_the_end_of_an_entry_that_is_gone_without_a_word() {
     let acts = [(N1, Shows(shows(2).log(&[1, 1]))), (N1, Rewrites(&[1]))];
-    assert_refused(acts, "log_matching", &["n1's entry 2", "changed without a word"]);
+    assert_refused(acts, "log_matching", &["index 2 of n1's log", "did not report"]);
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn leader_completeness_is_told_of_commits() {
 #[test]
 fn state_machine_safety_is_told_of_commits() {
     let acts = then(one_commit(), [(N3, Shows(shows(2).log(&[2]).committed(1)))]);
-    assert_eq!(refused_by(acts), "state_machine_safety");
+    assert_refused(acts, "state_machine_safety", &["at index 1, but n1 committed a different one there, of term 1"]);
 }
 
 #[test]
@@ -235,27 +235,27 @@ fn state_machine_safety_is_told_when_a_committed_entry_changes() {
         one_commit(),
         [(N3, Shows(shows(1).log(&[1]).committed(1))), (N3, Shows(shows(2).log(&[2]).committed(1)))],
     );
-    assert_eq!(refused_by(acts), "state_machine_safety");
+    assert_refused(acts, "state_machine_safety", &["n3 committed an entry of term 2 at index 1, but that overwrites"]);
 }
 
 #[test]
 fn state_machine_safety_is_told_when_a_committed_entry_is_dropped() {
     let acts =
         then(one_commit(), [(N3, Shows(shows(1).log(&[1]).committed(1))), (N3, Shows(shows(2).log(&[]).committed(1)))]);
-    assert_refused(acts, "state_machine_safety", &["n3 drops entries", "from 1 on"]);
+    assert_refused(acts, "state_machine_safety", &["n3 deletes its entries from index 1 on"]);
 }
 
 #[test]
 fn state_machine_safety_is_told_when_entries_are_dropped_and_the_commit_index_with_them() {
     let acts = then(one_commit(), [(N3, Shows(shows(1).log(&[1]).committed(1))), (N3, Shows(shows(2).log(&[])))]);
-    assert_refused(acts, "state_machine_safety", &["n3 drops entries", "from 1 on"]);
+    assert_refused(acts, "state_machine_safety", &["n3 deletes its entries from index 1 on"]);
 }
 
 #[test]
 fn state_machine_safety_is_told_when_the_last_of_the_committed_entries_is_dropped() {
     let acts = then(two_commits(), [(N2, Shows(shows(1).voted_for(N1).log(&[1, 1]).committed(2)))]);
     let acts = then(acts, [(N2, Shows(shows(2).log(&[1]).committed(2)))]);
-    assert_refused(acts, "state_machine_safety", &["n2 drops entries", "from 2 on"]);
+    assert_refused(acts, "state_machine_safety", &["n2 deletes its entries from index 2 on"]);
 }
 
 #[test]
@@ -313,7 +313,7 @@ fn the_commit_rule_is_told_of_commits_in_the_step_of_the_election() {
         (N1, Shows(shows(2).voted_for(N1).log(&[1]))),
         (N1, Shows(shows(2).voted_for(N1).leads().log(&[1]).committed(1))),
     ];
-    assert_refused(acts, "commit_rule", &["n1 leads term 2", "entry 1 of term 1"]);
+    assert_refused(acts, "commit_rule", &["n1, the leader of term 2", "entry 1", "is of term 1"]);
 }
 
 #[test]
@@ -337,20 +337,20 @@ fn one_acknowledgement() -> Vec<(NodeId, Act)> {
 #[test]
 fn progress_order_is_told_of_matches_that_nobody_acknowledged() {
     let acts = then(one_acknowledgement(), [(N1, Follows(N3, 1, 2))]);
-    assert_refused(acts, "progress_order", &["n1 holds n3 to match up to 1", "term 1", "has said 0"]);
+    assert_refused(acts, "progress_order", &["n1 has match index 1 for n3", "term 1", "only up to index 0"]);
 }
 
 #[test]
 fn progress_order_is_told_of_matches_beyond_what_was_acknowledged() {
     let acts = then(one_acknowledgement(), [(N1, Follows(N2, 2, 3))]);
-    assert_refused(acts, "progress_order", &["n1 holds n2 to match up to 2", "term 1", "has said 1"]);
+    assert_refused(acts, "progress_order", &["n1 has match index 2 for n2", "term 1", "only up to index 1"]);
 }
 
 #[test]
 fn progress_order_is_told_of_matches_that_were_acknowledged_in_an_earlier_term() {
     let acts = then(one_acknowledgement(), elected(N1, 2, N3, &[1]));
     let acts = then(acts, [(N1, Follows(N2, 1, 2))]);
-    assert_refused(acts, "progress_order", &["n1 holds n2 to match up to 1", "term 2", "has said 0"]);
+    assert_refused(acts, "progress_order", &["n1 has match index 1 for n2", "term 2", "only up to index 0"]);
 }
 
 #[test]
@@ -380,17 +380,17 @@ fn applies(index: u64, given: &[LogEntry]) -> Vec<(NodeId, Act)> {
 
 #[test]
 fn applied_is_told_of_an_entry_that_is_applied_twice() {
-    assert_refused(applies(1, &[entry(1, 1), entry(1, 1)]), "applied", &["n2 has applied up to 1"]);
+    assert_refused(applies(1, &[entry(1, 1), entry(1, 1)]), "applied", &["n2 has applied up to index 1"]);
 }
 
 #[test]
 fn applied_is_told_of_an_entry_that_is_skipped() {
-    assert_refused(applies(2, &[entry(2, 1)]), "applied", &["n2 has applied up to 2"]);
+    assert_refused(applies(2, &[entry(2, 1)]), "applied", &["n2 has applied up to index 2"]);
 }
 
 #[test]
 fn applied_is_told_of_entries_that_are_applied_out_of_order() {
-    assert_refused(applies(2, &[entry(2, 1), entry(1, 1)]), "applied", &["n2 has applied up to 2"]);
+    assert_refused(applies(2, &[entry(2, 1), entry(1, 1)]), "applied", &["n2 has applied up to index 2"]);
 }
 
 #[test]
@@ -398,14 +398,14 @@ fn applied_is_told_of_an_entry_that_is_applied_again() {
     let shown =
         shows(1).voted_for(N1).log(&[1, 1]).committed(2).applied(2).given(&[entry(1, 1), entry(2, 1), entry(2, 1)]);
     let acts = then(applies(2, &log(&[1, 1])), [(N2, Shows(shown))]);
-    assert_refused(acts, "applied", &["n2 has applied up to 2"]);
+    assert_refused(acts, "applied", &["n2 has applied up to index 2"]);
 }
 
 #[test]
 fn applied_is_told_of_an_entry_that_is_counted_and_not_given() {
     let shown = shows(1).voted_for(N1).log(&[1, 1]).committed(2).applied(2).given(&log(&[1]));
     let acts = then(applies(1, &log(&[1])), [(N2, Shows(shown))]);
-    assert_refused(acts, "applied", &["n2 has applied up to 2"]);
+    assert_refused(acts, "applied", &["n2 has applied up to index 2"]);
 }
 
 #[test]
@@ -487,7 +487,7 @@ fn states(of_n1: u64, of_n2: u64) -> Vec<(NodeId, Act)> {
 
 #[test]
 fn same_state_is_told_of_what_was_applied() {
-    assert_refused(states(7, 8), "same_state", &["after entry 1 the state of n2 is not that of n1"]);
+    assert_refused(states(7, 8), "same_state", &["n2 and n1 have both applied up to entry 1"]);
     assert_eq!(play(states(7, 7)), None);
 }
 
@@ -537,7 +537,7 @@ fn election_timeout_is_told_of_campaigns_of_leaders_and_of_deadlines() {
     let led = elected(N1, 1, N2, &[]);
     assert_eq!(play_with(patient, then(led.clone(), campaign(N3))), None);
     let refusal = play_with(patient, then(then(led, [(N1, HandsOver(1, N3))]), campaign(N3))).expect("n1 leads");
-    assert!(refusal.detail.contains("after it heard from who leads"), "{}", refusal.detail);
+    assert!(refusal.detail.contains("after it heard from a leader"), "{}", refusal.detail);
 
     let refusal = play_with(waits((0, ACT_NS)), campaign(N1).to_vec()).expect("n2 has no deadline");
     assert_eq!(refusal.checker, "election_timeout", "{}", refusal.detail);
@@ -552,16 +552,20 @@ fn a_candidate_may_wait_anew_only_while_its_vote_is_not_durable() {
         play_with(manners, acts).expect("nobody has a deadline after the last act").detail
     };
     let unwritten = waits_after([N1, N2, N3].map(|node| (node, Votes(1, None))));
-    assert!(unwritten.contains("sleeps for ever"), "{unwritten}");
+    assert!(unwritten.contains("sets no timer"), "{unwritten}");
     let written = waits_after([N1, N2, N3].map(|node| (node, Votes(1, Some(node)))));
-    assert!(written.contains("n1 sleeps for 3"), "{written}");
+    assert!(written.contains("sets its timer to 3"), "{written}");
 }
 
 #[test]
 fn handovers_is_told_of_messages_and_of_what_was_acknowledged() {
     let hand_over = (N1, HandsOver(1, N2));
     let acts = elected(N1, 1, N2, &[1]);
-    assert_refused(then(acts.clone(), [hand_over.clone()]), "handovers", &["n1, whose log ends at 1, asks n2"]);
+    assert_refused(
+        then(acts.clone(), [hand_over.clone()]),
+        "handovers",
+        &["n1 sends TimeoutNow to n2", "ends at index 1"],
+    );
     // In an earlier term, it is as if nothing had been said.
     let acknowledges = |term| {
         [
@@ -584,7 +588,11 @@ fn promises_is_told_what_memory_holds() {
         (N2, Shows(shows(2).log(&[1, 2]))),
         (N2, Promises(Promise::Log { term: 2, index: 2 })),
     ];
-    assert_refused(acts, "promises", &["n2 acknowledges entry 2 in term 2", "ends at 2", "another entry 2, of term 1"]);
+    assert_refused(
+        acts,
+        "promises",
+        &["n2 acknowledges entry 2 in term 2", "ends at index 2", "a different entry 2, of term 1"],
+    );
 }
 
 #[test]
@@ -620,7 +628,7 @@ fn committed_at_last() -> Vec<(NodeId, Act)> {
 
 #[test]
 fn acknowledged_is_told_of_answers() {
-    let words = ["client 1", "command 1", "committed at 1"];
+    let words = ["client 1", "command 1", "committed at index 1"];
     assert_refused(then(one_request(), [(N1, Answers(Some(1)))]), "acknowledged", &words);
 }
 
@@ -644,7 +652,7 @@ fn acknowledged_is_told_of_an_answer_by_a_server_that_was_not_asked() {
 
 #[test]
 fn acknowledged_is_told_of_operations_that_end_and_were_never_asked_for() {
-    assert_refused([(N1, EndsOperation)], "acknowledged", &["n1 says what became of an operation"]);
+    assert_refused([(N1, EndsOperation)], "acknowledged", &["n1 reports the outcome of an operator's request"]);
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn leads_and_applies(before: &[NodeId], after: &[NodeId]) -> Option<Failure> {
 #[test]
 fn who_wins_and_applies_a_change_in_one_step_is_judged_by_the_configuration_that_it_won_by() {
     assert_eq!(leads_and_applies(&[N1], &[N1, N2]), None);
-    assert_failed(leads_and_applies(&[N1, N2, N3], &[N1]), "election_safety", &["no majority of {n1 n2 n3}"]);
+    assert_failed(leads_and_applies(&[N1, N2, N3], &[N1]), "election_safety", &["not a quorum of {n1 n2 n3}"]);
 }
 
 /// n1 leads term 1 and has committed an entry of its own. All of three vote.
@@ -104,20 +104,20 @@ fn a_change_may_be_lost_with_its_leader() {
 #[test]
 fn membership_is_told_of_configurations_that_do_not_follow() {
     let acts = then(of_three(), [(N1, Shows(leader(N1, 1, &[1, 1]).committed(1).holds(2, voters(&[N1]))))]);
-    assert_failed(play_three(acts), "membership", &["n1 appends at 2", "{n1} after {n1 n2 n3}"]);
+    assert_failed(play_three(acts), "membership", &["n1 appends", "{n1} at index 2", "previous one is {n1 n2 n3}"]);
 }
 
 #[test]
 fn membership_is_told_of_changes_that_do_not_wait() {
     let shown = leader(N1, 1, &[1, 1, 1]).committed(1).holds(2, voters(&[N1, N2])).holds(3, voters(&[N1]));
     let acts = then(without_n3(), [(N1, Shows(shown))]);
-    assert_failed(play_three(acts), "membership", &["{n1} at 3", "that at 2 is not committed"]);
+    assert_failed(play_three(acts), "membership", &["{n1} at index 3", "at index 2, is not committed"]);
 }
 
 #[test]
 fn membership_is_told_of_changes_in_a_term_without_a_commit() {
     let in_term = |term| play_three(elects(N1, term, &[N1, N2], leader(N1, term, &[term]).holds(1, voters(&[N1, N2]))));
-    assert_failed(in_term(2), "membership", &["before it has committed in term 2"]);
+    assert_failed(in_term(2), "membership", &["not yet committed an entry of its own term 2"]);
     assert_eq!(in_term(1), None, "no earlier leader can have begun another change");
 }
 
@@ -125,7 +125,7 @@ fn membership_is_told_of_changes_in_a_term_without_a_commit() {
 fn membership_is_told_of_a_configuration_that_does_not_take_effect() {
     let three = Membership::of_all(3);
     let shown = leader(N1, 1, &[1, 1]).committed(1).holds(2, voters(&[N1, N2])).goes_by(three);
-    let words = ["n1 goes by the configuration {n1 n2 n3}", "last of its log is {n1 n2}"];
+    let words = ["n1 uses the configuration {n1 n2 n3}", "latest one in its log is {n1 n2}"];
     assert_failed(play_three(then(of_three(), [(N1, Shows(shown))])), "membership", &words);
 }
 
@@ -134,7 +134,7 @@ fn membership_is_told_of_a_configuration_that_outlives_its_entry() {
     let follower = shows(1).log(&[1, 1]).holds(2, voters(&[N1, N2]));
     let truncated = shows(2).log(&[1, 2]).goes_by(voters(&[N1, N2]));
     let acts = then(without_n3(), [(N2, Shows(follower)), (N2, Shows(truncated))]);
-    assert_failed(play_three(acts), "membership", &["n2 goes by the configuration {n1 n2}", "is {n1 n2 n3}"]);
+    assert_failed(play_three(acts), "membership", &["n2 uses the configuration {n1 n2}", "is {n1 n2 n3}"]);
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn a_configuration_may_be_rolled_back() {
 fn membership_is_told_of_another_configuration_in_the_same_entry() {
     let follower = shows(1).log(&[1, 1]).holds(2, voters(&[N1, N3]));
     let acts = then(without_n3(), [(N2, Shows(follower))]);
-    assert_failed(play_three(acts), "membership", &["n2's entry 2", "{n1 n2}, and now {n1 n3}"]);
+    assert_failed(play_three(acts), "membership", &["entry 2", "{n1 n2}, but on n2", "now holds {n1 n3}"]);
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn membership_is_told_of_learners_that_win() {
 fn election_safety_is_told_of_configurations() {
     let two = with_learners(voters(&[N1, N2]), &[N3]);
     let acts = elects(N1, 2, &[N1, N3], leader(N1, 2, &[]).goes_by(two));
-    assert_failed(play_from(Some(two), acts), "election_safety", &["{n1 n3}", "no majority of {n1 n2}"]);
+    assert_failed(play_from(Some(two), acts), "election_safety", &["{n1 n3}", "not a quorum of {n1 n2}"]);
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn election_quorum_is_told_of_votes() {
     let vote = || Promises(Promise::Vote { term: 2, candidate: N1 });
     let acts = vec![(N1, Votes(2, Some(N1))), (N1, vote()), (N2, Votes(2, Some(N1)))];
     let lost = then(acts.clone(), [(N1, Shows(leader(N1, 2, &[])))]);
-    assert_failed(play(lost), "election_quorum", &["n1 leads term 2", "only {n1}"]);
+    assert_failed(play(lost), "election_quorum", &["n1 leads term 2", "only by {n1}"]);
     assert_eq!(play(then(acts, [(N2, vote()), (N1, Shows(leader(N1, 2, &[])))])), None);
 }
 
@@ -217,7 +217,7 @@ fn durability_is_told_of_joint_configurations() {
         (N1, Stores(2, &[1, 1])),
         (N1, Shows(leader(N1, 1, &[1, 1]).committed(2).holds(2, two))),
     ];
-    assert_failed(play_three(then(of_three(), acts)), "durability", &["entry 2", "1 of 1 and 1 of 3"]);
+    assert_failed(play_three(then(of_three(), acts)), "durability", &["entry 2", "1 of 1 new and 1 of 3"]);
 }
 
 /// All of three commit the entry that ends the joint configuration on the way from {n2 n3} to {n1}; n1 and n3 go by what comes
@@ -274,7 +274,7 @@ fn of_a_follower_that_was_away_nothing_need_be_known() {
 #[test]
 fn progress_order_is_told_of_configurations() {
     let acts = then(n3_comes_back(1), [(N1, Follows(N3, 0, 2))]);
-    assert_failed(play_three(acts), "progress_order", &["n3's match index back from 1 to 0"]);
+    assert_failed(play_three(acts), "progress_order", &["match index for n3 from 1 to 0"]);
 }
 
 // ---- Snapshots ----
@@ -335,26 +335,34 @@ fn a_snapshot_may_replace_a_log_that_conflicts() {
 #[test]
 fn snapshots_is_told_of_what_was_never_committed() {
     let acts = [(N2, Shows(follower(1, &[1, 1, 1, 1], 4).compacted(4)))];
-    assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2", "snapshot of 4", "only 3 are committed"]);
+    assert_failed(
+        play(then(three_commits(), acts)),
+        "snapshots",
+        &["n2", "snapshot up to index 4", "only up to index 3"],
+    );
 }
 
 #[test]
 fn snapshots_is_told_of_the_last_term() {
     let acts = [(N2, Shows(follower(2, &[1, 1], 2).compacted_in(2, 2)))];
-    assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2", "term 2, not 1"]);
+    assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2", "last included term 2", "is of term 1"]);
 }
 
 #[test]
 fn snapshots_is_told_of_the_last_term_of_a_leader_that_compacts_in_the_step_of_the_commit() {
     let acts = then(elects(N1, 1, &[N1, N2], leader(N1, 1, &[1, 1])), stores(&[1, 1]));
     let acts = then(acts, [(N1, Shows(leader(N1, 1, &[1, 1]).committed(2).applied(2).compacted_in(2, 3)))]);
-    assert_failed(play(acts), "snapshots", &["n1", "term 3, not 1"]);
+    assert_failed(play(acts), "snapshots", &["n1", "last included term 3", "is of term 1"]);
 }
 
 #[test]
 fn snapshots_is_told_of_logs_that_are_compacted_too_far() {
     let acts = [(N1, Shows(leader(N1, 1, &[1, 1, 1]).committed(3).applied(2).compacted(3)))];
-    assert_failed(play(then(three_commits(), acts)), "snapshots", &["n1", "up to 3", "applied only 2"]);
+    assert_failed(
+        play(then(three_commits(), acts)),
+        "snapshots",
+        &["n1", "up to index 3", "applied only up to index 2"],
+    );
 }
 
 #[test]
@@ -362,7 +370,11 @@ fn a_durable_snapshot_may_be_restored_later_but_no_entry_is_applied_instead() {
     let installed = || shows(1).voted_for(N1).log(&[1, 1, 1]).committed(3).compacted(3);
     let waits = || then(three_commits(), [(N2, Snapshots(3, &[1, 1, 1])), (N2, Shows(installed()))]);
     assert_eq!(play(then(waits(), [(N2, Shows(follower(1, &[1, 1, 1], 3).compacted(3)))])), None);
-    assert_failed(play(then(waits(), [(N2, Shows(installed().applied(1)))])), "snapshots", &["applied only 1"]);
+    assert_failed(
+        play(then(waits(), [(N2, Shows(installed().applied(1)))])),
+        "snapshots",
+        &["applied only up to index 1"],
+    );
 }
 
 #[test]
@@ -375,26 +387,34 @@ fn a_step_may_apply_an_entry_and_then_install_a_snapshot() {
 #[test]
 fn snapshots_is_told_of_entries_that_a_snapshot_takes() {
     let acts = [(N2, Shows(shows(1).log(&[1, 1, 1]))), (N2, Shows(follower(1, &[1, 1], 2).compacted(2)))];
-    assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2 drops its entries up to 3"]);
+    assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2 discards its log up to index 3"]);
 }
 
 #[test]
 fn snapshots_is_told_of_snapshots_that_fall() {
     let acts =
         [(N2, Shows(follower(1, &[1, 1, 1], 3).compacted(3))), (N2, Shows(follower(1, &[1, 1, 1], 3).compacted(1)))];
-    assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2 goes back", "of 3 to one of 1"]);
+    assert_failed(
+        play(then(three_commits(), acts)),
+        "snapshots",
+        &["n2 replaces", "index 3 with an older one, up to index 1"],
+    );
 }
 
 #[test]
 fn snapshots_is_told_of_disks() {
     let fallen = [(N3, Snapshots(2, &[1, 1, 1])), (N3, Snapshots(1, &[1, 1, 1]))];
-    assert_failed(play(then(three_commits(), fallen)), "snapshots", &["n3's disk", "from 2 to 1"]);
+    assert_failed(
+        play(then(three_commits(), fallen)),
+        "snapshots",
+        &["n3", "disk, up to index 2", "older one, up to index 1"],
+    );
     let acknowledged = [
         (N2, Shows(shows(1).log(&[1, 1, 1]))),
         (N2, Promises(Promise::Log { term: 1, index: 3 })),
         (N2, Snapshots(2, &[1, 1])),
     ];
-    assert_failed(play(then(three_commits(), acknowledged)), "snapshots", &["n2's disk", "acknowledged 3"]);
+    assert_failed(play(then(three_commits(), acknowledged)), "snapshots", &["n2 has acknowledged up to index 3"]);
 }
 
 #[test]
@@ -407,7 +427,7 @@ fn snapshots_is_told_of_disks_that_lost_what_was_acknowledged() {
     // In a later term it has had a chance to find out.
     let acts = then(vec![(N2, Votes(2, None)), (N2, Stores(1, &[1, 1, 1]))], acknowledges(2));
     let again = then(then(loses, acts), [compacts()]);
-    assert_failed(play(again), "snapshots", &["n2's disk", "acknowledged 3"]);
+    assert_failed(play(again), "snapshots", &["n2 has acknowledged up to index 3"]);
 }
 
 #[test]
@@ -425,13 +445,13 @@ fn log_matching_is_told_of_what_is_kept_behind_a_snapshot_that_does_not_match() 
         (N2, Shows(shows(2).log(&[1, 2, 2, 2]))),
         (N2, Shows(follower(4, &[1, 1, 1, 2], 3).compacted(3))),
     ];
-    assert_failed(play(then(three_commits(), acts)), "log_matching", &["n2", "term 2 at 4"]);
+    assert_failed(play(then(three_commits(), acts)), "log_matching", &["n2", "term 2 at index 4"]);
 }
 
 #[test]
 fn applied_is_told_of_what_a_snapshot_brings() {
     let acts = [(N2, Shows(shows(1).log(&[1, 1]).committed(2).applied(2).given(&[entry(2, 1)]).compacted(2)))];
-    assert_failed(play(then(three_commits(), acts)), "applied", &["n2 has applied up to 2"]);
+    assert_failed(play(then(three_commits(), acts)), "applied", &["n2 has applied up to index 2"]);
 }
 
 #[test]
@@ -456,7 +476,7 @@ fn membership_is_told_of_what_a_snapshot_brings() {
     );
     let snapshot = |membership| [(N3, Shows(follower(1, &[1, 1], 2).compacted(2).goes_by(membership)))];
     assert_eq!(play_three(then(acts.clone(), snapshot(two))), None);
-    let words = ["n3 goes by the configuration {n1 n2 n3}", "is {n1 n2}"];
+    let words = ["n3 uses the configuration {n1 n2 n3}", "is {n1 n2}"];
     assert_failed(play_three(then(acts, snapshot(Membership::of_all(3)))), "membership", &words);
 }
 

@@ -8,7 +8,7 @@ use sim::trace::{Length, Slice, timeline};
 use super::Server;
 use super::bug::Bug;
 
-const OPEN: &str = "What was asked for, and what became of it:";
+const OPEN: &str = "Requests and their outcomes:";
 const STOPPED: &str = "The last message of each kind that does not repeat:";
 const CYCLE: &str = "These messages repeat until the end:";
 

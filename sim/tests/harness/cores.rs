@@ -214,7 +214,7 @@ fn nobody_is_deaf_by_whose_configuration_the_core_is_no_quorum() {
 fn a_core_that_stands_still_is_reported_without_excuse_where_it_could_have_elected_someone() {
     for seed in 0..10 {
         let (_, words) = core_of(learners_hold_what_their_leader_lost(), &[Outside::Down], seed);
-        assert!(words.contains("no node of the healthy quorum leads; nothing excuses it"), "{words}");
+        assert!(words.contains("no node of the healthy quorum leads; the faults do not explain it"), "{words}");
     }
 }
 

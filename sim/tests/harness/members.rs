@@ -204,7 +204,7 @@ fn a_learner_must_serve_or_redirect_one_of_five_attempts() {
 
 #[test]
 fn a_learner_must_apply_what_is_committed() {
-    assert_begins(&verdict(Habit::DoesNotApply), "members_serve: n2 has applied up to 0");
+    assert_begins(&verdict(Habit::DoesNotApply), "members_serve: n2 has applied only up to index 0");
 }
 
 #[test]

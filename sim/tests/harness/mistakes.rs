@@ -129,14 +129,14 @@ fn refusal<S: Subject + 'static>(scenario: fn() -> Scenario<S>, seeds: u64) -> S
 #[test]
 fn an_invariant_that_is_never_asked_is_an_error() {
     let text = refusal::<Clumsy>(|| Scenario::new("notes", "", &[], |_| plan(NOTHING, 3)), 5);
-    assert!(text.contains("clumsy has an invariant that is never asked: set HAS_INVARIANT"), "{text}");
+    assert!(text.contains("clumsy has an invariant that is never checked: set HAS_INVARIANT"), "{text}");
 }
 
 #[test]
 fn a_search_refuses_an_invariant_that_is_never_asked() {
     let plan = sim::engine::search_plan(2, NOTHING, false);
     let text = sim::explore::<Clumsy>(&plan, &sim::engine::Bounds::to_depth(2)).expect_err("a refusal").to_string();
-    assert!(text.contains("clumsy has an invariant that is never asked: set HAS_INVARIANT"), "{text}");
+    assert!(text.contains("clumsy has an invariant that is never checked: set HAS_INVARIANT"), "{text}");
 }
 
 #[test]
@@ -204,5 +204,5 @@ fn a_tape_of_which_nothing_happens_is_an_error() {
     let elsewhere = tape.write::<Clumsy>().replace("c1 #", "c9 #").replace("c2 #", "c8 #");
     tape = Tape::read::<Clumsy>(&elsewhere).expect("a tape");
     let error = sim::run_tape::<Clumsy>(&tape).expect_err("there are two clients").to_string();
-    assert!(error.contains("nothing that the tape decides happens"), "{error}");
+    assert!(error.contains("none of the tape's decisions occurs"), "{error}");
 }

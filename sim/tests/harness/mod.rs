@@ -129,7 +129,7 @@ fn a_node_that_names_another_which_the_cluster_does_not_have_is_a_crash() {
     for habit in [Habit::WritesToStrangers, Habit::NamesStrangers] {
         let failure = failure(habit);
         assert_eq!((failure.kind, failure.checker.as_str()), (FailureKind::Crash, "crash"));
-        assert!(failure.detail.contains("names n9, of a cluster of "), "{}", failure.detail);
+        assert!(failure.detail.contains("names n9, but the cluster has only "), "{}", failure.detail);
     }
 }
 

@@ -104,7 +104,7 @@ fn a_failure_of_durability_before_the_first_crash_is_shrunk() {
 #[test]
 fn a_mistake_of_the_adapter_is_named_beside_the_failure_that_it_causes() {
     let text = failure(Mistake::HidesChanges);
-    assert!(text.contains("Observation::log_changed_from did not say so"), "{text}");
+    assert!(text.contains("Observation::log_changed_from did not report it"), "{text}");
     let text = failure(Mistake::RepeatsDigests);
     assert!(text.contains("Subject::draw_command returns 1 for two requests"), "{text}");
 }

@@ -90,7 +90,7 @@ fn mistakes_with_storage_are_found() {
 #[test]
 fn mistakes_with_replies_are_found() {
     assert_found(Mistake::CallsUnknownNoEffect, "acknowledged");
-    assert_found(Mistake::DropsChanges, "has not said what became of an operation");
+    assert_found(Mistake::DropsChanges, "has not reported the outcome of an operator's request");
     assert_found(Mistake::ReportsChangesEarly, "changes_end");
     assert_found(Mistake::ClaimsSessions, "linearizability");
 }

@@ -161,7 +161,7 @@ impl Doubts {
         let reason = match self.recorded.map(Variations::needed) {
             _ if !tape.expects_failure() => return None,
             _ if self.has_similar_failure(tape) => {
-                "other variations fail the same check in other words, which may be the same bug".to_owned()
+                "other variations fail the same checker with another signature, which may be the same bug".to_owned()
             }
             Some(Some(needed)) if self.results.counts.tried >= needed => return None,
             Some(Some(needed)) => format!("it takes {needed} clean variations"),
@@ -194,7 +194,7 @@ impl Doubts {
     fn unused_decisions(&self, tape: &AnyTape) -> Option<String> {
         let first = one_line(&self.unused.first()?.in_words(tape.subject().message_kinds));
         Some(format!(
-            "the tape no longer fits {}: its run does not come to {} of its {} decisions, such as \"{first}\", so it may \
+            "the tape no longer fits {}: its run does not reach {} of its {} decisions, such as \"{first}\", so it may \
              test less than it did. If a fix has changed the run, remove these decisions. Otherwise make a new tape",
             tape.subject().name,
             self.unused.len(),

@@ -90,7 +90,9 @@ mod tests {
     fn a_quorum_is_excused_where_it_is_no_quorum_or_has_lost_what_is_committed_or_would_elect_nobody() {
         let damage_budget = DamageBudget::default();
         let (three, quorum) = (Membership::of_all(3), NodeSet(0b011));
-        assert!(damage_budget.verdict(quorum, &[three], quorum, true).text().starts_with("nothing excuses it"));
+        assert!(
+            damage_budget.verdict(quorum, &[three], quorum, true).text().starts_with("the faults do not explain it")
+        );
         assert!(
             damage_budget.verdict(NodeSet(0b001), &[three], quorum, true).text().starts_with("the faults explain it")
         );

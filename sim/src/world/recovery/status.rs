@@ -101,7 +101,7 @@ impl<O: Observer> Simulator<O> {
         };
         format!(
             "This is only a warning, since facts do not name the voters. If all servers are voters that clients can \
-             use, {how}, and such a run fails. With `false`, this is not checked"
+             use, {how} to make such a run fail. With `false`, this is not checked"
         )
     }
 }

@@ -20,8 +20,8 @@ use crate::world::{Observer, Simulator};
 /// the operation.
 pub const CHANGES_END: About = About {
     name: "changes_end",
-    property: "an accepted change of members reaches its goal after the faults, or is reported as given up; one \
-               that is reported as done is committed",
+    property: "after the faults, an accepted membership change completes or is reported as given up; a change that is \
+               reported as done is committed",
 };
 
 /// The changes of members that operators have asked for. Empty unless the subject has the checker.

@@ -9,8 +9,8 @@ use crate::world::{Observer, Simulator};
 
 pub(crate) const LEFTOVERS: About = About {
     name: "leftovers",
-    property: "in an idle Raft cluster that has recovered, nothing is left of the work in progress that the \
-               subject names",
+    property: "once a Raft cluster has recovered and is idle, the queues and tables that are declared as \
+               `empty_when_idle` are empty",
 };
 
 /// The sizes that were not 0 at any look so far.

@@ -15,7 +15,8 @@ use crate::world::{Observer, Simulator};
 /// same on all nodes. A Raft that draws its election timeout from it then starts with equal timers.
 pub const SPLIT_VOTES: About = About {
     name: "split_votes",
-    property: "after the faults, few terms in a row pass without a leader, even if all timers start equal",
+    property: "after the faults, split votes do not go on: only a few terms in a row pass without a leader, even if \
+               all election timers start together",
 };
 
 /// One of 40,000 runs of `raft-core` has more than 8. Even if every second election fails, a correct Raft exceeds this

@@ -21,8 +21,8 @@ use crate::world::{FOR_GOOD, Observer, Simulator};
 /// `docs/raft.md` has the rules for that time. Unless this checker is named, its findings are only advice.
 pub const CALM: About = About {
     name: "calm",
-    property: "a calm cluster keeps its leader, loses no request, answers within a few round trips, lets a follower \
-               catch up, and leaves removed servers alone",
+    property: "while a quorum is healthy, even if other servers are not, the leader stays, requests succeed within a \
+               few round trips, a slow follower catches up, and traffic with removed servers stops",
 };
 
 /// So many of a million recovery phases have a calm time.

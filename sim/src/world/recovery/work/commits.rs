@@ -68,7 +68,7 @@ impl<O: Observer> Simulator<O> {
     pub(in crate::world::recovery) fn livelock_in_words(&self) -> String {
         match self.growth.work.commits.cut_short_ns == Some(self.cluster.now_ns) {
             true => format!(
-                "\na livelock ended the time to recover early: the nodes were busy for {TIMEOUTS_WITHOUT_COMMIT} \
+                "\nthe recovery was cut short as a livelock: the nodes were busy for {TIMEOUTS_WITHOUT_COMMIT} \
                  election timeouts, and committed nothing"
             ),
             false => String::new(),
