@@ -26,8 +26,10 @@ pub(crate) const TAPE: &str = "RAFT_SIM_TAPE";
 pub(super) const WATCHDOG: &str = "RAFT_SIM_WATCHDOG";
 /// With the value 1, a test or `fuzz` shrinks the run of `RAFT_SIM_SEED` too.
 pub(crate) const SHRINK: &str = "RAFT_SIM_SHRINK";
-const KNOWN: [&str; 7] =
-    ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_ARTIFACTS", SHRINK, TAPE, WATCHDOG, logs::VARIABLE];
+/// With the value 0, tests neither store their failures nor try the stored ones.
+pub(crate) const REMEMBER: &str = "RAFT_SIM_REMEMBER";
+const KNOWN: [&str; 8] =
+    ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_ARTIFACTS", SHRINK, REMEMBER, TAPE, WATCHDOG, logs::VARIABLE];
 
 impl Environment {
     /// Reads the variables of this process.
@@ -54,8 +56,10 @@ impl Environment {
                 "RAFT_SIM_SEEDS" => found.seeds = Some(number()?),
                 "RAFT_SIM_ARTIFACTS" if value.is_empty() => return Err(format!("{name}: it names no folder")),
                 "RAFT_SIM_ARTIFACTS" => found.artifacts = Some(PathBuf::from(value)),
-                SHRINK if value != "0" && value != "1" => return Err(format!("{name}: '{value}' is neither 0 nor 1")),
-                SHRINK | TAPE => {}
+                SHRINK | REMEMBER if value != "0" && value != "1" => {
+                    return Err(format!("{name}: '{value}' is neither 0 nor 1"));
+                }
+                SHRINK | REMEMBER | TAPE => {}
                 logs::VARIABLE => _ = logs::parse_levels(&value).map_err(|problem| format!("{name}: {problem}"))?,
                 WATCHDOG => _ = parse_seconds(&value).map_err(|problem| format!("{name}: {problem}"))?,
                 _ => return Err(format!("{name}: unknown variable; known are {}", KNOWN.join(", "))),
@@ -113,9 +117,14 @@ pub(crate) fn file_name(name: &str) -> String {
         return name.to_owned();
     }
     // The digits tell apart names that differ in the replaced characters only.
-    let digits = name.bytes().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte)));
+    let digits = short_hash(name);
     let safe: String = name.chars().take(LONGEST).map(|c| if is_safe(c) { c } else { '_' }).collect();
     format!("{safe}-{digits:08x}")
+}
+
+/// For the names of files, so it must not change.
+pub(crate) fn short_hash(text: &str) -> u32 {
+    text.bytes().fold(0, |hash, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte)))
 }
 
 /// Reads a seed, either decimal or hexadecimal after `0x`.

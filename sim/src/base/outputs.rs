@@ -194,8 +194,9 @@ pub(crate) fn has_entries(folder: &Path) -> bool {
 pub(crate) fn replace(path: &Path, content: &str) -> io::Result<()> {
     // A link stays, and its file is replaced.
     let path = &path.canonicalize().ok().filter(|real| real.is_file()).unwrap_or_else(|| path.to_owned());
-    // The user may have a file such as `tape.tmp`.
-    let temporary = path.with_file_name(format!(".{}.raft-sim.tmp", path.file_name().unwrap_or_default().display()));
+    // The user may have a file such as `tape.tmp`, and another process may write the same file.
+    let (name, process) = (path.file_name().unwrap_or_default().display(), std::process::id());
+    let temporary = path.with_file_name(format!(".{name}.{process}.raft-sim.tmp"));
     let write = || {
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         let mut file = File::create(&temporary)?;

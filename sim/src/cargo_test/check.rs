@@ -5,7 +5,8 @@ use std::io::{self, Write};
 use std::ops::Range;
 
 use super::distinct::{Distinct, Results, Seeds};
-use super::failure::failure_text;
+use super::failure::{self, headline, hint_on_order};
+use super::remembered::{Again, Remembered};
 use super::replay;
 use crate::base::{Environment, IS_HERMETIC, SCREEN_WIDTH, wrapped, wrapped_within};
 use crate::cargo_test;
@@ -13,6 +14,7 @@ use crate::report::active_checkers::{ActiveCheckers, Sample};
 use crate::report::conclusion::Verdict;
 use crate::report::ledger::{Ledger, open_verdicts, run_warnings};
 use crate::report::stages::stages_in_words;
+use crate::run::any_world::work_of_thread;
 use crate::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
 use crate::schedule::{Engine, Pct, PlanError};
 use crate::subject::Subject;
@@ -29,6 +31,11 @@ use crate::subject::Subject;
 ///
 /// After a failure, further seeds get as many events as finding and shrinking it take. The test lists the distinct
 /// failures, and shrinks the gravest.
+///
+/// The test remembers that failure: it stores a tape in the folder `raft-sim-failures` of your crate, for you to
+/// commit. Later runs play the stored tapes before the seeds, and try variations of them afterwards. A tape with
+/// settings or faults that the test no longer has gets a warning, and is not played.
+/// [`do_not_remember`](crate::do_not_remember) opts out.
 ///
 /// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
 /// A test that passes prints which checkers were active, and what the subject would have to show for the others. It
@@ -72,6 +79,11 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if !is_replay {
         check_faults(scenario)?;
     }
+    let remembered = Remembered::read(scenario, &environment);
+    if let Some(again) = remembered.play() {
+        return Err(text_of(&again, seeds, &environment));
+    }
+    let work_before = work_of_thread();
     let Results { report, known, sample, .. } =
         passing(scenario, &mut seeds.clone(), Some(Sample::default()), &environment)?;
     let mut checkers =
@@ -88,6 +100,9 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         let mut seeds = first_half(seeds).filter(|seed| allows_any_order(&by_priority, *seed));
         passing(&by_priority, &mut seeds, None, &environment)?;
     }
+    if let Some(again) = remembered.vary(work_of_thread() - work_before) {
+        return Err(again.text(&environment));
+    }
     let unsupported = unsupported_faults(scenario, &report);
     if let Some(why) = checkers.without_progress.take() {
         println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
@@ -98,6 +113,16 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     };
     println!("{name}: {}{}{untried}{unsupported}{UNCONTROLLED}", checkers.summary(true), stages_of(&report));
     Ok(report)
+}
+
+/// The text for a remembered failure. While its seed fails too, that is the text of the seed, as it was the first time.
+fn text_of(again: &Again<'_>, seeds: Range<u64>, environment: &Environment) -> String {
+    let (scenario, first) = (&again.stored.scenario, again.stored.seed);
+    let is_run =
+        |seed: &u64| *seed != first && (scenario.engine() == Engine::Time || allows_any_order(scenario, *seed));
+    let mut seeds = [first].into_iter().chain(seeds.filter(is_run));
+    let of_seed = again.has_failing_seed().then(|| passing(scenario, &mut seeds, None, environment).err());
+    of_seed.flatten().unwrap_or_else(|| again.text(environment))
 }
 
 /// Further lines with the stages of the recovery phase.
@@ -117,11 +142,11 @@ fn passing(
     let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
     let seeds = Seeds::run_to_first_failure(scenario, known, seeds, sample);
     let seeds = RefCell::new(seeds.map_err(|problem| format!("{}: {problem}", scenario.name))?);
-    let text = loop {
+    let found = loop {
         let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };
         let is_gravest = || seeds.borrow_mut().run_due().is_some_and(|gravest| gravest.seed == seed);
-        if let Some(text) = failure_text(scenario, seed, &failure, environment, &is_gravest) {
-            break Some(text);
+        if let Some(found) = failure::of_seed(scenario, seed, &failure, environment, &is_gravest) {
+            break Some((seed, found));
         }
     };
     let results = seeds.into_inner().results;
@@ -134,9 +159,10 @@ fn passing(
         );
         known.iter().filter_map(|stored| failure.renamed_from(stored)).for_each(|warning| warn(scenario, &warning));
     }
-    let Some(text) = text else { return Ok(results) };
+    let Some((seed, found)) = found else { return Ok(results) };
     run_warnings(&results.report.totals).for_each(|warning| warn(scenario, &warning));
-    Err(format!("{text}\n\n{}", results.text()))
+    let hints = results.hint(scenario.subject()) + hint_on_order(scenario);
+    Err(found.text(scenario.subject(), &headline(scenario, seed), &hints, &format!("\n\n{}", results.text())))
 }
 
 /// Replays `seed` in each order of events that a campaign has.
@@ -167,8 +193,7 @@ fn by_priority(scenario: &AnyScenario) -> Option<AnyScenario> {
 }
 
 fn allows_any_order(scenario: &AnyScenario, seed: u64) -> bool {
-    let plan = scenario.plan(seed);
-    !plan.network.keeps_order && !plan.settings.trusts_clocks()
+    scenario.plan(seed).allows_any_order()
 }
 
 /// The last lines that a passing test prints.

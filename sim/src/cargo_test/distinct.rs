@@ -5,12 +5,19 @@
 
 use std::fmt::Write;
 
-use crate::base::sort_by_key;
+use crate::base::{sort_by_key, wrapped};
 use crate::findings::{Class, Failed};
 use crate::report::active_checkers::Sample;
+use crate::report::connection::likely_mistake;
 use crate::run::any_world::work_of_thread;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::PlanError;
+use crate::subject::SubjectInfo;
+
+/// The list of failures has at most so many rows.
+const MOST_ROWS: usize = 4;
+/// Fewer runs do not show that nearly all fail.
+const FEW_RUNS: u64 = 5;
 
 /// The runs that have failed with one signature, and the first of them.
 #[derive(Clone)]
@@ -101,13 +108,44 @@ impl Results {
         all.find(|one| one.failure.signature == failure.signature).map(|one| one.runs += 1).is_some()
     }
 
-    /// The list with which a failing test ends.
+    /// A paragraph on the mistake in the connection to the simulator that would explain nearly all runs, or nothing.
+    pub(super) fn hint(&self, subject: &SubjectInfo) -> String {
+        let runs_with = |mistake| -> u64 {
+            let explained = self.failures.iter().filter(|one| likely_mistake(subject, &one.failure) == Some(mistake));
+            explained.map(|one| one.runs).sum()
+        };
+        let mistakes = self.failures.iter().filter_map(|one| likely_mistake(subject, &one.failure));
+        let (all, failed) = (self.report.runs, self.failures.iter().map(|one| one.runs).sum::<u64>());
+        let is_nearly_all = all >= FEW_RUNS && 5 * failed >= 4 * all;
+        match mistakes
+            .max_by_key(|mistake| runs_with(*mistake))
+            .filter(|it| is_nearly_all && 2 * runs_with(it) > failed)
+        {
+            Some(mistake) => {
+                let text =
+                    format!("Hint: {failed} of {all} runs fail, so check the connection to the simulator. {mistake}");
+                wrapped(&text, 0) + "\n\n"
+            }
+            None => String::new(),
+        }
+    }
+
+    /// The list with which a failing test ends. It has one row for each signature, or for each `panic!`.
     pub(super) fn text(&self) -> String {
+        let mut rows: Vec<(&Distinct, u64, String)> = Vec::new();
+        for one in &self.failures {
+            match rows.iter_mut().find(|(first, ..)| first.failure.is_same_panic(&one.failure)) {
+                Some((_, runs, pattern)) => (*runs, *pattern) = (*runs + one.runs, one.failure.pattern_with(pattern)),
+                None => rows.push((one, one.runs, one.failure.signature.clone())),
+            }
+        }
         let (failed, runs) = (self.failures.iter().map(|one| one.runs).sum::<u64>(), self.report.runs);
         let mut text = format!("{failed} of the first {runs} runs have failed. Their signatures, the gravest first:\n");
-        for Distinct { seed, failure, runs } in &self.failures {
-            let _ = writeln!(text, "{runs:>5} like {:<6} {}", format!("{seed:#x}"), failure.signature);
+        for (first, runs, signature) in rows.iter().take(MOST_ROWS) {
+            let _ = writeln!(text, "{runs:>5} like {:<6} {signature}", format!("{:#x}", first.seed));
         }
-        text + "To accept one, name it in `Scenario::with_known_failures`."
+        let more = rows.len().saturating_sub(MOST_ROWS);
+        let more = if more == 0 { String::new() } else { format!("And {more} more. ") };
+        text + &more + "To accept one, name it in `Scenario::with_known_failures`."
     }
 }

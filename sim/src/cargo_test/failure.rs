@@ -1,46 +1,39 @@
-//! What a test does with a failing seed: it saves the run, shrinks it, and describes it.
+//! What a test does with a failing seed: it saves the run, shrinks it, remembers it, and describes it.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::base::{Environment, FailureKind, wrapped};
+use super::remembered;
+use super::screen::Screen;
+use crate::base::outputs::Place;
+use crate::base::{Environment, FailureKind};
 use crate::cargo_test;
 use crate::findings::Failed;
 use crate::report::nearby::{Search, counts_in_words};
 use crate::run::{AnyScenario, AnyWorld, Judged};
 use crate::schedule::Engine;
-use crate::shrink::AnyShrunk;
 use crate::shrink::claim::{Claim, keep_shorter};
 use crate::shrink::folder::{
-    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,
-    write_tape,
+    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_original_text,
+    write_run, write_tape,
 };
-use crate::shrink::{Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
+use crate::subject::SubjectInfo;
 use crate::tape::AnyTape;
 use crate::trace::lines_only_in;
 
-/// Makes the run of a failing seed short. That takes a while, so it first prints the failure and the `next` steps.
-/// `None` if the run cannot be shrunk, because two runs of its seed differ.
-fn shrunk(
-    scenario: &AnyScenario,
-    seed: u64,
-    failure: &Failed,
-    next: &str,
-    is_gravest: &dyn Fn() -> bool,
-) -> Option<AnyShrunk> {
-    if failure.kind == FailureKind::Divergence {
-        return None;
-    }
+/// Shrinking takes a while, so this prints the whole finding first, and the line on the `saved` tape.
+fn announce(scenario: &AnyScenario, seed: u64, failure: &Failed, saved: &str) {
     // Unlike `eprintln`, this is shown while the test still runs.
     let _ = writeln!(
         io::stderr(),
-        "\n{} fails with seed {seed:#x} ({}).\n\n{}\n\nLooking for a short run that fails in the same way.\n{next}",
+        "\n{} fails with seed {seed:#x} ({}).\n\n{}\n\nLooking for a short run that fails in the same way.\n\
+         replay: {}\n{saved}",
         scenario.subject().name,
         failure.checker_in_words(),
         failure.paragraph(),
+        replay_command(seed),
     );
-    let how = Effort { may_go_on: is_gravest, ..Effort::of(small_budget(scenario.subject())) };
-    shrink_any_seed(scenario, seed, &how).ok()?
 }
 
 pub(crate) fn replay_command(seed: u64) -> String {
@@ -59,100 +52,147 @@ pub(super) fn folder_of(
     (place.path, cargo_test::warning_line(place.warning))
 }
 
-/// Writes the run of `seed` into `folder` as a tape. Returns a line that says where it is.
-pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failed, folder: &Path) -> String {
-    match write_tape(folder, ORIGINAL_TAPE, scenario.failing_tape(seed, &failure.signature).to_json()) {
+/// Writes the tape of a whole run into `folder`. Returns a line that says where it is.
+pub(super) fn save_original(tape: &AnyTape, folder: &Path) -> String {
+    match write_tape(folder, ORIGINAL_TAPE, tape.to_json()) {
         Ok(file) => format!("tape:   {}", cargo_test::shown(&file)),
         Err(problem) => format!("warning: this run has no tape: {problem}"),
     }
 }
 
-/// The first paragraphs of a failing test.
-pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failed) -> String {
+/// The first line of a failing test.
+pub(super) fn headline(scenario: &AnyScenario, seed: u64) -> String {
     let order = if scenario.engine() == Engine::Time { "" } else { " under PCT" };
-    let (name, subject, failure) = (scenario.name, scenario.subject().name, failure.paragraph());
-    let mut text = format!("\nscenario {name} of {subject} fails with seed {seed:#x}{order}\n\n{failure}\n\n");
-    if scenario.engine() != Engine::Time {
-        text += "PCT reorders events, so a timer can fire at any time. If your protocol relies on clocks,\n\
-                 as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
-    }
-    text
+    format!("scenario {} of {} fails with seed {seed:#x}{order}", scenario.name, scenario.subject().name)
 }
 
-/// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
-/// `is_gravest` is called between the tries of the shrinker. Once it is false, the result is `None`.
-pub(super) fn failure_text(
+/// A paragraph on the order of events, if it is not that of time.
+pub(super) fn hint_on_order(scenario: &AnyScenario) -> &'static str {
+    match scenario.engine() {
+        Engine::Time => "",
+        Engine::Pct(_) => {
+            "PCT reorders events, so a timer can fire at any time. If your protocol relies on clocks,\n\
+             as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n"
+        }
+    }
+}
+
+/// What a test knows of a failure once it has shrunk the run and written its files.
+pub(crate) struct Found {
+    failure: Failed,
+    /// The failure of the shrunk run, and how far it was shrunk.
+    shrunk: Option<(Failed, String)>,
+    hints: String,
+    /// The shrunk run, or else the whole one.
+    world: Option<AnyWorld>,
+    log_lines: String,
+    /// The commands and files.
+    foot: String,
+}
+
+impl Found {
+    /// The text of the failing test. `hints` come before those of the run, and the text ends with `end`.
+    pub(crate) fn text(&self, subject: &SubjectInfo, head: &str, hints: &str, end: &str) -> String {
+        let shrunk = self.shrunk.as_ref().map(|(failure, summary)| (failure, summary.as_str()));
+        let (hints, foot) = (&[hints, &self.hints].concat(), &[&self.foot, end].concat());
+        let (world, more) = (self.world.as_ref(), &self.log_lines);
+        Screen { shrunk, hints, world, more, foot, ..Screen::new(subject, head, &self.failure) }.text()
+    }
+}
+
+/// Shrinks the run of a failing seed, writes its files, and remembers it. `is_gravest` is called between the tries of
+/// the shrinker. Once it is false, the result is `None`.
+pub(super) fn of_seed(
     scenario: &AnyScenario,
     seed: u64,
     failure: &Failed,
     environment: &Environment,
     is_gravest: &dyn Fn() -> bool,
-) -> Option<String> {
-    let (mut text, replay) = (headline(scenario, seed, failure), replay_command(seed));
-    let (folder, mut warning) = folder_of(scenario, seed, failure, environment);
-    let mut more = format!("\n{}", save_original(scenario, seed, failure, &folder));
-    let shrunk = shrunk(scenario, seed, failure, &format!("replay: {replay}{more}"), is_gravest);
+) -> Option<Found> {
+    let (folder, mut warnings) = folder_of(scenario, seed, failure, environment);
+    let original = scenario.failing_tape(seed, &failure.signature);
+    let saved = save_original(&original, &folder);
+    let mut shrunk = None;
+    // Such a run cannot be shrunk, because two runs of its seed differ.
+    if failure.kind != FailureKind::Divergence {
+        announce(scenario, seed, failure, &saved);
+        let how = Effort { may_go_on: is_gravest, ..Effort::of(small_budget(scenario.subject())) };
+        shrunk = shrink_any_seed(scenario, seed, &how).ok().flatten();
+    }
     if !is_gravest() {
         return None;
     }
-    if let Some(mut shrunk) = shrunk {
-        // A test whose budget was enough prints the same text, whatever earlier runs have left.
-        if shrunk.is_cut {
-            warning += &cargo_test::warning_line(keep_shorter(&folder, &mut shrunk));
-        }
-        let whole = (scenario.record(seed).ok(), scenario.label(), seed);
-        let (run, files) = shrunk_text(&shrunk, whole, &folder);
-        (text, more) = (text + &run, files);
-    } else if let Ok((world, _)) = scenario.record(seed) {
-        text += &timeline_of(&world, failure);
+    // A test whose budget was enough prints the same text, whatever earlier runs have left.
+    if let Some(shrunk) = shrunk.as_mut().filter(|shrunk| shrunk.is_cut) {
+        warnings += &cargo_test::warning_line(keep_shorter(&folder, shrunk));
     }
-    Some(text + &format!("\n{warning}replay: {replay}{more}"))
+    let whole = scenario.record(seed).ok();
+    Some(Saved { scenario, seed, original, folder, saved, warnings }.finish(failure, whole, shrunk))
 }
 
-/// The same for the `whole` run of a seed that only `tape` repeats. `None` if the tape does not fail as it expects.
-pub(crate) fn tape_text(tape: AnyTape, whole: (AnyWorld, Judged), environment: &Environment) -> Option<String> {
-    let (seed, label) = (whole.1.seed, tape.scenario.clone());
-    tape.run_once().ok()?.failure.filter(|failure| failure.signature == tape.expects)?;
-    let place = Claim::of_tape(&tape).folder(&cargo_test::run_folder(environment, tape.subject().name, &label, seed));
-    let saved = write_tape(&place.path, ORIGINAL_TAPE, tape.to_json());
-    let warnings = cargo_test::warning_line(place.warning) + &cargo_test::warning_line(saved.err());
+/// The same for the `whole` run of a seed that only `tape` repeats.
+pub(crate) fn of_tape(
+    scenario: &AnyScenario,
+    tape: AnyTape,
+    whole: (AnyWorld, Judged),
+    failure: &Failed,
+    environment: &Environment,
+) -> Found {
+    let seed = whole.1.seed;
+    let usual = cargo_test::run_folder(environment, tape.subject().name, &tape.scenario, seed);
+    let Place { path: folder, warning } = Claim::of_tape(&tape).folder(&usual);
+    let (saved, warnings) = (save_original(&tape, &folder), cargo_test::warning_line(warning));
+    announce(scenario, seed, failure, &saved);
     let how = Effort::of(small_budget(tape.subject()));
-    let shrunk = shrink_tape_to(tape, Sizes::default(), &how).ok()??;
-    let (run, files) = shrunk_text(&shrunk, (Some(whole), label, seed), &place.path);
-    Some(format!("{run}\n{warnings}replay: {}{files}", replay_command(seed)))
+    let shrunk = shrink_tape_to(tape.clone(), Sizes::default(), &how).ok().flatten();
+    Saved { scenario, seed, original: tape, folder, saved, warnings }.finish(failure, Some(whole), shrunk)
 }
 
-/// Writes the files of a run that was shrunk. Returns its description, and the lines that name the files.
-fn shrunk_text(
-    shrunk: &AnyShrunk,
-    (whole, label, seed): (Option<(AnyWorld, Judged)>, String, u64),
-    folder: &Path,
-) -> (String, String) {
-    let (mut text, replay) = (String::new(), replay_command(seed));
-    if let Ok((world, _)) = shrunk.tape.record() {
-        let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
-        let mut summary = wrapped(&summary_of(shrunk), 2);
-        if shrunk.is_cut {
-            summary += "\n  Shrinking has used up its budget.";
-        }
-        text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
-        text += &warnings_of(&shrunk.tape, &shrunk.failure);
-        text += &timeline_of(&world, &shrunk.failure);
-        if let Some((whole, _)) = &whole {
-            text += &lines_only_in(whole.records(), world.records());
-        }
+/// A failing run whose tape is in its folder.
+struct Saved<'a> {
+    scenario: &'a AnyScenario,
+    seed: u64,
+    original: AnyTape,
+    folder: PathBuf,
+    /// The line that names the tape.
+    saved: String,
+    warnings: String,
+}
+
+impl Saved<'_> {
+    /// Writes the other files, and remembers the failure.
+    fn finish(self, failure: &Failed, whole: Option<(AnyWorld, Judged)>, shrunk: Option<AnyShrunk>) -> Found {
+        let Self { scenario, seed, ref original, ref folder, saved, warnings } = self;
+        let (replay, failure) = (replay_command(seed), failure.clone());
+        let foot = format!("{warnings}replay: {replay}");
+        let text = whole.as_ref().and_then(|(world, _)| write_original_text(folder, world, &failure).ok());
+        let Some(shrunk) = shrunk else {
+            let more = text.map_or_else(String::new, |file| format!("\nmore:   {}", cargo_test::shown(&file)));
+            let (world, foot) = (whole.map(|(world, _)| world), format!("{foot}\n{saved}{more}"));
+            return Found { failure, shrunk: None, hints: String::new(), world, log_lines: String::new(), foot };
+        };
+        let world = shrunk.tape.record().ok().map(|(world, _)| world);
+        let both = whole.as_ref().zip(world.as_ref());
+        let log_lines =
+            both.map_or_else(String::new, |((whole, _), short)| lines_only_in(whole.records(), short.records()));
+        let page = whole.and_then(|run| original_page(run, &scenario.label(), &replay));
+        let written = write_run(folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
+        // The failure is remembered even if its other files cannot be written.
+        let evidence = written.and_then(|()| record_variations(folder, &shrunk, Search::USUAL));
+        let files = match &evidence {
+            Ok(_) => format!(
+                "\nlook:   open {} in a browser\nfiles:  {}",
+                cargo_test::shown(&folder.join(PAGE)),
+                cargo_test::shown(folder),
+            ),
+            Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
+        };
+        let evidence = evidence.ok().filter(|evidence| evidence.counts.tried > 0);
+        let counts =
+            evidence.as_ref().map_or_else(String::new, |it| format!("\n        {}", counts_in_words(it.counts)));
+        let stored = remembered::store(scenario, seed, &[(&shrunk.tape, evidence.as_ref()), (original, None)]);
+        let summary = summary_of(&shrunk) + if shrunk.is_cut { ". Shrinking has used up its budget." } else { "" };
+        let (hints, foot) = (warnings_of(&shrunk.tape, &shrunk.failure), [foot, files, counts, stored].concat());
+        Found { failure, shrunk: Some((shrunk.failure, summary)), hints, world, log_lines, foot }
     }
-    let page = whole.and_then(|run| original_page(run, &label, &replay));
-    let written = write_run(folder, shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
-    let files = match written.and_then(|()| record_variations(folder, shrunk, Search::USUAL)) {
-        Ok(evidence) => format!(
-            "\nlook:   open {} in a browser\nfiles:  {}\n        \
-                 with a report, every event, and a test to paste\n        {}",
-            cargo_test::shown(&folder.join(PAGE)),
-            cargo_test::shown(folder),
-            counts_in_words(evidence.counts)
-        ),
-        Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
-    };
-    (text, files)
 }

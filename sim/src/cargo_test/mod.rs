@@ -6,7 +6,9 @@ pub(crate) mod builder;
 pub(crate) mod check;
 mod distinct;
 pub(crate) mod failure;
+pub(crate) mod remembered;
 mod replay;
+pub(crate) mod screen;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 pub(crate) mod tapes;
@@ -33,16 +35,25 @@ pub(crate) fn runs_seed(seed: u64) -> Called {
 
 /// Like [`runs_seeds`], for a test that plays a tape.
 pub(crate) fn plays_tape() -> Called {
-    let replay = format!("cargo test{} {}", own_profile(), name().unwrap_or_default());
+    let replay = plain_command();
     Caller::new(Host::Test, true, Box::new(move |_| replay.clone())).enter()
+}
+
+/// The command that runs the current test again.
+fn plain_command() -> String {
+    command_for(name().as_deref())
 }
 
 /// The command that runs a test again, with the environment variable `name` set to `value`.
 pub(crate) fn command(name: &str, value: &str, test: Option<&str>) -> String {
+    format!("{name}={} {}", quoted(value), command_for(test))
+}
+
+fn command_for(test: Option<&str>) -> String {
     let filter = test.map_or(String::new(), |test| format!(" {}", quoted(test)));
     let has_ignored = env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored");
     let ignored = if has_ignored { " -- --ignored" } else { "" };
-    format!("{name}={} cargo test{}{filter}{ignored}", quoted(value), own_profile())
+    format!("cargo test{}{filter}{ignored}", own_profile())
 }
 
 /// The [option](profile_option) with which cargo has built this test. It puts tests into `PROFILE/deps`.

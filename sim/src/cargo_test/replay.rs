@@ -5,12 +5,13 @@
 
 use std::fs;
 
-use super::failure::{folder_of, headline, replay_command, save_original};
+use super::failure::{folder_of, headline, hint_on_order, replay_command, save_original};
+use super::screen::Screen;
 use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
 use crate::run::{AnyScenario, Judged};
-use crate::shrink::folder::{ORIGINAL_PAGE, original_page, timeline_of};
+use crate::shrink::folder::{ORIGINAL_PAGE, original_page_of, write_original_text};
 
 /// Returns the report of a clean run, or the text of the failing test.
 pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<Judged, String> {
@@ -28,15 +29,16 @@ pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) 
         }
     }
     let Some(failure) = &report.failure else { return Ok(report) };
-    let (replay, timeline) = (replay_command(seed), timeline_of(&world, failure));
-    let mut text =
-        headline(scenario, seed, failure) + &format!("{timeline}\nreplay: {replay}\nshrink: {SHRINK}=1 {replay}\n");
-    let (folder, warning) = folder_of(scenario, seed, failure, environment);
-    text += &warning;
-    text += &save_original(scenario, seed, failure, &folder);
-    let file = folder.join(ORIGINAL_PAGE);
-    if original_page((world, report), &scenario.label(), &replay).is_some_and(|page| fs::write(&file, page).is_ok()) {
-        text += &format!("\nlook:   open {} in a browser", cargo_test::shown(&file));
+    let (replay, (folder, warning)) = (replay_command(seed), folder_of(scenario, seed, failure, environment));
+    let mut foot = format!("replay: {replay}\nshrink: {SHRINK}=1 {replay}\n{warning}");
+    foot += &save_original(&scenario.failing_tape(seed, &failure.signature), &folder);
+    if let Ok(file) = write_original_text(&folder, &world, failure) {
+        foot += &format!("\nmore:   {}", cargo_test::shown(&file));
     }
-    Err(text)
+    let (page, file) = (original_page_of(&world, &report, &scenario.label(), &replay), folder.join(ORIGINAL_PAGE));
+    if page.is_some_and(|page| fs::write(&file, page).is_ok()) {
+        foot += &format!("\nlook:   open {} in a browser", cargo_test::shown(&file));
+    }
+    let (head, hints) = (headline(scenario, seed), hint_on_order(scenario));
+    Err(Screen { hints, world: Some(&world), foot: &foot, ..Screen::new(scenario.subject(), &head, failure) }.text())
 }

@@ -2,18 +2,21 @@
 
 use std::io::{self, Write};
 
-use crate::base::wrapped;
+use super::screen::{Screen, files_of};
+use crate::base::{Environment, wrapped};
 use crate::cargo_test;
 use crate::findings::Failed;
 use crate::report::conclusion::Cause;
 use crate::report::nearby::{Doubts, Search};
-use crate::shrink::folder::{timeline_of, warnings_of};
+use crate::run::AnyWorld;
+use crate::shrink::folder::warnings_of;
 use crate::subject::{Subject, SubjectInfo};
 use crate::tape::{self, AnyTape, Evidence};
 
 /// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
 ///
-/// The tests that are written for failing runs call this.
+/// A test of seeds [remembers](crate::check) its failures by itself. This is for other tapes, such as those of the
+/// command line.
 ///
 /// A small change of the protocol can make a tape miss its bug. So if the run is clean and the tape
 /// [expects](crate::tape::Tape::expects) a failure, variations of it are tried: with other times, more messages, writes
@@ -41,17 +44,16 @@ fn check_any_tape(subject: &SubjectInfo, json: &str) {
 fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     let tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
     tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
-    let head = format!("\nthe tape of {} in the scenario {} fails\n\n", subject.name, tape.scenario);
     let recorded = Evidence::read(json).map_err(|problem| problem.to_string())?;
     let doubts = Doubts::of(&tape, recorded.as_ref(), Search::USUAL).map_err(|problem| problem.to_string())?;
     let conclusion = doubts.conclusion(&tape);
     conclusion.warnings.iter().for_each(|warning| warn(warning));
     if let Some(failure) = &doubts.own_failure {
-        return Err(head + &failure_text(&tape, failure));
+        let world = tape.record().ok().map(|(world, _)| world);
+        return Err(failure_text(&tape, failure, world.as_ref(), &warnings_of(&tape, failure)));
     }
     if let Some(nearby) = &doubts.results.nearby {
-        let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
-        return Err(format!("{head}{}\n\n{timeline}", nearby.describe()));
+        return Err(failure_text(&tape, &nearby.failure, nearby.record().as_ref(), &(nearby.differences() + "\n\n")));
     }
     match conclusion.gaps.first() {
         // A tape from `Tape::write` has no counts, and a warning in each run of its test would not give it any.
@@ -63,14 +65,13 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Describes the `failure` of the run of `tape`.
-fn failure_text(tape: &AnyTape, failure: &Failed) -> String {
-    let mut text = failure.paragraph() + "\n\n";
-    text += &warnings_of(tape, failure);
-    if let Ok((world, _)) = tape.record() {
-        text += &timeline_of(&world, failure);
-    }
-    text
+/// The text for the `failure` of `world`, which is the run of `tape` or one near it.
+fn failure_text(tape: &AnyTape, failure: &Failed, world: Option<&AnyWorld>, hints: &str) -> String {
+    let (subject, environment) = (tape.subject(), Environment::read().unwrap_or_default());
+    let head = format!("the tape of {} in the scenario {} fails", subject.name, tape.scenario);
+    let folder = cargo_test::run_folder(&environment, subject.name, "tape", tape.seed);
+    let files = world.map_or_else(String::new, |world| files_of(world, failure, &head, &folder));
+    Screen { hints, world, foot: files.trim_start(), ..Screen::new(subject, &head, failure) }.text()
 }
 
 /// Unlike `eprintln`, this is shown for a test that passes.

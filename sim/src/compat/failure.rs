@@ -5,6 +5,9 @@ use crate::base::failure::without_numbers;
 use crate::base::{Failure, FailureKind, NO_BACKOFF, NodeId, RUNAWAY, Violation};
 use crate::findings::{Class, Code, Failed, Finding};
 
+/// In the signature of a panic, this stands for the part of its message that differs from run to run.
+const ANY_TEXT: &str = "[...]";
+
 impl Violation {
     #[cold]
     #[expect(
@@ -60,9 +63,38 @@ impl Failure {
         }
     }
 
+    /// True if both failures come from the same line of code, which has panicked.
+    pub(crate) fn is_same_panic(&self, other: &Self) -> bool {
+        self.place_of_panic().is_some_and(|place| Some(place) == other.place_of_panic())
+    }
+
+    fn place_of_panic(&self) -> Option<&str> {
+        let (_, message) = self.detail.split_once("panic: ").filter(|_| self.kind == FailureKind::Crash)?;
+        let is_place = |place: &&str| place.rsplit_once(".rs:").is_some_and(|(_, line)| line.parse::<u32>().is_ok());
+        message.lines().find_map(|line| Some(line.rsplit_once(" at ")?.1).filter(is_place))
+    }
+
+    /// A pattern for this signature and for `other`, which may be a pattern itself. It has the words with which both
+    /// begin and end.
+    pub(crate) fn pattern_with(&self, other: &str) -> String {
+        let (own, other): (Vec<&str>, Vec<&str>) = (self.signature.split(' ').collect(), other.split(' ').collect());
+        let first = own.iter().zip(&other).take_while(|(one, other)| one == other).count();
+        let ends = own[first..].iter().rev().zip(other[first..].iter().rev());
+        let last = ends.take_while(|(one, other)| one == other).count();
+        [&own[..first], &[ANY_TEXT], &own[own.len() - last..]].concat().join(" ")
+    }
+
+    /// True if the failure is a crash, and its signature is `pattern` with some text in the place of [`ANY_TEXT`].
+    pub(super) fn fits_pattern(&self, pattern: &str) -> bool {
+        let rest = |(first, last): (&str, &str)| {
+            Some(self.signature.strip_prefix(first.trim_end())?.ends_with(last.trim_start()))
+        };
+        self.kind == FailureKind::Crash && pattern.split_once(ANY_TEXT).and_then(rest).unwrap_or(false)
+    }
+
     /// The warning for a stored signature that only earlier versions gave to this failure.
     pub(crate) fn renamed_from(&self, stored: &str) -> Option<String> {
-        (self.signature != stored && self.has_signature(stored))
+        (self.signature != stored && !self.fits_pattern(stored) && self.has_signature(stored))
             .then(|| format!("\"{stored}\" is an old signature. The failure now has \"{}\"", self.signature))
     }
 }
@@ -159,6 +191,20 @@ mod tests {
             assert_eq!(failure.signature, format!("crash: n# ends, in {kept}"));
             assert!(failure.has_signature(&old) && !failure.has_signature("crash: n# ends, in parse_v1"));
         }
+    }
+
+    #[test]
+    fn the_messages_of_one_panic_share_a_pattern_that_fits_no_other_panic() {
+        let panic = |text: &str| Failure::new(FailureKind::Crash, "crash", format!("panic: {text}"), 1, 0);
+        let all = ["got Vote as leader", "got Append { to: 2 } as leader", "got as leader"];
+        let all = all.map(|text| panic(&format!("{text} at src/a.rs:7")));
+        let pattern = all[2].pattern_with(&all[1].pattern_with(&all[0].signature));
+        assert_eq!(pattern, "crash: panic: got [...] as leader at src/a.rs:#");
+        assert!(all.iter().all(|one| one.is_same_panic(&all[0]) && one.has_signature(&pattern)));
+        assert_eq!(all[0].renamed_from(&pattern), None);
+        let other = panic("lost Vote as leader at src/a.rs:8");
+        assert!(!other.is_same_panic(&all[0]) && !other.has_signature(&pattern));
+        assert!(panic("a\n left: 1 at b.rs:3").is_same_panic(&panic("c\n left: 2 at b.rs:3\nadvice")));
     }
 
     #[test]

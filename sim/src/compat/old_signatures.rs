@@ -8,10 +8,11 @@ use crate::base::failure::{MAIN_TASK, RUN_OF_PROGRAM, without_numbers};
 impl Failure {
     /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`, or
     /// before crashes named their cause or their function with its digits, or before the main task of a host had its
-    /// own name.
+    /// own name. The signature of a panic may be a [pattern](Self::pattern_with).
     pub(crate) fn has_signature(&self, signature: &str) -> bool {
         let reason = self.signature.strip_prefix(&self.checker).and_then(|rest| rest.strip_prefix(": n#: "));
         self.signature == signature
+            || self.fits_pattern(signature)
             || self.signature.replace(MAIN_TASK, RUN_OF_PROGRAM) == signature
             || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
             || without_numbers(&self.signature) == signature

@@ -74,6 +74,17 @@ impl Failed {
 
     /// The paragraph with which a failing test describes it.
     pub(crate) fn paragraph(&self) -> String {
-        format!("  {}\n  after event {}, at {} ms of virtual time", self.with_detail(2), self.event, self.virtual_ms)
+        format!("  {}\n  {}", self.with_detail(2), self.moment())
+    }
+
+    /// When it was found.
+    pub(crate) fn moment(&self) -> String {
+        format!("after event {}, at {} ms of virtual time", self.event, self.virtual_ms)
+    }
+
+    /// The same with only the first line of its detail.
+    pub(crate) fn without_details(&self) -> Self {
+        let detail = self.detail.lines().next().unwrap_or_default().to_owned();
+        Self { code: self.code, public: Failure { detail, ..self.public.clone() } }
     }
 }

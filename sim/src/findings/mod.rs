@@ -110,6 +110,13 @@ impl Code {
             || matches!(self, Self::NoStableLeader | Self::NoFailover)
     }
 
+    /// True if its text is one that the user has written: a panic, an error, or that of an own rule.
+    pub(crate) fn has_users_text(self) -> bool {
+        use Code::{BrokenAtEnd, BrokenInvariant, CannotStart, HostPanics, OwnRule, Panics, ScriptStops, Stops};
+        matches!(self, Panics | HostPanics | Stops | ScriptStops | CannotStart)
+            || matches!(self, BrokenInvariant | BrokenAtEnd | OwnRule)
+    }
+
     /// True if a node has ignored that it has heard from a leader, or a leader that it has not heard from others.
     fn is_about_hearing(self) -> bool {
         matches!(self, Self::ListensTooSoon | Self::SinceHeard | Self::LeadsAlone | Self::LeadsWithoutQuorum)

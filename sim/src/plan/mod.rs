@@ -16,7 +16,7 @@ pub(crate) use self::nemesis::failovers::Failovers;
 pub(crate) use self::nemesis::{
     AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, add_busy_operator, add_compound_crashes,
     add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies,
-    hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
+    harms_its_hosts, hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
 };
 
 pub use crate::compat::{Heal, Outside, Plan};

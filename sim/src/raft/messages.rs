@@ -79,6 +79,31 @@ impl Meaning {
         }
     }
 
+    /// The message in the terms of the Raft paper. `None` if its meaning says nothing.
+    pub(super) fn in_words(self, term: u64) -> Option<String> {
+        let with_last = |name, last_term, last| (name, format!(", last entry {last} of t{last_term}"));
+        let plain = |name| (name, String::new());
+        let (name, fields) = match self {
+            Self::AsksPreVote(last_term, last) => with_last("PreVote", last_term, last),
+            Self::AsksVote(last_term, last) | Self::AsksVoteAsSuccessor(last_term, last) => {
+                with_last("RequestVote", last_term, last)
+            }
+            Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => plain("pre-vote granted"),
+            Self::RefusesPreVote => plain("pre-vote refused"),
+            Self::GrantsVote => plain("vote granted"),
+            Self::Refuses => plain("refusal"),
+            Self::Appends(after) => ("AppendEntries", format!(", after index {after}")),
+            Self::Leads => plain("heartbeat"),
+            Self::SendsSnapshot => plain("InstallSnapshot"),
+            Self::HandsOver => plain("TimeoutNow"),
+            Self::Acknowledges(index) => ("acknowledgement", format!(", up to index {index}")),
+            Self::EndsAt(last_term, last) => with_last("reply", last_term, last),
+            Self::Follows => plain("reply"),
+            Self::Other => return None,
+        };
+        Some(format!("{name} t{term}{fields}"))
+    }
+
     pub(super) fn claim(self, term: u64, to: NodeId) -> Option<Claim> {
         match self {
             Self::GrantsPreVote => Some(Claim::WouldVote { term, candidate: to }),

@@ -301,6 +301,11 @@ impl<R: Raft> Subject for Node<R> {
         R::meaning(message).1.kind()
     }
 
+    fn meaning_in_words(message: &R::Message) -> Option<String> {
+        let (term, meaning) = R::meaning(message);
+        meaning.in_words(term)
+    }
+
     fn message_bytes(message: &R::Message) -> u64 {
         R::message_bytes(message)
     }

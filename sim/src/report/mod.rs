@@ -3,6 +3,7 @@
 pub(crate) mod active_checkers;
 pub(crate) mod adapter_hints;
 pub(crate) mod conclusion;
+pub(crate) mod connection;
 pub(crate) mod ledger;
 pub(crate) mod nearby;
 pub(crate) mod notes;

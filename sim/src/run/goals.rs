@@ -170,7 +170,7 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
 }
 
 /// True if faults of this class may happen in a run of `schedule`.
-fn contains(schedule: &AnySchedule, class: FaultClass) -> bool {
+pub(crate) fn contains(schedule: &AnySchedule, class: FaultClass) -> bool {
     let Schedule { network, disk, .. } = schedule;
     let has = |is_meant| schedule.has(is_meant);
     let writes_take_time = disk.write_ns.1 > 0;

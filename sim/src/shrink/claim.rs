@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::AnyShrunk;
-use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, REPORT, TAPE, TEST, WHOLE_PAGE, file_names};
+use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, ORIGINAL_TEXT, REPORT, TAPE, TEST, WHOLE_PAGE, file_names};
 use super::test_source::looks_generated;
 use crate::base::outputs::{
     Checksums, HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
@@ -73,6 +73,7 @@ impl<'a> Claim<'a> {
         let check_kind = |name, text: &str| match (name, &report) {
             (ORIGINAL_TAPE, _) | (TAPE, Some(_)) => self.check_tape(text),
             (ORIGINAL_PAGE, None) if has_original => Reason::OtherContent.unless(heading_of(text).is_some()),
+            (ORIGINAL_TEXT, _) => Reason::OtherContent.unless(checksums.get(name).is_some()),
             (_, None) => Some(Reason::OtherContent),
             (REPORT, Some(report)) => self.check_report(report),
             (ORIGINAL_PAGE | WHOLE_PAGE, _) => Reason::OtherContent.unless(heading_of(text).is_some()),

@@ -28,15 +28,12 @@ use crate::trace::{Length, Named, Slice, with_all_ticks, with_legend};
 
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
-    ("report.txt", "what went wrong, and how to have it again"),
+    ("report.txt", "what went wrong, and how to replay it"),
     (REPORT, "the same, for programs"),
     (TAPE, "the shrunk run as a tape, which people can edit"),
-    ("timeline.txt", "every event of the shrunk run, in words"),
+    (TIMELINE, "every event of the shrunk run, in words"),
     ("trace.jsonl", "every event of the shrunk run, one a line"),
-    (
-        "history.jsonl",
-        "what its clients asked for on which key, when it came to a node, when it was answered and how, one a line",
-    ),
+    ("history.jsonl", "one line for each request of a client: its key, its arrival, its answer and the time of that"),
     (TEST, "a test that plays the tape, ready to be pasted"),
     (PAGE, "the shrunk run as an HTML report, which every browser opens"),
 ];
@@ -49,6 +46,10 @@ pub(super) const TEST: &str = "test.rs";
 pub(crate) const TAPE: &str = "tape.json";
 /// The file with the tape of the run before it was shrunk.
 pub(crate) const ORIGINAL_TAPE: &str = "original.json";
+/// The file with the run before it was shrunk, as text. Tests write it.
+pub(crate) const ORIGINAL_TEXT: &str = "original.txt";
+/// The file with the events of the shrunk run.
+pub(crate) const TIMELINE: &str = "timeline.txt";
 /// The file with the shrunk run as a page.
 pub(crate) const PAGE: &str = "run.html";
 /// The file with the run before it was shrunk, as a page. It is written where the scenario of the run is known.
@@ -63,7 +64,7 @@ const MOST_EVENTS_ON_A_PAGE: usize = 200_000;
 /// All files that the folder of a failing run may have. The report comes first.
 pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
     let others = FILES.iter().map(|(name, _)| *name).filter(|name| *name != REPORT);
-    [REPORT].into_iter().chain(others).chain([ORIGINAL_TAPE, ORIGINAL_PAGE, WHOLE_PAGE])
+    [REPORT].into_iter().chain(others).chain([ORIGINAL_TAPE, ORIGINAL_PAGE, WHOLE_PAGE, ORIGINAL_TEXT])
 }
 
 /// The contents of `report.json`.
@@ -136,9 +137,13 @@ pub(crate) fn page_of_seed(scenario: &crate::run::AnyScenario, seed: u64, replay
 
 /// The same for any recorded run.
 pub(crate) fn original_page((world, report): (AnyWorld, Judged), scenario: &str, replay: &str) -> Option<String> {
-    let title = title_of(&world, scenario, report.seed);
+    original_page_of(&world, &report, scenario, replay)
+}
+
+pub(crate) fn original_page_of(world: &AnyWorld, report: &Judged, scenario: &str, replay: &str) -> Option<String> {
+    let title = title_of(world, scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
-    (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(&world, report.failure.as_ref(), title))
+    (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(world, report.failure.as_ref(), title))
 }
 
 /// The title of the page of a run.
@@ -201,6 +206,27 @@ pub(crate) fn write_tape(folder: &Path, name: &str, json: String) -> Result<Path
     let json = with_stored_counts(&file, json);
     Checksums::update(folder, name, &|| replace(&file, &json).map(|()| checksum(TAPE, &json)))?;
     Ok(file)
+}
+
+/// Writes [`ORIGINAL_TEXT`] into `folder`, and returns its file.
+pub(crate) fn write_original_text(folder: &Path, world: &AnyWorld, failure: &Failed) -> Result<PathBuf, String> {
+    let (file, text) = (folder.join(ORIGINAL_TEXT), whole_text(world, failure));
+    Checksums::update(folder, ORIGINAL_TEXT, &|| write(&file, &text).map(|()| checksum(ORIGINAL_TEXT, &text)))?;
+    Ok(file)
+}
+
+/// The whole finding of a run, and its timeline.
+pub(crate) fn whole_text(world: &AnyWorld, failure: &Failed) -> String {
+    format!("{}\n\n{}", failure.paragraph(), timeline_of(world, failure))
+}
+
+/// A run as a page of the usual size.
+pub(crate) fn page_of(world: &AnyWorld, failure: &Failed, title: &str) -> String {
+    let title = Title { title, ..Title::default() };
+    match world.records().len() > MOST_EVENTS_ON_A_PAGE {
+        true => excerpt_page(world, failure, title),
+        false => run_page(world, Some(failure), title),
+    }
 }
 
 /// The text of a tape. If `file` has the same tape, the counts of its variations stay: they may have taken hours.

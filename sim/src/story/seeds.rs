@@ -8,13 +8,14 @@ use super::script::{Ending, Purpose};
 use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
-use crate::cargo_test::failure::{replay_command, tape_text};
+use crate::cargo_test::failure::{of_tape, replay_command};
+use crate::cargo_test::remembered::Remembered;
+use crate::cargo_test::screen::{Screen, files_of};
 use crate::findings::Class;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::ledger::Ledger;
 use crate::run::{AnyScenario, AnyWorld, CampaignReport, Judged, repeated_by};
 use crate::schedule::PlanError;
-use crate::shrink::folder::timeline_of;
 use crate::shrink::spelled_out;
 
 impl Story {
@@ -39,6 +40,10 @@ impl Story {
                 )),
             }
         };
+        let (remembered, mut work) = (Remembered::read(&scenario, environment), 0);
+        if let Some(again) = remembered.play() {
+            return Err(again.text(environment));
+        }
         for seed in environment.seeds_or(0..seeds) {
             let world = run(seed, false)?;
             world.within_limits().map_err(|problem| problem.to_string())?;
@@ -46,15 +51,20 @@ impl Story {
             let judged = repeated_by(Judged::of(&world, seed), scenario.is_sampled(seed), &again);
             let judged = judged.map_err(|error| error.problem)?;
             if let Some(failure) = &judged.failure {
-                let head = format!("\nSeed {seed:#x} fails for {subject} after the story at {at}\n\n");
-                let text = match failure.class() {
+                let head = format!("Seed {seed:#x} fails for {subject} after the story at {at}");
+                let foot = &format!("replay: {}", replay_command(seed));
+                let screen = Screen { foot, ..Screen::new(scenario.subject(), &head, failure) };
+                return Err(match failure.class() {
                     // No timeline and no tape would repeat the run.
-                    Class::Divergence => format!("replay: {}", replay_command(seed)),
-                    _ => failure_text(&scenario, run(seed, true)?, seed, environment),
-                };
-                return Err(format!("{head}{}\n\n{text}", failure.paragraph()));
+                    Class::Divergence => screen.text(),
+                    _ => failure_text(&scenario, run(seed, true)?, seed, screen, environment),
+                });
             }
+            work += world.work();
             report.add(judged.into_report());
+        }
+        if let Some(again) = remembered.vary(work) {
+            return Err(again.text(environment));
         }
         if report.runs == 0 {
             return Err(format!("no seed is run at {at}, so nothing is tested"));
@@ -73,15 +83,27 @@ impl Story {
 }
 
 /// Makes a tape of the whole run, the story included, and shrinks it.
-fn failure_text(scenario: &AnyScenario, mut world: AnyWorld, seed: u64, environment: &Environment) -> String {
-    let (report, replay) = (Judged::of(&world, seed), replay_command(seed));
-    let Some(failure) = report.failure.clone() else { return "It passes when it is run again.".to_owned() };
-    let timeline = format!("{}\nreplay: {replay}", timeline_of(&world, &failure));
+fn failure_text(
+    scenario: &AnyScenario,
+    mut world: AnyWorld,
+    seed: u64,
+    screen: Screen<'_>,
+    environment: &Environment,
+) -> String {
+    let report = Judged::of(&world, seed);
+    let Some(failure) = report.failure.clone() else { return screen.text() + "\nIt passes when it is run again." };
+    let folder = cargo_test::run_folder(environment, screen.subject.name, "story-replay", seed);
+    let unshrunk = |world: &AnyWorld, remark: &str| {
+        let foot = &format!("{}\n{remark}{}", screen.foot, files_of(world, &failure, screen.head, &folder));
+        Screen { world: Some(world), foot, ..screen }.text()
+    };
     if environment.only_replayed().is_some() {
-        return format!("{timeline}\nshrink: {SHRINK}=1 {replay}");
+        return unshrunk(&world, &format!("shrink: {SHRINK}=1 {}", replay_command(seed)));
     }
     let (schedule, recording) = (world.schedule().clone(), world.take_recording());
     let tape = spelled_out(&scenario.tape(SEED, scenario.plan(seed)), &schedule, &recording, Some(&failure));
-    tape_text(tape, (world, report), environment)
-        .unwrap_or_else(|| timeline + "\nwarning: no tape repeats this run, so it is not shrunk")
+    if !tape.run_once().is_ok_and(|run| run.failure.is_some_and(|failure| failure.signature == tape.expects)) {
+        return unshrunk(&world, "warning: no tape repeats this run, so it is not shrunk");
+    }
+    of_tape(scenario, tape, (world, report), &failure, environment).text(screen.subject, screen.head, "", "")
 }

@@ -711,6 +711,12 @@ pub trait Subject: Sized {
         format!("{message:?}")
     }
 
+    /// Only for `sim::raft`: what a message means. A short report shows this in place of most of a long one.
+    #[doc(hidden)]
+    fn meaning_in_words(_message: &Self::Message) -> Option<String> {
+        None
+    }
+
     // ---- Disks ----
 
     /// Tells the node that its oldest unfinished write has failed, and with it every write started later. Returns true

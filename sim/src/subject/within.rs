@@ -204,6 +204,10 @@ macro_rules! delegate_to_inner {
             $S::describe(message)
         }
 
+        fn meaning_in_words(message: &$S::Message) -> Option<String> {
+            $S::meaning_in_words(message)
+        }
+
         fn message_bytes(message: &$S::Message) -> u64 {
             $S::message_bytes(message)
         }

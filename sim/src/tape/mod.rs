@@ -5,6 +5,7 @@
 //! clients ask for. Each of these is a [`Decision`] with a name of its own, so adding or removing one leaves all others
 //! as they are.
 
+mod origin;
 mod unknown_keys;
 mod variations;
 
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+pub(crate) use self::origin::Origin;
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub use self::variations::Variations;
 pub(crate) use self::variations::{Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
@@ -35,7 +37,10 @@ pub const VERSION: u32 = 1;
 const WITH_STEPS: u32 = 2;
 
 /// The version of a tape with a [`TestPlan`].
-const NEWEST_VERSION: u32 = 3;
+const WITH_TEST: u32 = 3;
+
+/// The version of a tape with an [`Origin`].
+const NEWEST_VERSION: u32 = 4;
 
 /// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
 const OS_MODEL: u32 = 2;
@@ -81,6 +86,8 @@ struct Written<Settings> {
     scenario: String,
     seed: String,
     expects: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<Origin>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     variations: Option<Variations>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -182,7 +189,9 @@ pub fn label(json: &str) -> Result<Label, TapeError> {
     }
     let Head { version, subject } = parse(json)?;
     if !(VERSION..=NEWEST_VERSION).contains(&version) {
-        return Err(TapeError(format!("version: it is {version}, and this is for {VERSION} to {NEWEST_VERSION}")));
+        return Err(TapeError(format!(
+            "version: it is {version}, but this program reads only {VERSION} to {NEWEST_VERSION}"
+        )));
     }
     Ok(Label { subject })
 }
@@ -274,15 +283,35 @@ impl AnyTape {
 
     /// The same for a tape whose place is known.
     pub(crate) fn from_json_at(subject: &SubjectInfo, json: &str, paths: TapePaths<'_>) -> Result<Self, TapeError> {
-        let wrong = |text| Err(TapeError(text));
         let label = label(json)?;
         if label.subject != subject.name {
-            return wrong(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name));
+            return Err(TapeError(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name)));
         }
         let written: Written<RawSettings<'_>> = parse(json)?;
         written.evidence()?;
         let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
+        Self::of_written(subject, written, settings).map(Self::strict_as_expected)
+    }
+
+    /// Reads a remembered tape. It gets the settings that its test has `drawn`, unless its own ones `are_simplified`.
+    /// The test decides what is only advice.
+    pub(crate) fn for_test(json: &str, drawn: AnySettings, are_simplified: bool) -> Result<Self, TapeError> {
+        let (written, subject) = (parse::<Written<RawSettings<'_>>>(json)?, Arc::clone(&drawn.subject));
+        let mut settings = match are_simplified {
+            true => read_settings(&subject, without_mark(json), written.plan.settings.0)?,
+            false => drawn,
+        };
+        settings.subject = Arc::clone(&subject);
+        Self::of_written(&subject, written, settings)
+    }
+
+    fn of_written(
+        subject: &SubjectInfo,
+        written: Written<RawSettings<'_>>,
+        settings: AnySettings,
+    ) -> Result<Self, TapeError> {
+        let wrong = |text| Err(TapeError(text));
         let seed = parse_seed(&written.seed).map_err(|problem| TapeError(format!("seed: {problem}")))?;
         written.plan.validate().map_err(|problem| TapeError::of_plan(&problem))?;
         let setup = Setup {
@@ -332,7 +361,7 @@ impl AnyTape {
             plan: written.plan.with_settings(settings),
             decisions: Decisions { otherwise: written.otherwise, jitter, values },
         };
-        Ok(tape.without(&off).strict_as_expected())
+        Ok(tape.without(&off))
     }
 
     /// See [`Tape::write`].
@@ -342,18 +371,33 @@ impl AnyTape {
 
     /// The same with the counts of its variations.
     pub(crate) fn to_json_with(&self, evidence: Option<&Evidence>) -> String {
-        // This cannot fail: a plan is plain data, and its maps have text as keys.
-        self.written(evidence).and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
+        self.text(None, evidence)
     }
 
-    fn written(&self, evidence: Option<&Evidence>) -> serde_json::Result<Written<Box<RawValue>>> {
+    /// The same for a remembered failure.
+    pub(crate) fn to_json_from(&self, origin: &Origin, evidence: Option<&Evidence>) -> String {
+        self.text(Some(origin), evidence)
+    }
+
+    fn text(&self, origin: Option<&Origin>, evidence: Option<&Evidence>) -> String {
+        // This cannot fail: a plan is plain data, and its maps have text as keys.
+        let written = self.written(origin, evidence);
+        written.and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
+    }
+
+    fn written(
+        &self,
+        origin: Option<&Origin>,
+        evidence: Option<&Evidence>,
+    ) -> serde_json::Result<Written<Box<RawValue>>> {
         let (subject, decisions) = (self.subject(), self.decisions.values.iter());
         let (scenario, off) = split_label(&self.scenario);
         let (variations, test) = (evidence.map(|it| it.counts), evidence.and_then(|it| it.test.clone()));
         let has_steps = variations.is_some() || self.plan.faults.iter().any(|timed| timed.fault.needs_format_2());
         Ok(Written {
             version: match (&test, has_steps) {
-                (Some(_), _) => NEWEST_VERSION,
+                _ if origin.is_some() => NEWEST_VERSION,
+                (Some(_), _) => WITH_TEST,
                 (None, true) => WITH_STEPS,
                 (None, false) => VERSION,
             },
@@ -363,6 +407,7 @@ impl AnyTape {
             without: off.into_iter().filter(|checker| !checker.is_empty()).map(str::to_owned).collect(),
             seed: format!("{:#x}", self.seed),
             expects: self.expects.clone(),
+            origin: origin.cloned(),
             variations,
             test,
             otherwise: self.decisions.otherwise,

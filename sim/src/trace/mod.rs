@@ -4,8 +4,10 @@
 //! everything that is still to happen, such as a message under way, which event caused it.
 
 pub(crate) mod advice;
+mod brief;
 mod causes;
 pub(crate) mod current;
+mod decisive;
 pub(crate) mod divergence;
 pub(crate) mod evidence;
 mod gaps;
@@ -33,6 +35,7 @@ pub(crate) use self::marks::{Mark, MarkCounts};
 pub(crate) use self::totals::{FeatureCounts, Totals};
 
 pub(crate) use causes::Source;
+pub(crate) use decisive::decisive_events;
 pub use divergence::{Difference, Divergence};
 pub(crate) use log_lines::lines_only_in;
 pub use mermaid::mermaid;
@@ -45,8 +48,6 @@ pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use slice::Slice;
 pub(crate) use slice::concerns_of;
 pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
-#[cfg(feature = "proptest")]
-pub(crate) use timeline::{folded_slice, legend};
 pub(crate) use timeline::{with_all_ticks, with_legend};
 
 use causes::Causes;

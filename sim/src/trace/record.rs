@@ -60,6 +60,8 @@ pub(crate) struct Details {
     pub(crate) logs: Vec<LogDetails>,
     /// The node of each write that has started, without writes that take no time.
     pub(crate) writes: Vec<NodeId>,
+    /// What the message of the event means, if the subject says so.
+    pub(crate) meaning: Option<String>,
     /// What nodes say that they are doing now.
     pub(crate) statuses: Vec<(NodeId, String)>,
     /// The links that are blocked from now on. `None` where nothing has changed.

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use super::{Change, Record, Sent, What};
+use super::{Change, Record, Sent, What, brief};
 use crate::base::{HostSet, MAX_NODES, NodeId, PerNode, one_line, sort_by_key, wrapped};
 use crate::findings::{Awaited, Concerns};
 use crate::subject::Role;
@@ -99,6 +99,27 @@ impl Standstill {
 
     /// Each list is a paragraph, with an empty line before it.
     pub(super) fn text(&self, records: &[Record]) -> String {
+        self.lists(records, MOST_ROWS, &|row| wrapped(&one_line(&row.says), HEAD))
+    }
+
+    /// The same in at most `room` lines, with short messages.
+    pub(super) fn brief_text(&self, records: &[Record], room: usize) -> String {
+        let says = |Row { event, says }: &Row| {
+            let record = records.get(*event as usize);
+            let says = match record.map(|record| (&record.what, record.details.meaning.as_deref())) {
+                Some((What::Delivery(it) | What::Drop { message: it, .. }, meaning)) => {
+                    says.replacen(&it.says, &brief::message(it.message, meaning, &it.says), 1)
+                }
+                _ => says.clone(),
+            };
+            wrapped(&brief::cut(&says, brief::MOST_OF_LINE), HEAD)
+        };
+        let mut texts = (1..=MOST_ROWS).rev().map(|most| self.lists(records, most, &says));
+        texts.find(|text| text.lines().count() <= room).unwrap_or_default()
+    }
+
+    /// Each list has its last `most` rows.
+    fn lists(&self, records: &[Record], most: usize, says: &dyn Fn(&Row) -> String) -> String {
         let mut text = String::new();
         for (title, rows) in [
             ("Requests and their outcomes", &self.open),
@@ -109,13 +130,12 @@ impl Standstill {
             if !rows.is_empty() {
                 let _ = writeln!(text, "\n{title}:");
             }
-            if rows.len() > MOST_ROWS {
-                let _ = writeln!(text, "{:>19} {} more", "...", rows.len() - MOST_ROWS);
+            if rows.len() > most {
+                let _ = writeln!(text, "{:>19} {} more", "...", rows.len() - most);
             }
-            for Row { event, says } in shown(rows) {
-                let us = records.get(*event as usize).map_or(0, |record| record.at_ns / 1_000);
-                let says = wrapped(&one_line(says), HEAD);
-                let _ = writeln!(text, "{:>8}.{:03} {event:>6}  {says}", us / 1_000, us % 1_000);
+            for row in &rows[rows.len().saturating_sub(most)..] {
+                let us = records.get(row.event as usize).map_or(0, |record| record.at_ns / 1_000);
+                let _ = writeln!(text, "{:>8}.{:03} {:>6}  {}", us / 1_000, us % 1_000, row.event, says(row));
             }
         }
         text

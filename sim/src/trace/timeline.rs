@@ -40,14 +40,8 @@ pub(crate) fn with_all_ticks(nodes: u8, records: &[Record], slice: &Slice, lengt
     legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, Style::AllTicks)
 }
 
-/// The [`timeline`] of `slice`, in which the timer events that change nothing are folded.
-#[cfg(feature = "proptest")]
-pub(crate) fn folded_slice(nodes: u8, records: &[Record], slice: &Slice) -> String {
-    timeline_within(nodes, records, slice, Length::Slice, WIDTH, Style::Folded)
-}
-
 /// How to read the timeline of these records.
-pub(crate) fn legend(nodes: u8, records: &[Record], slice: &Slice, width: usize) -> String {
+pub(super) fn legend(nodes: u8, records: &[Record], slice: &Slice, width: usize) -> String {
     let mut keys = Vec::new();
     if has_roles(records) || has_raft_facts(records) {
         keys.push("F follower, P pre-candidate, C candidate, L leader, each with its term; t2 is term 2");
@@ -101,7 +95,7 @@ enum Style {
 
 /// The column of one node.
 #[derive(Clone, Copy, Default)]
-struct Lane {
+pub(super) struct Lane {
     width: usize,
     /// With its term. `None` until the node has shown one.
     role: Option<(Role, Option<u64>)>,
@@ -126,12 +120,12 @@ pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) ->
     timeline_within(nodes, records, slice, length, WIDTH, Style::Stable)
 }
 
-fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize, style: Style) -> String {
-    let (_names, nodes, folds) = (names_in(records).enter(), lanes_of(nodes, records), style == Style::Folded);
+/// The line above the columns, and the columns of the nodes before the first event.
+pub(super) fn heading(nodes: u8, records: &[Record], width: usize, is_stable: bool) -> (String, Vec<Lane>) {
     let mut lanes = Vec::new();
     let mut text = format!("{:>12} {:>6}  ", "ms", "event");
-    for name in NodeId::all(nodes).map(|node| node.to_string()) {
-        let width = if style == Style::Stable { LANE } else { LANE.max(name.len() + 1) };
+    for name in NodeId::all(lanes_of(nodes, records)).map(|node| node.to_string()) {
+        let width = if is_stable { LANE } else { LANE.max(name.len() + 1) };
         // The names of one role differ at their ends.
         let end = &name[name.ceil_char_boundary(name.len().saturating_sub(LANE - 2))..];
         text += &format!(" {:<1$}", if name.len() < width { name.clone() } else { format!("…{end}") }, width - 1);
@@ -143,6 +137,12 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     } else {
         " what happened\n".to_owned()
     };
+    (text, lanes)
+}
+
+fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize, style: Style) -> String {
+    let (_names, folds) = (names_in(records).enter(), style == Style::Folded);
+    let (mut text, mut lanes) = heading(nodes, records, width, style == Style::Stable);
     let has_roles = has_roles(records);
     let tail = if slice.is_empty() { records.len() } else { records.len().saturating_sub(TAIL) };
     let (mut gap, idle) = (Gap::default(), folds.then(|| idle_ticks(records)));
@@ -154,10 +154,7 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     let lines = records.iter().filter(has_lines).flat_map(|record| counted(record, folds_lines));
     let mut selection = Selection::of(&mut lines.map(|(line, _)| line), room);
     for (place, record) in records.iter().enumerate() {
-        for (node, lane) in (0..).map(NodeId).zip(&mut lanes) {
-            lane.role.take_if(|_| record.details.ended_roles.contains(node));
-        }
-        record.changes.iter().for_each(|change| update_lane(&mut lanes, change));
+        update_lanes(&mut lanes, record);
         let lines =
             if has_lines(&record) { selection.rows(record, indent(&lanes), folds_lines) } else { String::new() };
         if record.what == What::Lapses && record.changes.is_empty() && lines.is_empty() {
@@ -195,11 +192,18 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
 }
 
 /// The column at which the text of an event begins.
-fn indent(lanes: &[Lane]) -> usize {
+pub(super) fn indent(lanes: &[Lane]) -> usize {
     HEAD + lanes.iter().map(|lane| lane.width).sum::<usize>() + 1
 }
 
-fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: bool, is_in_slice: bool, width: usize) {
+pub(super) fn write_line(
+    text: &mut String,
+    record: &Record,
+    lanes: &[Lane],
+    has_roles: bool,
+    is_in_slice: bool,
+    width: usize,
+) {
     let mark = if is_in_slice { '*' } else { ' ' };
     let (ms, us) = (record.at_ns / 1_000_000, record.at_ns / 1_000 % 1_000);
     let mut row = format!("{mark}{ms:>7}.{us:03} {:>6}  ", record.event);
@@ -236,12 +240,19 @@ fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: boo
 }
 
 /// True for faults, operations and changes of leader, which a reader needs to follow the run.
-fn is_turning_point(record: &Record) -> bool {
+pub(super) fn is_turning_point(record: &Record) -> bool {
     let leads = |change: &Change| matches!(change, Change::State(state) if state.role == Some(Role::Leader));
     record.what.is_turning_point()
         || record.details.has_inner_fault
         || record.details.is_turning_point
         || record.changes.iter().any(leads)
+}
+
+pub(super) fn update_lanes(lanes: &mut [Lane], record: &Record) {
+    for (node, lane) in (0..).map(NodeId).zip(&mut *lanes) {
+        lane.role.take_if(|_| record.details.ended_roles.contains(node));
+    }
+    record.changes.iter().for_each(|change| update_lane(lanes, change));
 }
 
 fn update_lane(lanes: &mut [Lane], change: &Change) {

@@ -246,6 +246,7 @@ fn seeds_go_on_from_each_place_and_the_script_goes_on_too() {
 
 #[test]
 fn the_failure_of_a_seed_is_shrunk_to_a_tape_that_replays() {
+    sim::do_not_remember();
     let text = failure(&story(Bug::FailedWriteTruncates), |s| {
         beginning(s);
         s.try_seeds(500);

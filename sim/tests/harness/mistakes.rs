@@ -178,6 +178,7 @@ fn a_test_without_seeds_is_an_error() {
 
 #[test]
 fn a_failure_is_shown_with_what_the_nodes_say_of_themselves() {
+    sim::do_not_remember();
     let text = refusal::<Clumsy>(|| Scenario::new("notes", "", &[], |_| plan(PANIC, 3)), 5);
     assert!(text.contains("three are too many") && text.contains("has answered 2"), "{text}");
     assert!(text.lines().all(|line| line.chars().count() < 300), "{text}");

@@ -22,10 +22,13 @@ mod operations;
 mod pages;
 #[expect(unused_qualifications, reason = "what is pasted names everything by its whole path")]
 mod pasted;
+mod pings;
 mod positions;
 pub(crate) mod program;
+mod remembered;
 mod repeats;
 mod samples;
+mod screens;
 mod shelves;
 mod shown;
 mod streams;
@@ -233,6 +236,7 @@ fn a_watcher_that_has_seen_enough_ends_the_campaign_without_a_gap() {
 
 #[test]
 fn a_failing_test_says_what_broke_and_how_to_have_it_again() {
+    sim::do_not_remember();
     let panic = std::panic::catch_unwind(|| sim::check(&scenario(Habit::Usurps), 3)).expect_err("it fails");
     let text = panic.downcast_ref::<String>().expect("a message");
     for words in ["election_safety", "RAFT_SIM_SEED=0x", "cargo test", "LEADER"] {

@@ -101,6 +101,7 @@ fn a_pasted_test_fails_as_its_run_did_as_long_as_the_bug_is_there() {
 
 #[test]
 fn a_failing_test_keeps_a_file_that_the_user_has_edited() {
+    sim::do_not_remember();
     let fail = || {
         let panic = while_flawed(|| catch_unwind(|| drop(sim::check(&scenario(), 1)))).expect_err("the bug is there");
         let text = panic.downcast_ref::<String>().expect("a message").clone();

@@ -81,12 +81,14 @@ fn failure(mistake: Mistake) -> String {
 
 #[test]
 fn a_decided_that_ignores_from_is_named() {
+    sim::do_not_remember();
     let text = failure(Mistake::IgnoresFrom);
     assert!(text.contains("Subject::decided ignores `from`") && !text.contains("from 0"), "{text}");
 }
 
 #[test]
 fn a_decided_that_counts_from_zero_is_named() {
+    sim::do_not_remember();
     let text = failure(Mistake::DecidesFromZero);
     assert!(text.contains("Subject::decided counts from 0"), "{text}");
     let text = failure(Mistake::DecidesNoOpAtZero);
@@ -95,6 +97,7 @@ fn a_decided_that_counts_from_zero_is_named() {
 
 #[test]
 fn an_answer_that_counts_from_zero_is_named_and_a_placeholder_is_not() {
+    sim::do_not_remember();
     let text = failure(Mistake::AnswersFromZero);
     assert!(
         text.contains("Check that the index in Response::Done counts from 1") && !text.contains("Warning"),

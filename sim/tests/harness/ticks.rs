@@ -113,6 +113,7 @@ fn a_full_trace_has_every_tick() {
 
 #[test]
 fn a_failing_test_folds_the_ticks_of_its_slice_and_keeps_their_mark() {
+    sim::do_not_remember();
     let panic = std::panic::catch_unwind(|| sim::check(&scenario(), 1)).expect_err("it fails");
     let text = panic.downcast_ref::<String>().expect("a message");
     assert!(text.contains("\n*               ... 4 timers without visible effect\n"), "{text}");

@@ -55,6 +55,7 @@ fn failure_of<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> String {
 
 #[test]
 fn an_own_rule_is_a_safety_rule_whatever_its_name() {
+    sim::do_not_remember();
     for (rule, About { name, .. }) in Breaker::CHECKERS.iter().enumerate() {
         let failure = run_seed(&scenario(Nemesis::plain(&[]), rule), 0).unwrap().failure;
         assert_eq!(sim::command_line::exit_code(failure.iter()), 1, "{name}");
@@ -85,6 +86,7 @@ fn number_after(text: &str, words: &str) -> u64 {
 
 #[test]
 fn a_test_lists_all_distinct_failures_and_shows_the_gravest() {
+    sim::do_not_remember();
     if crate::Environment::read().unwrap().seeds_or(0..40) != (0..40) {
         return;
     }

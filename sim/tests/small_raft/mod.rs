@@ -16,11 +16,13 @@ fn scenario(nemesis: Nemesis, mistake: Mistake) -> Scenario<Raft> {
     Scenario::from_nemesis("small_raft", nemesis, mistake, ELECTION_TIMEOUT_NS)
 }
 
-/// Runs the usual test on a Raft with a mistake. Returns the text of its failure, which must fit 100 columns.
+/// Runs the usual test on a Raft with a mistake. Returns the text of its failure, which must fit one screen.
 fn failure(mistake: Mistake) -> String {
+    sim::do_not_remember();
     let panic = catch_unwind(|| sim::check(&scenario(Nemesis::raft(), mistake), SEEDS));
     let panic = panic.err().unwrap_or_else(|| panic!("{mistake:?} is not found"));
     let text = panic.downcast_ref::<String>().expect("a text").clone();
+    assert!(text.lines().count() <= 57, "{mistake:?}: {text}");
     // The command and the paths at the end are never wrapped, so that users can copy them.
     for line in text.lines().take_while(|line| !line.starts_with("replay: ") && !line.starts_with("warning: keeping "))
     {

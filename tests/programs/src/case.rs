@@ -88,6 +88,7 @@ pub fn case_under<const TOKIO: bool, F: Future<Output = End> + 'static>(
 
 /// The text with which `sim::check` fails. `None` if it passes.
 pub fn verdict<S: sim::Subject>(scenario: &Scenario<S>, seeds: u64) -> Option<String> {
+    sim::do_not_remember();
     let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| sim::check(scenario, seeds))).err()?;
     Some(panic.downcast_ref::<String>().cloned().unwrap_or_default())
 }

@@ -128,6 +128,7 @@ fn facts_alone_are_a_check_and_the_report_has_whole_names() {
         };
         Test::new().hosts("server", 2, serve).raft_facts()
     };
+    sim::do_not_remember();
     leads_in(|number| number).check(2);
     let panic = catch_unwind(AssertUnwindSafe(|| leads_in(|_| 1).check(1))).expect_err("two leaders");
     let text = panic.downcast_ref::<String>().expect("a text");

@@ -44,6 +44,7 @@ fn booking(times: u8, is_fixed: bool) -> Test {
 }
 
 fn shrunk_tape(test: fn() -> Test) -> String {
+    sim::do_not_remember();
     let panic = catch_unwind(|| test().check(200)).expect_err("the race is found");
     let text = panic.downcast_ref::<String>().expect("a text");
     let folder = text.lines().find_map(|line| line.strip_prefix("files:")).expect("a folder").trim();

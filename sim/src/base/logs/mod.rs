@@ -69,6 +69,13 @@ pub(crate) struct Line {
     pub(crate) text: String,
 }
 
+impl Line {
+    /// True for a warning or an error.
+    pub(crate) fn is_warning(&self) -> bool {
+        self.level <= 1
+    }
+}
+
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} {}", self.node, LEVELS[self.level], self.text)

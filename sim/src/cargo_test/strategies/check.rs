@@ -1,7 +1,6 @@
 //! Runs a case of a property test, saves it where it fails, and replays it.
 
 use std::cell::RefCell;
-use std::fmt::Write;
 use std::fs;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
@@ -11,8 +10,9 @@ use proptest::test_runner::TestCaseError;
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::outputs::{Checksums, Place, choose, obstacle_at};
-use crate::base::{Environment, Failure, WIDTH, run_name, text_file, wrapped};
+use crate::base::{Environment, Failure, run_name, text_file, wrapped};
 use crate::cargo_test;
+use crate::cargo_test::screen::Screen;
 use crate::findings::Failed;
 use crate::plan::Plan;
 use crate::report::ledger::checked_in_part;
@@ -23,13 +23,9 @@ use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
-use crate::trace::{Slice, folded_slice, legend};
 
 /// The file with the failing case.
 const CASE: &str = "case.json";
-
-/// The largest number of lines of a timeline in the text of a failure.
-const MOST_LINES: usize = 40;
 
 /// If this many cases have no recovery phase, the strategy is taken to draw none. Of `Nemesis::raft`, one test in
 /// 15,000 begins so.
@@ -104,7 +100,7 @@ fn check_any_plan(
         return Ok(());
     }
     tape.expects.clone_from(&failure.signature);
-    let mut text = format!("{}\nsignature: {}\n", failure_text(&tape, &failure), failure.signature);
+    let mut text = format!("signature: {}\n", failure.signature);
     let saved = save(&tape, Some(&failure), &test);
     text += &cargo_test::warning_line(saved.as_ref().ok().and_then(|place| place.warning.clone()));
     text += &match saved.map(|place| place.path) {
@@ -119,7 +115,7 @@ fn check_any_plan(
         ),
         Err(problem) => format!("\nwarning: the case is not saved: {problem}"),
     };
-    Err(TestCaseError::fail(text))
+    Err(TestCaseError::fail(failure_text(&tape, &failure, &text)))
 }
 
 /// Counts a case of `test` that has passed. Warns if its first ones have all lacked a recovery phase.
@@ -216,24 +212,11 @@ fn save(tape: &AnyTape, failure: Option<&Failure>, test: &Test) -> Result<Place,
     Ok(Place { path: file, warning })
 }
 
-/// The failure of the run, and the events that led to it.
-fn failure_text(tape: &AnyTape, failure: &Failed) -> String {
-    let mut text = format!("{} breaks a rule\n\n{}\n\n", tape.subject().name, failure.paragraph());
-    text += &warnings_of(tape, failure);
-    if let Ok((world, _)) = tape.record() {
-        let (records, slice) = (world.records(), Slice::of(world.records(), failure));
-        text += &legend(tape.plan.nodes, records, &slice, WIDTH);
-        let events = folded_slice(tape.plan.nodes, records, &slice);
-        let lines: Vec<&str> = events.lines().collect();
-        let (head, events) = lines.split_at(1.min(lines.len()));
-        let left_out = events.len().saturating_sub(MOST_LINES);
-        head.iter().for_each(|line| text += &format!("{line}\n"));
-        if left_out > 0 {
-            let _ = writeln!(text, "{:>23} {left_out} events", "...");
-        }
-        events[left_out..].iter().for_each(|line| text += &format!("{line}\n"));
-    }
-    text
+/// The failure of the run, the events that led to it, and `foot`.
+fn failure_text(tape: &AnyTape, failure: &Failed, foot: &str) -> String {
+    let (head, world) = (format!("{} breaks a rule", tape.subject().name), tape.record().ok().map(|(world, _)| world));
+    let (hints, world) = (&warnings_of(tape, failure), world.as_ref());
+    Screen { hints, world, foot, ..Screen::new(tape.subject(), &head, failure) }.text().trim_start().to_owned()
 }
 
 thread_local! {
@@ -272,9 +255,9 @@ fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), St
             Ok(()) => format!("a report, and a test to paste, are in {}", folder.display()),
             Err(problem) => format!("warning: there is no report: {problem}"),
         };
-    Err(format!(
-        "{}\n{}\n{place}\nProptest does not know that a tape was run, so the input below means nothing",
-        failure_text(&shrunk.tape, &shrunk.failure),
+    let foot = format!(
+        "{}\n{place}\nThe tape has replaced the case of proptest, so ignore the input that it prints below",
         wrapped(&summary_of(&shrunk), 0),
-    ))
+    );
+    Err(failure_text(&shrunk.tape, &shrunk.failure, &foot))
 }

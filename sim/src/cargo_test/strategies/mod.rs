@@ -108,10 +108,13 @@ mod simpler;
 use std::fmt::Debug;
 
 use proptest::strategy::Strategy;
+use proptest::test_runner::FileFailurePersistence;
 
 pub use self::check::{check_plan, check_plan_in};
 use self::shrinking::Drawn;
+use crate::base::environment::TAPE;
 use crate::base::{Choice, MAX_NODES};
+use crate::compat::static_name;
 use crate::plan::{Heal, Nemesis, Plan, TimedFault};
 use crate::schedule::{Clients, DiskPlan, FaultClass, Network, TimedOperation};
 
@@ -145,11 +148,18 @@ const USUAL_TIMEOUT_NS: (u64, u64) = (150_000_000, 300_000_000);
 /// `PROPTEST_CASES` or `RAFT_SIM_SEEDS` sets another number of cases, and `PROPTEST_RNG_SEED` or `RAFT_SIM_SEED` draws
 /// other ones.
 ///
+/// Proptest remembers the seed of a failing case in the folder `raft-sim-failures` of your crate, and tries it first in
+/// later runs. To opt out, set `failure_persistence` to `None`, or the variable `RAFT_SIM_REMEMBER` to 0.
+///
 /// # Panics
 /// If one of these variables has an invalid value.
 #[must_use]
 pub fn config(cases: u32) -> proptest::test_runner::Config {
-    crate::base::property::property(cases)
+    // While a tape is replayed, the cases that proptest draws mean nothing.
+    let folder = super::remembered::folder().filter(|_| std::env::var_os(TAPE).is_none());
+    let file = folder.and_then(|folder| folder.join("proptest.txt").into_os_string().into_string().ok());
+    let failure_persistence = file.map(|file| Box::new(FileFailurePersistence::Direct(static_name(&file))) as _);
+    proptest::test_runner::Config { failure_persistence, ..crate::base::property::property(cases) }
 }
 
 /// Any plan that every protocol must survive: three or five nodes and a few clients, with lost, repeated and late

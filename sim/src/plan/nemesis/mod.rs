@@ -35,7 +35,7 @@ pub(crate) use lost_snapshots::LostSnapshot;
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
 pub(crate) use race_runs::{draw_place, make_burst_run, make_race_run};
-pub(crate) use roles::{HostRole, hasten, spread};
+pub(crate) use roles::{HostRole, harms_its_hosts, hasten, spread};
 pub(crate) use stragglers::add_straggler;
 pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};

@@ -76,7 +76,7 @@ pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], cl
 }
 
 /// False for what may hit spared hosts too: links fail, and tasks and files take time, on any host.
-fn harms_its_hosts(Injection { effect, .. }: &Injection) -> bool {
+pub(crate) fn harms_its_hosts(Injection { effect, .. }: &Injection) -> bool {
     let takes_time = matches!(effect, Effect::HoldTasks { .. } | Effect::DelayFiles { .. });
     effect.has_hosts()
         && !effect.closes_links()

@@ -205,12 +205,17 @@ impl Doubts {
 
 impl Nearby {
     /// How the run differs from that of the tape, and how it fails.
+    #[cfg(feature = "command-line")]
     pub(crate) fn describe(&self) -> String {
+        format!("{}\n\n{}", self.differences(), self.failure.paragraph())
+    }
+
+    /// How the run differs from that of the tape.
+    pub(crate) fn differences(&self) -> String {
         format!(
             "The run of the tape is clean, but a nearby run fails as the tape expects: the bug has only moved.\n\
-             That run differs in:\n  - {}\n\n{}",
+             That run differs in:\n  - {}",
             self.variation.changes.join("\n  - "),
-            self.failure.paragraph()
         )
     }
 

@@ -3,6 +3,7 @@
 //! Budgets count runs and events, and results are taken in the order of their numbers. So neither the speed of the
 //! machine nor the number of threads changes a verdict.
 
+use std::cell::Cell;
 use std::ops::Range;
 
 use super::variation::Variation;
@@ -144,6 +145,14 @@ impl Search<'_> {
         };
         let test = recorded.and_then(|recorded| recorded.test.as_ref());
         self.run(tape, test, Results::default(), &|so_far| so_far.nearby.is_none() && wants_more(so_far))
+    }
+
+    /// Like [`find`](Self::find), until the runs have cost `budget`. Returns their cost too.
+    pub(crate) fn find_within(tape: &AnyTape, recorded: Option<&Evidence>, budget: u64) -> (u64, Option<Nearby>) {
+        let spent = Cell::new(0);
+        let (watch, may_go_on) = (&|_, work| spent.set(spent.get() + work), &|| spent.get() < budget);
+        let nearby = Search { watch, may_go_on, ..Search::USUAL }.find(tape, recorded).nearby;
+        (spent.get(), nearby)
     }
 
     /// Adds the next variations to `results`.

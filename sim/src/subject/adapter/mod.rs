@@ -74,6 +74,7 @@ pub(crate) trait AnyAdapter {
     fn copy_message(&mut self, message: &Handle) -> Handle;
     fn drop_message(&mut self, message: Handle);
     fn describe_message(&self, message: &Handle) -> String;
+    fn meaning_of(&self, message: &Handle) -> Option<String>;
     fn message_bytes(&self, message: &Handle) -> u64;
     fn leadership(&self, message: &Handle) -> Leadership;
     /// Calls `each` with the kind of every message that is under way.

@@ -41,6 +41,11 @@ impl AnyPlan {
         &self.settings.subject
     }
 
+    /// False if not every order of its events is possible, so that it has no runs under random priorities.
+    pub(crate) fn allows_any_order(&self) -> bool {
+        !self.network.keeps_order && !self.settings.trusts_clocks()
+    }
+
     /// Switches on the check of liveness if the subject has conditions. `timeout_ns` is as for
     /// [`check_liveness`](Plan::check_liveness).
     pub(crate) fn check_conditions(&mut self, timeout_ns: Option<(u64, u64)>) {

@@ -273,6 +273,10 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         S::describe(self.messages.get(message))
     }
 
+    fn meaning_of(&self, message: &Handle) -> Option<String> {
+        S::meaning_in_words(self.messages.get(message))
+    }
+
     fn message_bytes(&self, message: &Handle) -> u64 {
         S::message_bytes(self.messages.get(message))
     }

@@ -205,6 +205,7 @@ impl<O: Observer> Simulator<O> {
     fn note_delivery(&mut self, adapter: &dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, letter: &Letter) {
         let delivery = || What::Delivery(describe(adapter, &self.cluster.subject, (from, to, kind), &letter.message));
         self.trace.note(self.cluster.now_ns, Some(to), letter.source(), delivery);
+        self.trace.note_details(|details| details.meaning = adapter.meaning_of(&letter.message));
     }
 
     #[cold]
@@ -217,6 +218,7 @@ impl<O: Observer> Simulator<O> {
         let drop =
             || What::Drop { message: describe(adapter, &self.cluster.subject, (from, to, kind), &letter.message), why };
         self.trace.note(self.cluster.now_ns, Some(to), letter.source(), drop);
+        self.trace.note_details(|details| details.meaning = adapter.meaning_of(&letter.message));
         adapter.drop_message(letter.message);
     }
 }

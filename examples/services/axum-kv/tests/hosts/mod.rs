@@ -53,5 +53,6 @@ fn a_write_outlasts_a_power_failure() {
 #[test]
 #[should_panic(expected = "an acknowledged write is lost")]
 fn the_planted_bug_loses_a_write() {
+    sim::do_not_remember();
     write_crash_and_read(chain(true)).check(200);
 }

@@ -1,0 +1,150 @@
+//! Decides whether a remembered tape is still a run that its test could have.
+//!
+//! A user may cure a failure by changing the test: with other settings, fewer faults, or a longer bound. The tape must
+//! not fail the test then. So each thing that the tape needs must be in some plan that the scenario draws today.
+
+use std::mem::{Discriminant, discriminant};
+
+use serde_json::Value;
+
+use crate::base::HostSet;
+use crate::plan::{Outside, harms_its_hosts};
+use crate::run::AnyScenario;
+use crate::run::goals::contains;
+use crate::schedule::{Clients, Decision, Decisions, Effect, Engine, FaultClass, Operation, OperationClass, Otherwise};
+use crate::subject::{AnyPlan, AnySchedule, AnySettings};
+
+/// So many plans are drawn at most. They begin at the seed that has failed, and cover all that shrinking has tried.
+const PLANS: u64 = 512;
+
+/// Something that a run has, and that a test may lose.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Nodes(u8),
+    Class(FaultClass),
+    /// Some effects, such as fault points, have no class.
+    Effect(Discriminant<Effect>),
+    SmallKnobs,
+    /// Messages can be lost or held up. A shrunk run leaves most of them out.
+    UnreliableNetwork,
+    AnyOrder,
+    /// One client, or 2 for several.
+    Clients(u16),
+    Operation(OperationClass),
+    /// The timeouts and the bound of the recovery phase.
+    Recovery((u64, u64), u64),
+    InRecovery(Outside),
+}
+
+/// The plans that `scenario` draws from `seed` on.
+fn plans(scenario: &AnyScenario, seed: u64) -> impl Iterator<Item = AnyPlan> {
+    (0..PLANS).map(move |number| scenario.plan(seed.wrapping_add(number)))
+}
+
+/// The settings of the first plan that has the `stored` ones. It may have further fields.
+pub(super) fn drawn_settings(scenario: &AnyScenario, seed: u64, stored: &Value) -> Option<AnySettings> {
+    // The settings of real servers name folders and the hashes of programs, which change with each clone and each fix.
+    let is_same =
+        |drawn: &AnySettings| drawn.deployment.is_some() || as_value(drawn).is_some_and(|it| is_within(stored, &it));
+    plans(scenario, seed).map(|plan| plan.settings).find(is_same)
+}
+
+pub(super) fn as_value(settings: &AnySettings) -> Option<Value> {
+    settings.to_json().ok()?.parse().ok()
+}
+
+fn is_within(stored: &Value, drawn: &Value) -> bool {
+    match (stored, drawn) {
+        (Value::Object(stored), Value::Object(drawn)) => {
+            stored.iter().all(|(key, value)| drawn.get(key).is_some_and(|other| is_within(value, other)))
+        }
+        _ => stored == drawn,
+    }
+}
+
+/// Names something that the run of `plan` and `decisions` has, but no run of `scenario`. `None` if that run fits.
+pub(super) fn lacking(scenario: &AnyScenario, seed: u64, plan: &AnyPlan, decisions: &Decisions) -> Option<String> {
+    let Ok(schedule) = plan.clone().schedule(&[]) else { return Some("such a plan".to_owned()) };
+    if let Some(role) = spared_role(&schedule) {
+        return Some(format!("so many faults on {role}"));
+    }
+    let mut needed = parts(plan, &schedule, decisions);
+    // Other orders of events show nothing about a protocol that trusts its clocks.
+    let may_be_run = |plan: &AnyPlan| scenario.engine() == Engine::Time || plan.allows_any_order();
+    for drawn in plans(scenario, seed).filter(may_be_run) {
+        let Ok(schedule) = drawn.clone().schedule(&[]) else { continue };
+        let has = parts(&drawn, &schedule, &Decisions::default());
+        needed.retain(|part| !has.contains(part));
+        if needed.is_empty() {
+            break;
+        }
+    }
+    needed.first().map(|part| part.in_words())
+}
+
+/// A role of which the faults strike more hosts than the test allows.
+fn spared_role(schedule: &AnySchedule) -> Option<&str> {
+    let harmful = schedule.faults().filter(|fault| harms_its_hosts(fault));
+    let struck = harmful.fold(HostSet::NONE, |all, fault| all.union(fault.hosts));
+    let mut roles = schedule.settings.layout()?.roles.iter();
+    roles.find(|role| role.hosts.intersection(struck).len() > role.most_struck).map(|role| role.name.as_str())
+}
+
+fn parts(plan: &AnyPlan, schedule: &AnySchedule, decisions: &Decisions) -> Vec<Part> {
+    use FaultClass::{Ambush, CrashInWrite, Duplication, Loss, Reordering, ShuffledRestart, StaleReplay};
+    // These only say when and how many nodes crash, which a shrunk run spells out.
+    let is_own_fault = |class: &FaultClass| ![Ambush, CrashInWrite, ShuffledRestart].contains(class);
+    let classes = FaultClass::ALL.iter().copied().filter(|class| is_own_fault(class) && contains(schedule, *class));
+    let mut parts: Vec<Part> = [Part::Nodes(plan.nodes)].into_iter().chain(classes.map(Part::Class)).collect();
+    parts.extend(schedule.faults().map(|fault| Part::Effect(discriminant(&fault.effect))));
+    parts.extend((schedule.small_knobs != 0).then_some(Part::SmallKnobs));
+    parts.extend((!plan.network.keeps_order).then_some(Part::AnyOrder));
+    let is_spelled_out = decisions.otherwise == Otherwise::Nothing;
+    let is_unreliable = [Loss, Reordering].iter().any(|class| contains(schedule, *class))
+        || schedule.has(Effect::closes_links)
+        || is_spelled_out && !schedule.subject().uses_tcp;
+    parts.extend(is_unreliable.then_some(Part::UnreliableNetwork));
+    let mut asking = Vec::new();
+    for decision in decisions.values.keys() {
+        match decision {
+            Decision::Again(_) => parts.push(Part::Class(Duplication)),
+            Decision::Stale(_) => parts.push(Part::Class(StaleReplay)),
+            Decision::Asks(request) if !asking.contains(&request.client) => asking.push(request.client),
+            _ => {}
+        }
+    }
+    let clients = match plan.clients {
+        _ if is_spelled_out => asking.len(),
+        Clients::Closed { count, .. } => count.into(),
+        Clients::Stream { .. } | Clients::Open { .. } => usize::MAX,
+    };
+    parts.extend((1..=2).take(clients).map(Part::Clients));
+    parts.extend(plan.operations.iter().map(|timed| match timed.operation {
+        Operation::TransferLeadership { .. } => Part::Operation(OperationClass::TransferLeadership),
+        Operation::ChangeMembership { .. } => Part::Operation(OperationClass::ChangeMembership),
+    }));
+    if let Some(heal) = &plan.heal {
+        parts.push(Part::Recovery(heal.election_timeout_ns, heal.catch_up_ns));
+        parts.extend(heal.outside.iter().copied().map(Part::InRecovery).chain(heal.then.map(Part::Operation)));
+    }
+    parts
+}
+
+impl Part {
+    fn in_words(self) -> String {
+        match self {
+            Self::Nodes(count) => return format!("clusters of {count}"),
+            Self::Class(class) => return format!("the fault {}", class.name()),
+            Self::Effect(_) => "one of its faults",
+            Self::SmallKnobs => "small knobs",
+            Self::UnreliableNetwork => "lost or delayed messages",
+            Self::AnyOrder => "messages that overtake each other",
+            Self::Clients(1) => "clients",
+            Self::Clients(_) => "several clients",
+            Self::Operation(OperationClass::TransferLeadership) => "transfers of leadership",
+            Self::Operation(OperationClass::ChangeMembership) => "changes of members",
+            Self::Recovery(..) | Self::InRecovery(_) => "its recovery phase",
+        }
+        .to_owned()
+    }
+}

@@ -1,0 +1,144 @@
+//! The report of a failing test, which fits one screen. What it leaves out is in the files of the failure.
+
+use std::path::Path;
+
+use crate::base::outputs::write;
+use crate::base::{WIDTH, wrapped};
+use crate::cargo_test;
+use crate::checkers::rule_of;
+use crate::findings::{Code, Failed};
+use crate::report::notes::notes_on;
+use crate::report::story::Story;
+use crate::run::AnyWorld;
+use crate::shrink::folder::{PAGE, TIMELINE, page_of, whole_text};
+use crate::subject::SubjectInfo;
+use crate::trace::{Slice, decisive_events};
+
+/// With the three lines that the test harness adds to a panic, a report has 60.
+const LINES: usize = 57;
+
+/// The parts of a report, in its order.
+#[derive(Clone, Copy)]
+pub(crate) struct Screen<'a> {
+    pub(crate) subject: &'a SubjectInfo,
+    /// One sentence that says what has failed.
+    pub(crate) head: &'a str,
+    pub(crate) failure: &'a Failed,
+    /// The failure of the shrunk run, and how far that was shrunk.
+    pub(crate) shrunk: Option<(&'a Failed, &'a str)>,
+    /// Paragraphs on mistakes that may explain the failure, each with an empty line after it.
+    pub(crate) hints: &'a str,
+    /// The recorded run to show: the shrunk one, if there is one.
+    pub(crate) world: Option<&'a AnyWorld>,
+    /// Further paragraphs, each after an empty line. They get the room that is left.
+    pub(crate) more: &'a str,
+    /// The commands and files.
+    pub(crate) foot: &'a str,
+}
+
+impl<'a> Screen<'a> {
+    pub(crate) fn new(subject: &'a SubjectInfo, head: &'a str, failure: &'a Failed) -> Self {
+        Self { subject, head, failure, shrunk: None, hints: "", world: None, more: "", foot: "" }
+    }
+
+    pub(crate) fn text(&self) -> String {
+        // Each part of any length may take a share of the room, and the events get the rest.
+        let top = self.findings(LINES / 4) + &within(self.hints, LINES / 7);
+        let notes = self.world.map_or_else(String::new, notes_on);
+        let room = LINES.saturating_sub(count(&top) + 1 + count(self.foot));
+        let events = self.events(room - count(&notes).min(room / 3));
+        let notes = within(&(notes + self.more), room.saturating_sub(count(&events)));
+        format!("{top}{events}{notes}\n{}", self.foot)
+    }
+
+    /// One finding has its details, in at most `room` lines: that of the run in the timeline, since they name its
+    /// events. But the user's own text is that of the first run.
+    fn findings(&self, room: usize) -> String {
+        let Self { head, failure, .. } = self;
+        let is_users = failure.code.has_users_text();
+        let first = match self.shrunk {
+            // `#[should_panic]` may look for any part of the user's text, so none is left out.
+            _ if is_users => folded(&failure.with_detail(2), room),
+            Some(_) => within(&(failure.without_details().with_detail(2) + "\n"), room / 3),
+            None => within(&(failure.with_detail(2) + "\n"), room),
+        };
+        let rule = rule_of(self.subject, failure).filter(|_| !is_users || failure.code == Code::OwnRule);
+        let rule = rule.map_or_else(String::new, |rule| format!("  {}\n", wrapped(&format!("Rule: {rule}."), 2)));
+        let mut text = format!("\n{head}\n\n  {first}  {}\n{}\n", failure.moment(), within(&rule, room / 3));
+        if let Some((short, summary)) = self.shrunk {
+            let short = match is_users {
+                true => within(&(short.without_details().indented_detail(2, WIDTH) + "\n"), room / 3),
+                false => within(&(short.indented_detail(2, WIDTH) + "\n"), room),
+            };
+            text += &format!("A run that fails in the same way:\n\n  {short}  {}\n\n", wrapped(summary, 2));
+        }
+        text
+    }
+
+    fn events(&self, room: usize) -> String {
+        let Some(world) = self.world else { return String::new() };
+        let failure = self.shrunk.map_or(self.failure, |(short, _)| short);
+        match Story::of(world, failure) {
+            Some(story) => without_middle(&story.text(), room),
+            None => {
+                let records = world.records();
+                decisive_events(world.schedule().nodes, records, &Slice::of(records, failure), room)
+            }
+        }
+    }
+}
+
+/// All of `text` in at most `room` lines. The last one may be long.
+fn folded(text: &str, room: usize) -> String {
+    let first: String = text.split_inclusive('\n').take(room - 1).collect();
+    let rest: Vec<&str> = text[first.len()..].lines().map(str::trim).collect();
+    match rest.is_empty() {
+        true => first + "\n",
+        false => format!("{first}  {}\n", rest.join(" ")),
+    }
+}
+
+fn count(text: &str) -> usize {
+    text.lines().count()
+}
+
+/// The first lines of `text`, in at most `room` lines.
+fn within(text: &str, room: usize) -> String {
+    match count(text) {
+        lines if lines <= room => text.to_owned(),
+        _ if room < 3 => String::new(),
+        lines => text.split_inclusive('\n').take(room - 1).collect::<String>() + &left_out(lines + 1 - room),
+    }
+}
+
+/// The first and the last lines of `text`, in at most `room` lines.
+fn without_middle(text: &str, room: usize) -> String {
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    if lines.len() <= room {
+        return text.to_owned();
+    }
+    let (first, last) = (room / 4, room.saturating_sub(room / 4 + 1));
+    [lines[..first].concat(), left_out(lines.len() - first - last), lines[lines.len() - last..].concat()].concat()
+}
+
+fn left_out(lines: usize) -> String {
+    format!("  (and {lines} more lines)\n")
+}
+
+/// Writes a run that needs no tape into `folder`. Returns the lines that name its files, each after a line break.
+pub(crate) fn files_of(world: &AnyWorld, failure: &Failed, title: &str, folder: &Path) -> String {
+    let (page, timeline) = (folder.join(PAGE), folder.join(TIMELINE));
+    let written = std::fs::create_dir_all(folder)
+        .and_then(|()| write(&timeline, &whole_text(world, failure)))
+        .and_then(|()| write(&page, &page_of(world, failure, title)));
+    match written {
+        Ok(()) => {
+            format!(
+                "\nlook:   open {} in a browser\nmore:   {}",
+                cargo_test::shown(&page),
+                cargo_test::shown(&timeline)
+            )
+        }
+        Err(problem) => format!("\nwarning: there are no files of this run: {}: {problem}", folder.display()),
+    }
+}

@@ -1,0 +1,62 @@
+//! Short texts for a report that must fit one screen.
+
+use super::{Change, Message, Record, Request, What};
+use crate::base::one_line;
+
+/// A message or a command keeps so many characters.
+const MOST_OF_MESSAGE: usize = 64;
+/// The same for a remark or a log line.
+pub(super) const MOST_OF_LINE: usize = 160;
+/// An event keeps so many of its remarks, the last ones.
+const MOST_REMARKS: usize = 3;
+
+/// The record at `place` with short texts. A message that has arrived before is marked.
+pub(super) fn record(records: &[Record], place: usize) -> Record {
+    let mut record = records[place].clone();
+    let mark = first_copy(records, place).map_or_else(String::new, |event| format!("  (duplicate of event {event})"));
+    match &mut record.what {
+        What::Delivery(it) | What::Drop { message: it, .. } | What::Held(it) => {
+            it.says = message(it.message, record.details.meaning.as_deref(), &it.says) + &mark;
+        }
+        What::Ask(Request { says, .. }) | What::Request(Request { says, .. }) | What::Answer { says, .. } => {
+            *says = cut(says, MOST_OF_MESSAGE);
+        }
+        _ => {}
+    }
+    let mut remarks = record.changes.iter().filter(|change| matches!(change, Change::Remark { .. })).count();
+    record.changes.retain_mut(|change| {
+        let Change::Remark { says } = change else { return true };
+        (*says, remarks) = (cut(says, MOST_OF_LINE), remarks - 1);
+        remarks < MOST_REMARKS
+    });
+    record
+}
+
+/// A long message is shown by its `meaning` or its `kind`, and its first fields.
+pub(super) fn message(kind: &str, meaning: Option<&str>, says: &str) -> String {
+    if says.chars().count() <= MOST_OF_MESSAGE {
+        return says.to_owned();
+    }
+    let start = cut(says, MOST_OF_MESSAGE);
+    match meaning.or(Some(kind).filter(|kind| !start.contains(kind))) {
+        Some(name) => format!("{name}: {}", cut(says, MOST_OF_MESSAGE.saturating_sub(name.len() / 2))),
+        None => start,
+    }
+}
+
+/// The first words of `text`, in one line of at most `most` characters and an ellipsis.
+pub(super) fn cut(text: &str, most: usize) -> String {
+    let Some((end, _)) = text.char_indices().nth(most) else { return one_line(text) };
+    let end = text[..end].rfind(' ').filter(|space| *space > end / 2).unwrap_or(end);
+    one_line(&text[..end]) + " …"
+}
+
+/// If the event at `place` delivers a copy that the network has made, the event in which the message first arrived.
+fn first_copy(records: &[Record], place: usize) -> Option<u64> {
+    let Record { what: What::Delivery(own), cause: Some(cause), .. } = &records[place] else { return None };
+    let Message { to, says, .. } = own;
+    let sent = records.get(*cause as usize)?.sent.iter().filter(|sent| sent.to == *to && sent.says == *says);
+    let is_same = |other: &&Record| other.cause == Some(*cause) && other.what == records[place].what;
+    let earlier: Vec<&Record> = records.get(*cause as usize..place)?.iter().filter(is_same).collect();
+    (earlier.len() >= sent.count()).then_some(earlier.first()?.event)
+}

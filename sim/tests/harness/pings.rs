@@ -1,0 +1,90 @@
+//! A protocol whose nodes send each other numbered messages, with bugs that tests switch on.
+
+use serde::{Deserialize, Serialize};
+use sim::{Input, NoClients, NodeId, Outputs, Setup, Subject};
+
+use super::MS;
+use super::toy::NoDisk;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) enum Bug {
+    /// It panics if it gets a message after a restart, unless the variable `FIXED` is set.
+    AfterRestart,
+    /// The same bug, under another name.
+    AlsoAfterRestart,
+    /// It panics if it gets a message twice.
+    OnDuplicate,
+    /// It panics at its 36th message, with many lines.
+    Late,
+    /// It panics at once, with a word that depends on the seed.
+    Wordy,
+    /// It never moves its deadline.
+    KeepsDeadline,
+}
+
+#[derive(Clone, Debug)]
+#[expect(dead_code, reason = "timelines show the fields")]
+pub(super) struct Ping {
+    number: u64,
+    padding: [u32; 64],
+}
+
+pub(super) struct Pings {
+    bug: Bug,
+    peer: NodeId,
+    has_restarted: bool,
+    deadline_ns: u64,
+    received: Vec<u64>,
+    word: &'static str,
+}
+
+impl Subject for Pings {
+    type Settings = Bug;
+    type Message = Ping;
+    type Command = NoClients;
+    type Answer = ();
+    type Disk = NoDisk;
+
+    const NAME: &'static str = "pings";
+    const MESSAGE_KINDS: &'static [&'static str] = &["Ping"];
+
+    fn start(mut setup: Setup<'_, Bug>, _: &NoDisk) -> Result<Self, String> {
+        // An edit that has nothing to do with the bug: the first message comes later.
+        let delay_ns = if is_set("EDITED") { 40 * MS } else { 0 };
+        Ok(Self {
+            bug: *setup.settings,
+            peer: NodeId((setup.node.0 + 1) % setup.nodes),
+            has_restarted: setup.now_ns > 0,
+            deadline_ns: setup.now_ns + delay_ns + setup.jitter.within((MS, 2 * MS)),
+            received: Vec::new(),
+            word: ["red", "green", "dark blue"][setup.jitter.below(3) as usize],
+        })
+    }
+
+    fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
+        let Input::Receive { message: Ping { number, .. }, .. } = input else {
+            if self.bug != Bug::KeepsDeadline {
+                out.send(self.peer, Ping { number: now_ns, padding: [7; 64] });
+                self.deadline_ns = now_ns + 2 * MS;
+            }
+            return;
+        };
+        match self.bug {
+            Bug::AfterRestart | Bug::AlsoAfterRestart => assert!(!self.has_restarted || is_set("FIXED"), "too early"),
+            Bug::OnDuplicate => assert!(!self.received.contains(&number), "it came twice"),
+            Bug::Late => assert!(self.received.len() < 35, "too many{}the end", "\na line\n".repeat(50)),
+            Bug::Wordy => panic!("the colour {} is wrong", self.word),
+            Bug::KeepsDeadline => {}
+        }
+        self.received.push(number);
+    }
+
+    fn deadline_ns(&self) -> Option<u64> {
+        Some(self.deadline_ns)
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "the variables stand for edits of the code")]
+pub(super) fn is_set(variable: &str) -> bool {
+    std::env::var_os(variable).is_some()
+}
