@@ -195,7 +195,7 @@ fn what_makes_no_sense_is_refused_with_its_field() {
         assert!(json.contains(from), "{from}");
         refused(&json.replacen(from, to, 1))
     };
-    assert!(with("\"version\": 1", "\"version\": 4").contains("version: it is 4"));
+    assert!(with("\"version\": 1", "\"version\": 5").contains("version: it is 5"));
     assert!(with("\"raft-core\"", "\"paxos\"").contains("subject: it is for 'paxos'"));
     assert!(with(&format!("\"seed\": \"{:#x}\"", tape.seed), "\"seed\": \"one\"").contains("seed: 'one'"));
     assert!(with("\"otherwise\": \"seed\"", "\"otherwise\": \"maybe\"").contains("otherwise"));

@@ -116,7 +116,7 @@ impl Results {
         };
         let mistakes = self.failures.iter().filter_map(|one| likely_mistake(subject, &one.failure));
         let (all, failed) = (self.report.runs, self.failures.iter().map(|one| one.runs).sum::<u64>());
-        let is_nearly_all = all >= FEW_RUNS && 5 * failed >= 4 * all;
+        let is_nearly_all = all >= FEW_RUNS && 4 * failed >= 3 * all;
         match mistakes
             .max_by_key(|mistake| runs_with(*mistake))
             .filter(|it| is_nearly_all && 2 * runs_with(it) > failed)

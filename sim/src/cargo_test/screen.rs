@@ -12,7 +12,7 @@ use crate::report::story::Story;
 use crate::run::AnyWorld;
 use crate::shrink::folder::{PAGE, TIMELINE, page_of, whole_text};
 use crate::subject::SubjectInfo;
-use crate::trace::{Slice, decisive_events};
+use crate::trace::decisive_events;
 
 /// With the three lines that the test harness adds to a panic, a report has 60.
 const LINES: usize = 57;
@@ -80,10 +80,7 @@ impl<'a> Screen<'a> {
         let failure = self.shrunk.map_or(self.failure, |(short, _)| short);
         match Story::of(world, failure) {
             Some(story) => without_middle(&story.text(), room),
-            None => {
-                let records = world.records();
-                decisive_events(world.schedule().nodes, records, &Slice::of(records, failure), room)
-            }
+            None => decisive_events(world.schedule().nodes, world.records(), failure, room),
         }
     }
 }

@@ -7,9 +7,9 @@ use super::brief::{self, MOST_OF_LINE};
 use super::gaps::{Gap, idle_ticks, is_bare_tcp};
 use super::log_lines::counted;
 use super::timeline::{Lane, has_roles, heading, indent, is_turning_point, legend, update_lanes, write_line};
-use super::{MOST_ON_A_PAGE, Record, Slice, What, names_in};
+use super::{MOST_ON_A_PAGE, Record, Slice, What, concerns_of, names_in};
 use crate::base::logs::Line;
-use crate::base::{WIDTH, sort_by_key, wrapped};
+use crate::base::{Failure, NodeId, WIDTH, sort_by_key, wrapped};
 
 /// An event shows so many of its log lines: the most severe ones, and of one level the latest.
 const MOST_LOG_LINES: usize = 4;
@@ -18,10 +18,13 @@ const MOST_LOG_LINES: usize = 4;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
     Failure,
+    /// It led to the failure, and has changed the node that the finding is about.
+    ChangingSuspect,
     /// It led to the failure, and has changed something.
     ChangingCause,
     /// It led to the failure, or has logged a warning or an error.
     Cause,
+    /// A fault, a new leader, or another change of that node.
     TurningPoint,
     /// It has changed or logged something.
     Change,
@@ -29,8 +32,8 @@ enum Weight {
 }
 
 /// The timeline of a failing run with its legend, in at most `room` lines.
-pub(crate) fn decisive_events(nodes: u8, records: &[Record], slice: &Slice, room: usize) -> String {
-    let _names = names_in(records).enter();
+pub(crate) fn decisive_events(nodes: u8, records: &[Record], failure: &Failure, room: usize) -> String {
+    let (_names, slice) = (names_in(records).enter(), &Slice::of(records, failure));
     let (top, lanes) = heading(nodes, records, WIDTH, false);
     let top = legend(nodes, records, slice, WIDTH) + &top;
     let why_missing = records.first().and_then(|start| start.details.lines.why_missing);
@@ -51,7 +54,7 @@ pub(crate) fn decisive_events(nodes: u8, records: &[Record], slice: &Slice, room
             action(place, &lanes);
         }
     };
-    let weightiest = by_weight(records, slice, &idle, room);
+    let weightiest = by_weight(records, slice, &idle, concerns_of(records, failure).hosts.first().copied(), room);
     let mut rows = Vec::from_iter(weightiest.into_iter().map(|place| (place, String::new())));
     each_event(&mut |place, lanes| {
         rows.iter_mut().filter(|it| it.0 == place).for_each(|it| row(&mut it.1, place, lanes));
@@ -82,7 +85,7 @@ pub(crate) fn decisive_events(nodes: u8, records: &[Record], slice: &Slice, room
 }
 
 /// The places of at most `most` records, the weightiest first. Of equal weight, later ones come first.
-fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], most: usize) -> Vec<usize> {
+fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], suspect: Option<NodeId>, most: usize) -> Vec<usize> {
     let is_short = records.len() <= MOST_ON_A_PAGE;
     let has_packets = records.first().is_some_and(|start| start.details.has_packets);
     let weight_of = |place: usize| {
@@ -91,12 +94,14 @@ fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], most: usize) -> V
         let is_cause = slice.contains(record.event) && !slice.standstill.repeats(record.event)
             || record.event == 0 && record.details.has_inner_fault;
         let is_noise = idle[place] || record.what == What::Lapses || has_packets && is_bare_tcp(record, is_short);
+        let changes_suspect = changes && suspect.is_some_and(|node| record.concerns(node));
         Some(match () {
             () if place + 1 == records.len() && (is_cause || is_short) => Weight::Failure,
             () if is_noise && !changes && lines.is_empty() => return None,
+            () if is_cause && changes_suspect => Weight::ChangingSuspect,
             () if is_cause && (changes || is_turning_point(record)) => Weight::ChangingCause,
             () if is_cause || lines.iter().any(Line::is_warning) => Weight::Cause,
-            () if is_turning_point(record) => Weight::TurningPoint,
+            () if is_turning_point(record) || changes_suspect => Weight::TurningPoint,
             () if !lines.is_empty() || is_short && changes => Weight::Change,
             () if is_short => Weight::Other,
             () => return None,

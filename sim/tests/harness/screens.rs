@@ -27,7 +27,7 @@ fn report(bug: Bug) -> String {
 fn a_long_run_shows_its_end_and_keeps_all_of_the_users_text() {
     let text = report(Bug::Late);
     assert!(text.matches("a line").count() == 50 && text.contains("the end at "), "{text}");
-    assert!(text.contains("events are left out") && text.contains("\nreplay: "), "{text}");
+    assert!(!text.contains("the nodes start") && text.contains("\n*") && text.contains("\nreplay: "), "{text}");
 }
 
 #[test]
