@@ -16,6 +16,8 @@ use crate::trace::decisive_events;
 
 /// With the three lines that the test harness adds to a panic, a report has 60.
 const LINES: usize = 57;
+/// The notes on a run, such as what its tasks wait for, leave so many lines to its timeline.
+const LEAST_FOR_EVENTS: usize = 10;
 
 /// The parts of a report, in its order.
 #[derive(Clone, Copy)]
@@ -46,7 +48,7 @@ impl<'a> Screen<'a> {
         let top = self.findings(LINES / 4) + &within(self.hints, LINES / 7);
         let notes = self.world.map_or_else(String::new, notes_on);
         let room = LINES.saturating_sub(count(&top) + 1 + count(self.foot));
-        let events = self.events(room - count(&notes).min(room / 3));
+        let events = self.events(room - count(&notes).min(room.saturating_sub(LEAST_FOR_EVENTS)));
         let notes = within(&(notes + self.more), room.saturating_sub(count(&events)));
         format!("{top}{events}{notes}\n{}", self.foot)
     }

@@ -84,7 +84,7 @@ impl Subject for Pings {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the variables stand for edits of the code")]
+/// The variables stand for edits of the code.
 pub(super) fn is_set(variable: &str) -> bool {
     std::env::var_os(variable).is_some()
 }

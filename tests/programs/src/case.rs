@@ -116,6 +116,7 @@ pub fn in_child(seconds: u32, body: impl FnOnce()) -> (Option<i32>, String) {
     child.arg(seconds.to_string()).arg(std::env::current_exe().unwrap()).args([&test, "--exact", "--nocapture"]);
     let output = child
         .env("PROGRAMS_CHILD", "1")
+        .env("RAFT_SIM_REMEMBER", "0")
         .env("RUST_BACKTRACE", if test.contains("backtrace") { "1" } else { "0" })
         .output()
         .unwrap();
