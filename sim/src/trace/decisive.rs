@@ -96,7 +96,7 @@ fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], suspect: Option<N
         let is_noise = idle[place] || record.what == What::Lapses || has_packets && is_bare_tcp(record, is_short);
         let changes_suspect = changes && suspect.is_some_and(|node| record.concerns(node));
         Some(match () {
-            () if place + 1 == records.len() && (is_cause || is_short) => Weight::Failure,
+            () if place + 1 == records.len() && (is_cause || is_short && !is_noise) => Weight::Failure,
             () if is_noise && !changes && lines.is_empty() => return None,
             () if is_cause && changes_suspect => Weight::ChangingSuspect,
             () if is_cause && (changes || is_turning_point(record)) => Weight::ChangingCause,

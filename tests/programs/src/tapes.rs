@@ -164,6 +164,7 @@ fn a_variation_without_a_verdict_is_not_counted_as_clean() {
 #[test]
 #[ignore = "the next test starts it"]
 fn prints_and_fails() {
+    sim::do_not_remember();
     let test = Test::new().client("app", async |_| {
         println!("its own line");
         Err("it gives up")?
