@@ -122,8 +122,9 @@ impl Results {
             .filter(|it| is_nearly_all && 2 * runs_with(it) > failed)
         {
             Some(mistake) => {
-                let text =
-                    format!("Hint: {failed} of {all} runs fail, so check the connection to the simulator. {mistake}");
+                let text = format!(
+                    "Hint: {failed} of {all} runs fail, which often means that the connection to the simulator is wrong. {mistake}"
+                );
                 wrapped(&text, 0) + "\n\n"
             }
             None => String::new(),

@@ -17,6 +17,7 @@ const MOST_LOG_LINES: usize = 4;
 /// How much an event says about the failure, from most to least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
+    /// The last event, and the end of the faults before a stall.
     Failure,
     /// It led to the failure, and has changed the node that the finding is about.
     ChangingSuspect,
@@ -97,6 +98,7 @@ fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], suspect: Option<N
         let changes_suspect = changes && suspect.is_some_and(|node| record.concerns(node));
         Some(match () {
             () if place + 1 == records.len() && (is_cause || is_short && !is_noise) => Weight::Failure,
+            () if is_cause && record.what == What::Heals => Weight::Failure,
             () if is_noise && !changes && lines.is_empty() => return None,
             () if is_cause && changes_suspect => Weight::ChangingSuspect,
             () if is_cause && (changes || is_turning_point(record)) => Weight::ChangingCause,
