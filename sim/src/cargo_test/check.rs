@@ -85,7 +85,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     }
     let work_before = work_of_thread();
     let Results { report, known, sample, .. } =
-        passing(scenario, &mut seeds.clone(), Some(Sample::default()), &environment)?;
+        passing(scenario, &mut seeds.clone(), Some(Sample::default()), None, &environment)?;
     let mut checkers =
         ActiveCheckers::with_sample(scenario, &mut seeds.clone(), sample.unwrap_or_default()).map_err(in_plan)?;
     checkers.add_totals(&report.totals);
@@ -98,7 +98,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     }
     if let Some(by_priority) = by_priority(scenario) {
         let mut seeds = first_half(seeds).filter(|seed| allows_any_order(&by_priority, *seed));
-        passing(&by_priority, &mut seeds, None, &environment)?;
+        passing(&by_priority, &mut seeds, None, None, &environment)?;
     }
     if let Some(again) = remembered.vary(work_of_thread() - work_before) {
         return Err(again.text(&environment));
@@ -115,13 +115,13 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     Ok(report)
 }
 
-/// The text for a remembered failure. While its seed fails too, that is the text of the seed, as it was the first time.
+/// The text for a remembered failure. While its seed fails too, that is the text of the seed, with all its files.
 fn text_of(again: &Again<'_>, seeds: Range<u64>, environment: &Environment) -> String {
     let (scenario, first) = (&again.stored.scenario, again.stored.seed);
     let is_run =
         |seed: &u64| *seed != first && (scenario.engine() == Engine::Time || allows_any_order(scenario, *seed));
     let mut seeds = [first].into_iter().chain(seeds.filter(is_run));
-    let of_seed = again.has_failing_seed().then(|| passing(scenario, &mut seeds, None, environment).err());
+    let of_seed = again.has_failing_seed().then(|| passing(scenario, &mut seeds, None, Some(again), environment).err());
     of_seed.flatten().unwrap_or_else(|| again.text(environment))
 }
 
@@ -137,6 +137,7 @@ fn passing(
     scenario: &AnyScenario,
     seeds: &mut dyn Iterator<Item = u64>,
     sample: Option<Sample>,
+    again: Option<&Again<'_>>,
     environment: &Environment,
 ) -> Result<Results, String> {
     let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
@@ -145,7 +146,7 @@ fn passing(
     let found = loop {
         let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };
         let is_gravest = || seeds.borrow_mut().run_due().is_some_and(|gravest| gravest.seed == seed);
-        if let Some(found) = failure::of_seed(scenario, seed, &failure, environment, &is_gravest) {
+        if let Some(found) = failure::of_seed(scenario, seed, &failure, again, environment, &is_gravest) {
             break Some((seed, found));
         }
     };

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use super::remembered;
+use super::remembered::{self, Again};
 use super::screen::Screen;
 use crate::base::outputs::Place;
 use crate::base::{Environment, FailureKind};
@@ -14,16 +14,19 @@ use crate::run::{AnyScenario, AnyWorld, Judged};
 use crate::schedule::Engine;
 use crate::shrink::claim::{Claim, keep_shorter};
 use crate::shrink::folder::{
-    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_original_text,
-    write_run, write_tape,
+    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts,
+    write_original_text, write_run, write_tape,
 };
 use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
 use crate::subject::SubjectInfo;
-use crate::tape::AnyTape;
+use crate::tape::{AnyTape, Evidence};
 use crate::trace::lines_only_in;
 
-/// Shrinking takes a while, so this prints the whole finding first, and the line on the `saved` tape.
-fn announce(scenario: &AnyScenario, seed: u64, failure: &Failed, saved: &str) {
+/// Shrinking takes a while, and the user may stop it. So this first remembers the `whole` run, and prints the finding
+/// and the line on the `saved` tape.
+fn announce(scenario: &AnyScenario, seed: u64, failure: &Failed, whole: &AnyTape, saved: &str) {
+    // The report has the line on this.
+    remembered::store(scenario, seed, &[(whole, None)]);
     // Unlike `eprintln`, this is shown while the test still runs.
     let _ = writeln!(
         io::stderr(),
@@ -101,21 +104,24 @@ impl Found {
 }
 
 /// Shrinks the run of a failing seed, writes its files, and remembers it. `is_gravest` is called between the tries of
-/// the shrinker. Once it is false, the result is `None`.
+/// the shrinker. Once it is false, the result is `None`. `again` is a remembered failure that is still there.
 pub(super) fn of_seed(
     scenario: &AnyScenario,
     seed: u64,
     failure: &Failed,
+    again: Option<&Again<'_>>,
     environment: &Environment,
     is_gravest: &dyn Fn() -> bool,
 ) -> Option<Found> {
     let (folder, mut warnings) = folder_of(scenario, seed, failure, environment);
     let original = scenario.failing_tape(seed, &failure.signature);
     let saved = save_original(&original, &folder);
-    let mut shrunk = None;
-    // Such a run cannot be shrunk, because two runs of its seed differ.
-    if failure.kind != FailureKind::Divergence {
-        announce(scenario, seed, failure, &saved);
+    let (mut shrunk, mut remembered) = (None, None);
+    if let Some((again, (known, evidence))) = again.and_then(|again| Some((again, again.as_shrunk(failure)?))) {
+        (shrunk, remembered) = (Some(known), Some((evidence, again.stored_line())));
+    } else if failure.kind != FailureKind::Divergence {
+        // Otherwise the run cannot be shrunk, because two runs of its seed differ.
+        announce(scenario, seed, failure, &original, &saved);
         let how = Effort { may_go_on: is_gravest, ..Effort::of(small_budget(scenario.subject())) };
         shrunk = shrink_any_seed(scenario, seed, &how).ok().flatten();
     }
@@ -127,7 +133,7 @@ pub(super) fn of_seed(
         warnings += &cargo_test::warning_line(keep_shorter(&folder, shrunk));
     }
     let whole = scenario.record(seed).ok();
-    Some(Saved { scenario, seed, original, folder, saved, warnings }.finish(failure, whole, shrunk))
+    Some(Saved { scenario, seed, original, folder, saved, warnings, remembered }.finish(failure, whole, shrunk))
 }
 
 /// The same for the `whole` run of a seed that only `tape` repeats.
@@ -142,10 +148,14 @@ pub(crate) fn of_tape(
     let usual = cargo_test::run_folder(environment, tape.subject().name, &tape.scenario, seed);
     let Place { path: folder, warning } = Claim::of_tape(&tape).folder(&usual);
     let (saved, warnings) = (save_original(&tape, &folder), cargo_test::warning_line(warning));
-    announce(scenario, seed, failure, &saved);
+    announce(scenario, seed, failure, &tape, &saved);
     let how = Effort::of(small_budget(tape.subject()));
     let shrunk = shrink_tape_to(tape.clone(), Sizes::default(), &how).ok().flatten();
-    Saved { scenario, seed, original: tape, folder, saved, warnings }.finish(failure, Some(whole), shrunk)
+    Saved { scenario, seed, original: tape, folder, saved, warnings, remembered: None }.finish(
+        failure,
+        Some(whole),
+        shrunk,
+    )
 }
 
 /// A failing run whose tape is in its folder.
@@ -157,12 +167,14 @@ struct Saved<'a> {
     /// The line that names the tape.
     saved: String,
     warnings: String,
+    /// If the shrunk run is a remembered one: the counts of its variations, and the line that names its file.
+    remembered: Option<(Evidence, String)>,
 }
 
 impl Saved<'_> {
     /// Writes the other files, and remembers the failure.
     fn finish(self, failure: &Failed, whole: Option<(AnyWorld, Judged)>, shrunk: Option<AnyShrunk>) -> Found {
-        let Self { scenario, seed, ref original, ref folder, saved, warnings } = self;
+        let Self { scenario, seed, ref original, ref folder, saved, warnings, remembered } = self;
         let (replay, failure) = (replay_command(seed), failure.clone());
         let foot = format!("{warnings}replay: {replay}");
         let text = whole.as_ref().and_then(|(world, _)| write_original_text(folder, world, &failure).ok());
@@ -178,7 +190,11 @@ impl Saved<'_> {
         let page = whole.and_then(|run| original_page(run, &scenario.label(), &replay));
         let written = write_run(folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
         // The failure is remembered even if its other files cannot be written.
-        let evidence = written.and_then(|()| record_variations(folder, &shrunk, Search::USUAL));
+        let (known, stored) = remembered.unzip();
+        let evidence = written.and_then(|()| match known {
+            Some(known) => write_counts(folder, &shrunk, known),
+            None => record_variations(folder, &shrunk, Search::USUAL),
+        });
         let files = match &evidence {
             Ok(_) => format!(
                 "\nlook:   open {} in a browser\nfiles:  {}",
@@ -190,7 +206,8 @@ impl Saved<'_> {
         let evidence = evidence.ok().filter(|evidence| evidence.counts.tried > 0);
         let counts =
             evidence.as_ref().map_or_else(String::new, |it| format!("\n        {}", counts_in_words(it.counts)));
-        let stored = remembered::store(scenario, seed, &[(&shrunk.tape, evidence.as_ref()), (original, None)]);
+        let tapes = [(&shrunk.tape, evidence.as_ref()), (original, None)];
+        let stored = stored.unwrap_or_else(|| remembered::store(scenario, seed, &tapes));
         let summary = summary_of(&shrunk) + if shrunk.is_cut { ". Shrinking has used up its budget." } else { "" };
         let (hints, foot) = (warnings_of(&shrunk.tape, &shrunk.failure), [foot, files, counts, stored].concat());
         Found { failure, shrunk: Some((shrunk.failure, summary)), hints, world, log_lines, foot }

@@ -36,18 +36,20 @@ pub(crate) struct Screen<'a> {
     pub(crate) more: &'a str,
     /// The commands and files.
     pub(crate) foot: &'a str,
+    /// The most lines that it may have.
+    pub(crate) lines: usize,
 }
 
 impl<'a> Screen<'a> {
     pub(crate) fn new(subject: &'a SubjectInfo, head: &'a str, failure: &'a Failed) -> Self {
-        Self { subject, head, failure, shrunk: None, hints: "", world: None, more: "", foot: "" }
+        Self { subject, head, failure, shrunk: None, hints: "", world: None, more: "", foot: "", lines: LINES }
     }
 
     pub(crate) fn text(&self) -> String {
         // Each part of any length may take a share of the room, and the events get the rest.
-        let top = self.findings(LINES / 4) + &within(self.hints, LINES / 7);
+        let top = self.findings(self.lines / 4) + &within(self.hints, self.lines / 7);
         let notes = self.world.map_or_else(String::new, notes_on);
-        let room = LINES.saturating_sub(count(&top) + 1 + count(self.foot));
+        let room = self.lines.saturating_sub(count(&top) + 1 + count(self.foot));
         let events = self.events(room - count(&notes).min(room.saturating_sub(LEAST_FOR_EVENTS)));
         let notes = within(&(notes + self.more), room.saturating_sub(count(&events)));
         format!("{top}{events}{notes}\n{}", self.foot)
@@ -68,9 +70,11 @@ impl<'a> Screen<'a> {
         let rule = rule.map_or_else(String::new, |rule| format!("  {}\n", wrapped(&format!("Rule: {rule}."), 2)));
         let mut text = format!("\n{head}\n\n  {first}  {}\n{}\n", failure.moment(), within(&rule, room / 3));
         if let Some((short, summary)) = self.shrunk {
-            let short = match is_users {
-                true => within(&(short.without_details().indented_detail(2, WIDTH) + "\n"), room / 3),
-                false => within(&(short.indented_detail(2, WIDTH) + "\n"), room),
+            let short = match short.code {
+                _ if is_users => within(&(short.without_details().indented_detail(2, WIDTH) + "\n"), room / 3),
+                // This has the error of the user's condition.
+                Code::NotConverged => folded(&short.indented_detail(2, WIDTH), room),
+                _ => within(&(short.indented_detail(2, WIDTH) + "\n"), room),
             };
             text += &format!("A run that fails in the same way:\n\n  {short}  {}\n\n", wrapped(summary, 2));
         }

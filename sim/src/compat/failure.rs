@@ -1,5 +1,7 @@
 //! From a finding to the `Violation` and the `Failure` that programs read, and back.
 
+use std::path::Path;
+
 use super::signatures::SIGNATURES;
 use crate::base::failure::without_numbers;
 use crate::base::{Failure, FailureKind, NO_BACKOFF, NodeId, RUNAWAY, Violation};
@@ -128,6 +130,18 @@ impl From<Failure> for Failed {
     }
 }
 
+/// `signature` with [`ANY_TEXT`] for the folders of a panic's file, if its path is that of one machine.
+pub(crate) fn for_any_checkout(signature: &str) -> String {
+    let place =
+        signature.rsplit_once(" at ").filter(|(_, place)| place.ends_with(".rs:#") && !place.contains(ANY_TEXT));
+    match place.and_then(|(text, place)| Some((text, place, place.rfind(['/', '\\'])?))) {
+        Some((text, place, name)) if Path::new(place).is_absolute() => {
+            format!("{text} at {ANY_TEXT}{}", &place[name..])
+        }
+        _ => signature.to_owned(),
+    }
+}
+
 /// The name of the checker in a stored signature.
 pub(crate) fn checker_in(signature: &str) -> &str {
     signature.split(':').next().unwrap_or_default()
@@ -205,6 +219,18 @@ mod tests {
         let other = panic("lost Vote as leader at src/a.rs:8");
         assert!(!other.is_same_panic(&all[0]) && !other.has_signature(&pattern));
         assert!(panic("a\n left: 1 at b.rs:3").is_same_panic(&panic("c\n left: 2 at b.rs:3\nadvice")));
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn a_panic_outside_the_workspace_is_known_in_another_checkout() {
+        let panic = |path| Failure::new(FailureKind::Crash, "crash", format!("panic: lost at {path}:7"), 1, 0);
+        let stored = for_any_checkout(&panic("/home/a/raft/src/log.rs").signature);
+        assert_eq!(stored, "crash: panic: lost at [...]/log.rs:#");
+        assert!(
+            panic("/builds/raft/src/log.rs").has_signature(&stored) && !panic("src/vote.rs").has_signature(&stored)
+        );
+        assert_eq!(for_any_checkout(&panic("src/log.rs").signature), panic("src/log.rs").signature);
     }
 
     #[test]

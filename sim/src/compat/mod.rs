@@ -23,7 +23,7 @@ mod step_fault;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::failure::{checker_in, false_assertion_in, is_growth_of_memory};
+pub(crate) use self::failure::{checker_in, false_assertion_in, for_any_checkout, is_growth_of_memory};
 pub use self::fault::{Fault, TimedFault, Trigger};
 pub use self::groups::GroupFault;
 pub(crate) use self::groups::{Groups, single_nodes};

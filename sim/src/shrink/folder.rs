@@ -109,7 +109,12 @@ pub(crate) fn write_any_folder(folder: &Path, shrunk: &AnyShrunk, replay: &str) 
 pub(crate) fn record_variations(folder: &Path, shrunk: &AnyShrunk, search: Search<'_>) -> Result<Evidence, String> {
     let (evidence, file) = (search.count(&shrunk.tape, shrunk.original.as_ref()), folder.join(TAPE));
     let stored = head_of(&file).and_then(|json| Evidence::read(&json).ok()?);
-    let evidence = stored.filter(|stored| is_weaker(evidence.counts, stored.counts)).unwrap_or(evidence);
+    write_counts(folder, shrunk, stored.filter(|stored| is_weaker(evidence.counts, stored.counts)).unwrap_or(evidence))
+}
+
+/// Adds counts that are known already to the tape in `folder`.
+pub(crate) fn write_counts(folder: &Path, shrunk: &AnyShrunk, evidence: Evidence) -> Result<Evidence, String> {
+    let file = folder.join(TAPE);
     let json = shrunk.tape.to_json_with((evidence.counts.tried > 0).then_some(&evidence));
     write(&file, &json).map(|()| evidence).map_err(|error| format!("{}: {error}", file.display()))
 }
@@ -286,6 +291,9 @@ fn steps_summary((before, after): (usize, usize), tries: u64, otherwise: Otherwi
         (Otherwise::Nothing, true) => "no step of them can be left out",
         (Otherwise::Nothing, false) => "more of them may be needless",
     };
+    if tries == 0 && after == before {
+        return format!("its {before} steps are not shrunk any further");
+    }
     if after >= before {
         return format!("no shorter run of its {before} steps found in {tries} tries");
     }

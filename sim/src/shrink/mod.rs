@@ -246,6 +246,14 @@ fn shrink_any(
     Ok(Some(AnyShrunk { steps, tries: work.runs, original, ..best }))
 }
 
+/// The run of `tape` as a result of shrinking, without any try. `None` if it does not fail.
+pub(crate) fn as_it_is(tape: AnyTape) -> Result<Option<AnyShrunk>, PlanError> {
+    Ok(record(&tape)?.map(|run| {
+        let steps = (run.before_heal(), run.before_heal());
+        AnyShrunk { tape, failure: run.failure, steps, tries: 0, is_done: false, is_cut: false, original: None }
+    }))
+}
+
 /// The one with fewer steps, or `first` if they have as many.
 fn shorter(first: AnyShrunk, second: AnyShrunk) -> AnyShrunk {
     if second.steps.1 < first.steps.1 { second } else { first }

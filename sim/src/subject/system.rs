@@ -55,9 +55,9 @@ impl Layout {
         find_hosts(self.names.all(), &self.roles, text)
     }
 
-    /// True if there is nothing to check once the scripts have ended.
+    /// True if it has scripts, and nothing to check once they have ended.
     pub(crate) fn ends_with_scripts(&self) -> bool {
-        !self.subject.has_clients && self.conditions.is_empty()
+        self.subject.has_scripts && !self.subject.has_clients && self.conditions.is_empty()
     }
 }
 

@@ -9,7 +9,8 @@ use super::log_lines::counted;
 use super::timeline::{Lane, has_roles, heading, indent, is_turning_point, legend, update_lanes, write_line};
 use super::{MOST_ON_A_PAGE, Record, Slice, What, concerns_of, names_in};
 use crate::base::logs::Line;
-use crate::base::{Failure, NodeId, WIDTH, sort_by_key, wrapped};
+use crate::base::{Failure, WIDTH, sort_by_key, wrapped};
+use crate::findings::Concerns;
 
 /// An event shows so many of its log lines: the most severe ones, and of one level the latest.
 const MOST_LOG_LINES: usize = 4;
@@ -19,7 +20,7 @@ const MOST_LOG_LINES: usize = 4;
 enum Weight {
     /// The last event, and the end of the faults before a stall.
     Failure,
-    /// It led to the failure, and has changed the node that the finding is about.
+    /// It led to the failure, and has changed the node that the finding is about. Or it belongs to its request.
     ChangingSuspect,
     /// It led to the failure, and has changed something.
     ChangingCause,
@@ -27,6 +28,8 @@ enum Weight {
     Cause,
     /// A fault, a new leader, or another change of that node.
     TurningPoint,
+    /// It is one of the steps that shrinking has left before the faults end.
+    BeforeStall,
     /// It has changed or logged something.
     Change,
     Other,
@@ -55,7 +58,7 @@ pub(crate) fn decisive_events(nodes: u8, records: &[Record], failure: &Failure, 
             action(place, &lanes);
         }
     };
-    let weightiest = by_weight(records, slice, &idle, concerns_of(records, failure).hosts.first().copied(), room);
+    let weightiest = by_weight(records, slice, &idle, &concerns_of(records, failure), room);
     let mut rows = Vec::from_iter(weightiest.into_iter().map(|place| (place, String::new())));
     each_event(&mut |place, lanes| {
         rows.iter_mut().filter(|it| it.0 == place).for_each(|it| row(&mut it.1, place, lanes));
@@ -86,24 +89,30 @@ pub(crate) fn decisive_events(nodes: u8, records: &[Record], failure: &Failure, 
 }
 
 /// The places of at most `most` records, the weightiest first. Of equal weight, later ones come first.
-fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], suspect: Option<NodeId>, most: usize) -> Vec<usize> {
+fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], named: &Concerns, most: usize) -> Vec<usize> {
     let is_short = records.len() <= MOST_ON_A_PAGE;
     let has_packets = records.first().is_some_and(|start| start.details.has_packets);
+    let is_heal = |record: &Record| record.what == What::Heals && slice.contains(record.event);
+    let (stalls_from, suspect) = (records.iter().position(is_heal), named.hosts.first());
     let weight_of = |place: usize| {
         let record = &records[place];
         let (lines, changes) = (&record.details.lines.kept, !record.changes.is_empty());
         let is_cause = slice.contains(record.event) && !slice.standstill.repeats(record.event)
             || record.event == 0 && record.details.has_inner_fault;
         let is_noise = idle[place] || record.what == What::Lapses || has_packets && is_bare_tcp(record, is_short);
-        let changes_suspect = changes && suspect.is_some_and(|node| record.concerns(node));
+        let changes_suspect = changes && suspect.is_some_and(|node| record.concerns(*node));
         Some(match () {
             () if place + 1 == records.len() && (is_cause || is_short && !is_noise) => Weight::Failure,
-            () if is_cause && record.what == What::Heals => Weight::Failure,
+            () if is_heal(record) => Weight::Failure,
             () if is_noise && !changes && lines.is_empty() => return None,
             () if is_cause && changes_suspect => Weight::ChangingSuspect,
+            () if record.request().is_some_and(|id| named.requests.contains(&id)) => Weight::ChangingSuspect,
             () if is_cause && (changes || is_turning_point(record)) => Weight::ChangingCause,
             () if is_cause || lines.iter().any(Line::is_warning) => Weight::Cause,
-            () if is_turning_point(record) || changes_suspect => Weight::TurningPoint,
+            () if is_turning_point(record) => Weight::TurningPoint,
+            () if stalls_from.is_some_and(|first| place < first) => Weight::BeforeStall,
+            () if stalls_from.is_some() && lines.is_empty() => return None,
+            () if changes_suspect => Weight::TurningPoint,
             () if !lines.is_empty() || is_short && changes => Weight::Change,
             () if is_short => Weight::Other,
             () => return None,

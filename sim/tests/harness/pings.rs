@@ -1,5 +1,7 @@
 //! A protocol whose nodes send each other numbered messages, with bugs that tests switch on.
 
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use serde::{Deserialize, Serialize};
 use sim::{Input, NoClients, NodeId, Outputs, Setup, Subject};
 
@@ -70,7 +72,15 @@ impl Subject for Pings {
             return;
         };
         match self.bug {
-            Bug::AfterRestart | Bug::AlsoAfterRestart => assert!(!self.has_restarted || is_set("FIXED"), "too early"),
+            Bug::AfterRestart | Bug::AlsoAfterRestart if !self.has_restarted || is_set("FIXED") => {}
+            Bug::AfterRestart | Bug::AlsoAfterRestart => {
+                // The seed fails twice and its tape once, before shrinking begins.
+                static FAILURES: AtomicU32 = AtomicU32::new(0);
+                if FAILURES.fetch_add(1, Ordering::Relaxed) == 4 && is_set("STOPPED") {
+                    std::process::exit(3);
+                }
+                panic!("too {}", if is_set("REWORDED") { "soon" } else { "early" });
+            }
             Bug::OnDuplicate => assert!(!self.received.contains(&number), "it came twice"),
             Bug::Late => assert!(self.received.len() < 35, "too many{}the end", "\na line\n".repeat(50)),
             Bug::Wordy => panic!("the colour {} is wrong", self.word),

@@ -12,8 +12,9 @@ use super::{Habit, MS};
 /// One run in 100 has a crash.
 fn scenario(bug: Bug) -> Scenario<Pings> {
     let has_crashes = !is_set("NO_CRASHES");
+    let down_ns = if is_set("SHORT_CRASHES") { MS / 1_000 } else { MS };
     Scenario::new("rare", "", &[], move |choice| {
-        let crash = TimedFault::at(20 * MS, Fault::Crash { nodes: NodeSet(1), down_ns: MS });
+        let crash = TimedFault::at(20 * MS, Fault::Crash { nodes: NodeSet(1), down_ns });
         let faults = Vec::from_iter((choice.below(100) == 0 && has_crashes).then_some(crash));
         let clients = Clients::Closed { count: 0, think_ns: (MS, MS), timeout_ns: MS };
         // After the edit, the runs of the seeds end before the first message.
@@ -122,9 +123,20 @@ fn a_failure_that_was_found_once_fails_the_test_until_it_is_fixed() {
     let stored = fs::read_to_string(&user.tapes()[0]).expect("a tape");
     let (passes, text) = user.test(&[]);
     assert!(!passes && text.contains("crash") && text.contains("too early"), "{text}");
+    assert!(text.contains("files: ") && !text.contains("Looking for a short run"), "{text}");
+    assert!(!user.test(&["REWORDED"]).0);
     assert_eq!((user.tapes().len(), fs::read_to_string(&user.tapes()[0]).expect("a tape")), (1, stored.clone()));
     user.assert_is_quiet(&["FIXED"]);
     assert!(sim::replay_tape::<Pings>(&stored).expect("an ordinary tape").failure.is_some());
+}
+
+#[test]
+fn a_failure_is_remembered_even_if_the_test_ends_while_it_shrinks() {
+    let user = Crate::new("stopped");
+    let (_, text) = user.test(&["RAFT_SIM_SEEDS=1000", "STOPPED"]);
+    assert!(text.contains("Looking for a short run") && !text.contains("fails in the same way:"), "{text}");
+    let (passes, text) = user.test(&[]);
+    assert!(!passes && text.contains("shrunk from") && user.tapes().len() == 1, "{text}");
 }
 
 #[test]
@@ -140,6 +152,7 @@ fn a_variation_finds_a_bug_that_an_edit_has_moved() {
 fn a_tape_that_no_longer_fits_only_warns() {
     let user = Crate::after_failure("unfit");
     user.assert_warns_once(&["NO_CRASHES"], "no longer has the fault crash");
+    user.assert_warns_once(&["SHORT_CRASHES"], "not for so long");
     user.assert_warns_once(&["OTHER_SETTINGS"], "no longer has its settings");
     user.assert_warns_once(&["OTHER_SETTINGS", "TWO_CHECKS"], "no longer has its settings");
     let (file, json) = (&user.tapes()[0], fs::read_to_string(&user.tapes()[0]).expect("a tape"));

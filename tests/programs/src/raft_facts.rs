@@ -123,6 +123,7 @@ fn crashing_servers() -> Test {
 fn facts_alone_are_a_check_and_the_report_has_whole_names() {
     let leads_in = |term: fn(u8) -> u8| {
         let serve = async move |number: u8| -> io::Result<()> {
+            tokio::time::sleep(std::time::Duration::from_millis(300)).await;
             log::info!("raft-fact: leader term={} :end", term(number));
             Ok(())
         };

@@ -17,19 +17,19 @@ use crate::subject::{AnyPlan, AnySchedule, AnySettings};
 /// So many plans are drawn at most. They begin at the seed that has failed, and cover all that shrinking has tried.
 const PLANS: u64 = 512;
 
-/// Something that a run has, and that a test may lose.
+/// Something that a run has, and that a test may lose. It comes with an amount, which is 0 unless it says otherwise.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Nodes(u8),
     Class(FaultClass),
-    /// Some effects, such as fault points, have no class.
+    /// With the length of the fault. Some effects, such as fault points, have no class.
     Effect(Discriminant<Effect>),
     SmallKnobs,
-    /// Messages can be lost or held up. A shrunk run leaves most of them out.
-    UnreliableNetwork,
+    /// A shrunk run leaves most messages out.
+    LostMessages,
     AnyOrder,
-    /// One client, or 2 for several.
-    Clients(u16),
+    /// With their number.
+    Clients,
     Operation(OperationClass),
     /// The timeouts and the bound of the recovery phase.
     Recovery((u64, u64), u64),
@@ -74,12 +74,12 @@ pub(super) fn lacking(scenario: &AnyScenario, seed: u64, plan: &AnyPlan, decisio
     for drawn in plans(scenario, seed).filter(may_be_run) {
         let Ok(schedule) = drawn.clone().schedule(&[]) else { continue };
         let has = parts(&drawn, &schedule, &Decisions::default());
-        needed.retain(|part| !has.contains(part));
+        needed.retain(|(part, amount)| !has.iter().any(|(other, most)| other == part && most >= amount));
         if needed.is_empty() {
             break;
         }
     }
-    needed.first().map(|part| part.in_words())
+    needed.first().map(|(part, _)| part.in_words())
 }
 
 /// A role of which the faults strike more hosts than the test allows.
@@ -90,20 +90,19 @@ fn spared_role(schedule: &AnySchedule) -> Option<&str> {
     roles.find(|role| role.hosts.intersection(struck).len() > role.most_struck).map(|role| role.name.as_str())
 }
 
-fn parts(plan: &AnyPlan, schedule: &AnySchedule, decisions: &Decisions) -> Vec<Part> {
-    use FaultClass::{Ambush, CrashInWrite, Duplication, Loss, Reordering, ShuffledRestart, StaleReplay};
+fn parts(plan: &AnyPlan, schedule: &AnySchedule, decisions: &Decisions) -> Vec<(Part, u64)> {
+    use FaultClass::{Ambush, CrashInWrite, Duplication, Loss, ShuffledRestart, StaleReplay};
     // These only say when and how many nodes crash, which a shrunk run spells out.
     let is_own_fault = |class: &FaultClass| ![Ambush, CrashInWrite, ShuffledRestart].contains(class);
     let classes = FaultClass::ALL.iter().copied().filter(|class| is_own_fault(class) && contains(schedule, *class));
     let mut parts: Vec<Part> = [Part::Nodes(plan.nodes)].into_iter().chain(classes.map(Part::Class)).collect();
-    parts.extend(schedule.faults().map(|fault| Part::Effect(discriminant(&fault.effect))));
     parts.extend((schedule.small_knobs != 0).then_some(Part::SmallKnobs));
     parts.extend((!plan.network.keeps_order).then_some(Part::AnyOrder));
     let is_spelled_out = decisions.otherwise == Otherwise::Nothing;
-    let is_unreliable = [Loss, Reordering].iter().any(|class| contains(schedule, *class))
-        || schedule.has(Effect::closes_links)
+    let loses_messages = contains(schedule, Loss)
+        || schedule.has(|effect| effect.closes_links() && !matches!(effect, Effect::Clog { .. }))
         || is_spelled_out && !schedule.subject().uses_tcp;
-    parts.extend(is_unreliable.then_some(Part::UnreliableNetwork));
+    parts.extend(loses_messages.then_some(Part::LostMessages));
     let mut asking = Vec::new();
     for decision in decisions.values.keys() {
         match decision {
@@ -114,11 +113,10 @@ fn parts(plan: &AnyPlan, schedule: &AnySchedule, decisions: &Decisions) -> Vec<P
         }
     }
     let clients = match plan.clients {
-        _ if is_spelled_out => asking.len(),
+        _ if is_spelled_out => asking.len() as u64,
         Clients::Closed { count, .. } => count.into(),
-        Clients::Stream { .. } | Clients::Open { .. } => usize::MAX,
+        Clients::Stream { .. } | Clients::Open { .. } => u64::MAX,
     };
-    parts.extend((1..=2).take(clients).map(Part::Clients));
     parts.extend(plan.operations.iter().map(|timed| match timed.operation {
         Operation::TransferLeadership { .. } => Part::Operation(OperationClass::TransferLeadership),
         Operation::ChangeMembership { .. } => Part::Operation(OperationClass::ChangeMembership),
@@ -127,7 +125,8 @@ fn parts(plan: &AnyPlan, schedule: &AnySchedule, decisions: &Decisions) -> Vec<P
         parts.push(Part::Recovery(heal.election_timeout_ns, heal.catch_up_ns));
         parts.extend(heal.outside.iter().copied().map(Part::InRecovery).chain(heal.then.map(Part::Operation)));
     }
-    parts
+    let lengths = schedule.faults().map(|fault| (Part::Effect(discriminant(&fault.effect)), fault.lasts_ns()));
+    parts.into_iter().map(|part| (part, 0)).chain(lengths).chain([(Part::Clients, clients)]).collect()
 }
 
 impl Part {
@@ -135,12 +134,11 @@ impl Part {
         match self {
             Self::Nodes(count) => return format!("clusters of {count}"),
             Self::Class(class) => return format!("the fault {}", class.name()),
-            Self::Effect(_) => "one of its faults",
+            Self::Effect(_) => "one of its faults, or not for so long",
             Self::SmallKnobs => "small knobs",
-            Self::UnreliableNetwork => "lost or delayed messages",
+            Self::LostMessages => "lost messages",
             Self::AnyOrder => "messages that overtake each other",
-            Self::Clients(1) => "clients",
-            Self::Clients(_) => "several clients",
+            Self::Clients => "so many clients",
             Self::Operation(OperationClass::TransferLeadership) => "transfers of leadership",
             Self::Operation(OperationClass::ChangeMembership) => "changes of members",
             Self::Recovery(..) | Self::InRecovery(_) => "its recovery phase",

@@ -1,6 +1,7 @@
 //! Remembers the failures of a test as tapes in the user's crate, and tries them in its later runs.
 //!
-//! Only the failure that a tape expects counts. Any other one is left to the seeds.
+//! In the run of a tape, any failure of the expected checker counts, since an edit may have changed its text. In a
+//! variation, only the expected signature does. Other failures are left to the seeds.
 
 mod files;
 mod fit;
@@ -13,10 +14,12 @@ use super::screen::{Screen, files_of};
 use crate::base::outputs::replace;
 use crate::base::{Environment, one_line, sort_by_key, text_file};
 use crate::cargo_test;
+use crate::compat::{checker_in, for_any_checkout};
 use crate::findings::{Class, Failed};
 use crate::report::nearby::{Nearby, Search};
 use crate::run::AnyScenario;
-use crate::schedule::{Decisions, Engine, Pct};
+use crate::schedule::{Decisions, Engine, Otherwise, Pct};
+use crate::shrink::{AnyShrunk, as_it_is};
 use crate::tape::{AnyTape, Evidence, MOST_BYTES, Origin, label};
 
 /// The variations of all tapes together may cost the work of the test's seeds divided by this number.
@@ -115,10 +118,12 @@ impl Stored {
         Ok(Self { file, tape, evidence, seed, scenario })
     }
 
-    /// The failure of the tape's run, if it is the expected one.
+    /// The failure of the tape's run, if it is one of the expected checker.
     fn failure(&self) -> Option<Failed> {
         let failure = self.tape.run_once().ok()?.failure?;
-        (failure.has_signature(&self.tape.expects) && !self.is_known(&failure)).then_some(failure)
+        let is_expected =
+            failure.has_signature(&self.tape.expects) || failure.checker == checker_in(&self.tape.expects);
+        (is_expected && !self.is_known(&failure)).then_some(failure)
     }
 
     fn is_known(&self, failure: &Failed) -> bool {
@@ -129,14 +134,27 @@ impl Stored {
 impl Again<'_> {
     /// True if the seed that has found the failure still finds it.
     pub(super) fn has_failing_seed(&self) -> bool {
-        let Stored { scenario, seed, tape, .. } = self.stored;
-        scenario.run_once(*seed).is_ok_and(|run| run.failure.is_some_and(|it| it.has_signature(&tape.expects)))
+        let Stored { scenario, seed, .. } = self.stored;
+        scenario.run_once(*seed).is_ok_and(|run| run.failure.is_some_and(|it| it.signature == self.failure.signature))
+    }
+
+    /// The remembered run as the result of shrinking `failure`, so that a test need not shrink that again. `None` if it
+    /// is another failure, or if the test was stopped before it could shrink it.
+    pub(super) fn as_shrunk(&self, failure: &Failed) -> Option<(AnyShrunk, Evidence)> {
+        let evidence = self.stored.evidence.clone().filter(|_| failure.signature == self.failure.signature)?;
+        let tape = AnyTape { expects: failure.signature.clone(), ..self.stored.tape.clone() };
+        Some((as_it_is(tape).ok()??, evidence))
+    }
+
+    /// The line of a report that names the file, after a line break.
+    pub(super) fn stored_line(&self) -> String {
+        files::note_failure();
+        format!("\nstored: {} (delete it to forget this run)", cargo_test::shown(&self.stored.file))
     }
 
     /// The text of the failing test.
     pub(crate) fn text(&self, environment: &Environment) -> String {
-        files::note_failure();
-        let Stored { file, tape, seed, scenario, .. } = self.stored;
+        let Stored { tape, seed, scenario, .. } = self.stored;
         let (world, how) = match &self.nearby {
             Some(nearby) => (nearby.record(), "a variation of a remembered run: the bug has only moved"),
             None => (tape.record().ok().map(|(world, _)| world), "a remembered run"),
@@ -144,7 +162,7 @@ impl Again<'_> {
         let head = format!("scenario {} of {} fails in {how}", scenario.name, scenario.subject().name);
         let folder = cargo_test::run_folder(environment, tape.subject().name, "remembered", *seed);
         let files = world.as_ref().map_or_else(String::new, |world| files_of(world, &self.failure, &head, &folder));
-        let foot = format!("replay: {}{files}\nstored: {}", cargo_test::plain_command(), cargo_test::shown(file));
+        let foot = format!("replay: {}{files}{}", cargo_test::plain_command(), self.stored_line());
         Screen { world: world.as_ref(), foot: &foot, ..Screen::new(scenario.subject(), &head, &self.failure) }.text()
     }
 }
@@ -157,9 +175,15 @@ pub(super) fn store(scenario: &AnyScenario, seed: u64, tapes: &[(&AnyTape, Optio
     let (under_pct, drawn) = (scenario.engine() != Engine::Time, fit::as_value(&scenario.plan(seed).settings));
     let origins = [None, drawn].map(|settings| Origin { seed, under_pct, settings });
     for ((tape, evidence), origin) in tapes.iter().flat_map(|tape| origins.iter().map(move |origin| (tape, origin))) {
-        let (file, json) = (files::file_of(&folder, tape), tape.to_json_from(origin, *evidence));
+        let tape = AnyTape { expects: for_any_checkout(&tape.expects), ..(*tape).clone() };
+        let (file, json) = (files::file_of(&folder, &tape), tape.to_json_from(origin, *evidence));
         let failure = Stored::read(scenario, file.clone(), &json).ok().and_then(|stored| stored.failure());
-        if failure.is_some_and(|failure| failure.class() < Class::Divergence) {
+        // A shrunk run withholds messages and timers for any time. The user's own checks may rely on less.
+        let is_unfair = |failure: &Failed| {
+            let is_spelled_out = tape.decisions.otherwise == Otherwise::Nothing;
+            is_spelled_out && failure.code.has_users_text() && tape.plan.settings.trusts_clocks()
+        };
+        if failure.is_some_and(|failure| failure.class() < Class::Divergence && !is_unfair(&failure)) {
             let shown = cargo_test::shown(&file);
             return match replace(&file, &json) {
                 Ok(()) => format!("\nstored: {shown} (commit it)"),

@@ -27,6 +27,9 @@ use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
 /// The file with the failing case.
 const CASE: &str = "case.json";
 
+/// Proptest prints the plan below the report, so that gets only a part of the screen.
+const REPORT_LINES: usize = 36;
+
 /// If this many cases have no recovery phase, the strategy is taken to draw none. Of `Nemesis::raft`, one test in
 /// 15,000 begins so.
 const CASES_WITHOUT_PROGRESS: u32 = 8;
@@ -216,7 +219,10 @@ fn save(tape: &AnyTape, failure: Option<&Failure>, test: &Test) -> Result<Place,
 fn failure_text(tape: &AnyTape, failure: &Failed, foot: &str) -> String {
     let (head, world) = (format!("{} breaks a rule", tape.subject().name), tape.record().ok().map(|(world, _)| world));
     let (hints, world) = (&warnings_of(tape, failure), world.as_ref());
-    Screen { hints, world, foot, ..Screen::new(tape.subject(), &head, failure) }.text().trim_start().to_owned()
+    Screen { hints, world, foot, lines: REPORT_LINES, ..Screen::new(tape.subject(), &head, failure) }
+        .text()
+        .trim_start()
+        .to_owned()
 }
 
 thread_local! {
