@@ -381,6 +381,7 @@ fn check_passes_a_correct_server() {
 
 #[test]
 fn check_fails_a_wrong_server() {
+    sim::do_not_remember();
     if !sim_exec::is_available() {
         return;
     }
