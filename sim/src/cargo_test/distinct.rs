@@ -17,7 +17,7 @@ use crate::subject::SubjectInfo;
 /// The list of failures has at most so many rows.
 const MOST_ROWS: usize = 4;
 /// Fewer runs do not show that nearly all fail.
-const FEW_RUNS: u64 = 5;
+const FEW_RUNS: u64 = 3;
 
 /// The runs that have failed with one signature, and the first of them.
 #[derive(Clone)]

@@ -15,7 +15,7 @@ use crate::subject::SubjectInfo;
 use crate::trace::decisive_events;
 
 /// With the three lines that the test harness adds to a panic, a report has 60.
-const LINES: usize = 57;
+pub(crate) const LINES: usize = 57;
 /// The notes on a run, such as what its tasks wait for, leave so many lines to its timeline.
 const LEAST_FOR_EVENTS: usize = 10;
 
@@ -92,21 +92,21 @@ impl<'a> Screen<'a> {
 }
 
 /// All of `text` in at most `room` lines. The last one may be long.
-fn folded(text: &str, room: usize) -> String {
+pub(crate) fn folded(text: &str, room: usize) -> String {
     let first: String = text.split_inclusive('\n').take(room - 1).collect();
     let rest: Vec<&str> = text[first.len()..].lines().map(str::trim).collect();
     match rest.is_empty() {
-        true => first + "\n",
+        true => first.trim_end().to_owned() + "\n",
         false => format!("{first}  {}\n", rest.join(" ")),
     }
 }
 
-fn count(text: &str) -> usize {
+pub(crate) fn count(text: &str) -> usize {
     text.lines().count()
 }
 
 /// The first lines of `text`, in at most `room` lines.
-fn within(text: &str, room: usize) -> String {
+pub(crate) fn within(text: &str, room: usize) -> String {
     match count(text) {
         lines if lines <= room => text.to_owned(),
         _ if room < 3 => String::new(),
@@ -115,7 +115,7 @@ fn within(text: &str, room: usize) -> String {
 }
 
 /// The first and the last lines of `text`, in at most `room` lines.
-fn without_middle(text: &str, room: usize) -> String {
+pub(crate) fn without_middle(text: &str, room: usize) -> String {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     if lines.len() <= room {
         return text.to_owned();

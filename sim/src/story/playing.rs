@@ -8,12 +8,14 @@ use super::script::{Ending, Outcome, Purpose};
 use super::{Script, Story, Transcript};
 use crate::base::{Environment, HostSet, MAX_NODES, NodeSet, catch_panic, file_name, wrapped};
 use crate::cargo_test;
+use crate::cargo_test::screen::{LINES, count, folded, within, without_middle};
 use crate::plan::Nemesis;
 use crate::report::ledger::run_warnings;
 use crate::run::{AnyScenario, AnyWorld, Judged};
 use crate::schedule::{Clients, Decisions, DiskPlan, Effect, Injection, Network, Schedule, Step};
 use crate::shrink::folder::timeline_of;
 use crate::subject::AnySchedule;
+use crate::trace::{brief_events, decisive_events};
 
 /// The seed of every story. So a script has the same effect whichever seed goes on after it.
 pub(super) const SEED: u64 = 0;
@@ -101,7 +103,7 @@ impl Story {
         let called = cargo_test::plays_tape();
         let (transcript, problem) = self.play_once(&format!("at line {}", at.line()), script)?;
         if let Some(problem) = problem {
-            return Err(format!("\n{}", failure_text(&transcript, &problem, &environment)));
+            return Err(format!("\n{}", failure_text(&transcript, &problem, LINES - 1, &environment)));
         }
         drop(called);
         if transcript.outcome.forks.is_empty() {
@@ -134,28 +136,45 @@ pub(super) fn problem_of(world: &AnyWorld, Outcome { ending, step, .. }: &Outcom
     })
 }
 
-/// The `problem`, the transcript and the events that matter. It also writes the page of the run.
-pub(super) fn failure_text(transcript: &Transcript, problem: &str, environment: &Environment) -> String {
+/// The `problem`, the transcript and the events that matter, in at most `room` lines. It also writes the page of the
+/// run, and all of that text.
+pub(super) fn failure_text(transcript: &Transcript, problem: &str, room: usize, environment: &Environment) -> String {
     let (world, subject) = (&transcript.world, transcript.world.subject().name);
-    let events = match (world.failure(), &transcript.outcome.step) {
-        (Some(failure), _) => timeline_of(world, failure),
-        (None, Some(step)) => {
-            let events = step.first_event..(step.first_event + SHOWN_EVENTS).min(world.events() + 1);
-            if events.is_empty() {
-                String::new()
-            } else {
-                format!("The first events of the last step:\n\n{}", transcript.events(events))
-            }
+    let (nodes, records) = (world.schedule().nodes, world.records());
+    let head = format!("The story {} fails for {subject}: {problem}", transcript.name);
+    let of_step = transcript
+        .outcome
+        .step
+        .as_ref()
+        .map_or(0..0, |step| step.first_event..(step.first_event + SHOWN_EVENTS).min(world.events() + 1));
+    let (title, all_events) = match world.failure() {
+        Some(failure) => ("", timeline_of(world, failure)),
+        None if of_step.is_empty() => ("", String::new()),
+        None => ("The first events of the last step:\n\n", transcript.events(of_step.clone())),
+    };
+    let files = write_files(transcript, &format!("{head}\n\n{transcript}\n{title}{all_events}"), environment);
+    let head = folded(&head, room / 4);
+    let room = room - count(&head) - count(&files) - count(title) - 3;
+    let steps = without_middle(&transcript.to_string(), room - count(&all_events).min(room / 2));
+    let events = match world.failure() {
+        Some(failure) => decisive_events(nodes, records, failure, room - count(&steps)),
+        None if of_step.is_empty() => String::new(),
+        None => within(&brief_events(nodes, records, of_step), room - count(&steps)),
+    };
+    format!("{head}\n{steps}\n{title}{events}\n{files}\n")
+}
+
+/// Returns the lines that name the files.
+fn write_files(transcript: &Transcript, text: &str, environment: &Environment) -> String {
+    let (subject, test) = (transcript.world.subject().name, cargo_test::name().unwrap_or_default().replace("::", "-"));
+    let (folder, name) = (cargo_test::artifacts(environment), transcript.name.replace(' ', "-"));
+    let [whole, page] =
+        [".txt", ".html"].map(|end| folder.join(file_name(&format!("{subject}-story-{name}-{test}")) + end));
+    let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&page, transcript.page()));
+    match written.and_then(|()| fs::write(&whole, text)) {
+        Ok(()) => {
+            format!("more:   {}\nlook:   open {} in a browser", cargo_test::shown(&whole), cargo_test::shown(&page))
         }
-        (None, None) => String::new(),
-    };
-    let test = cargo_test::name().unwrap_or_default().replace("::", "-");
-    let folder = cargo_test::artifacts(environment);
-    let file =
-        folder.join(file_name(&format!("{subject}-story-{}-{test}", transcript.name.replace(' ', "-"))) + ".html");
-    let look = match fs::create_dir_all(&folder).and_then(|()| fs::write(&file, transcript.page())) {
-        Ok(()) => format!("look:   open {} in a browser", cargo_test::shown(&file)),
-        Err(problem) => format!("warning: {} cannot be written: {problem}", file.display()),
-    };
-    format!("The story {} fails for {subject}: {problem}\n\n{transcript}\n{events}\n{look}\n", transcript.name)
+        Err(problem) => format!("warning: {} cannot be written: {problem}", page.display()),
+    }
 }

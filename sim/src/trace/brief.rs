@@ -1,7 +1,9 @@
 //! Short texts for a report that must fit one screen.
 
-use super::{Change, Message, Record, Request, What};
-use crate::base::one_line;
+use std::ops::Range;
+
+use super::{Change, Length, Message, Record, Request, Slice, What, with_legend};
+use crate::base::{WIDTH, one_line};
 
 /// A message or a command keeps so many characters.
 const MOST_OF_MESSAGE: usize = 64;
@@ -9,6 +11,13 @@ const MOST_OF_MESSAGE: usize = 64;
 pub(super) const MOST_OF_LINE: usize = 160;
 /// An event keeps so many of its remarks, the last ones.
 const MOST_REMARKS: usize = 3;
+
+/// The timeline of just these `events`, with short texts.
+pub(crate) fn brief_events(nodes: u8, records: &[Record], events: Range<u64>) -> String {
+    let is_shown = |place: usize| events.contains(&(place as u64));
+    let short = |place: usize| if is_shown(place) { record(records, place) } else { records[place].clone() };
+    with_legend(nodes, &Vec::from_iter((0..records.len()).map(short)), &Slice::only(events), Length::Slice, WIDTH)
+}
 
 /// The record at `place` with short texts. A message that has arrived before is marked.
 pub(super) fn record(records: &[Record], place: usize) -> Record {

@@ -34,6 +34,7 @@ pub(crate) use self::history::{History, Judgement, Puzzle, ShownRequest, Stamp};
 pub(crate) use self::marks::{Mark, MarkCounts};
 pub(crate) use self::totals::{FeatureCounts, Totals};
 
+pub(crate) use brief::brief_events;
 pub(crate) use causes::Source;
 pub(crate) use decisive::decisive_events;
 pub use divergence::{Difference, Divergence};

@@ -62,7 +62,9 @@ fn each_of_these_mistakes_fails_its_classic() {
 #[test]
 fn the_table_of_the_classics_names_the_one_that_fails() {
     let panic = catch_unwind(|| story(Bug::OldRemovalRetires).check_classics()).expect_err("a story fails");
-    let text = panic.downcast_ref::<String>().expect("a text").split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = panic.downcast_ref::<String>().expect("a text");
+    assert!(text.lines().count() <= 57, "{text}");
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert_has(&text, &["removed_and_added_again FAILED", "44 passed, 1 failed, 18 not applicable"]);
 }
 

@@ -19,8 +19,12 @@ use super::script::Ending;
 use super::{Script, Story, Transcript};
 use crate::base::Environment;
 use crate::cargo_test;
+use crate::cargo_test::screen::{LINES, folded};
 use crate::raft::{Connected, Feature, Rules};
 use crate::run::Judged;
+
+/// The report of a failing test lists the stories that have failed in so many lines.
+const LINES_OF_LIST: usize = 6;
 
 /// How a classic story has ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -162,7 +166,7 @@ impl Need {
 /// advice is one warning.
 ///
 /// # Panics
-/// If one fails. The text has the table, and the transcript of the first that has failed.
+/// If one fails. The text has the transcript of the first that has failed, and names the others.
 #[track_caller]
 pub fn check_classics<S: Connected<Settings: Default>>() {
     Story::of::<S>().check_classics();
@@ -212,7 +216,7 @@ impl Story {
     fn table_of_classics(&self) -> Result<String, String> {
         let environment = Environment::read()?;
         let mut table = format!("The classic stories on {}:\n", self.settings.subject.name);
-        let (mut counts, mut first, mut others) = ([0; 3], String::new(), String::new());
+        let (mut counts, mut first, mut failed_rows) = ([0; 3], String::new(), Vec::new());
         let mut advised = Vec::new();
         for classic in CLASSICS {
             let (verdict, transcript) = self.play_classic(classic);
@@ -228,19 +232,26 @@ impl Story {
                     advised.push(advice.code);
                 }
             }
-            table += &format!("  {:<32} {word:<15} {remark}\n", classic.name);
+            let row = format!("  {:<32} {word:<15} {remark}\n", classic.name);
+            table += &row;
             if let Verdict::Failed(problem) = verdict {
                 let Some(transcript) = transcript else { return Err(problem) };
-                let text = failure_text(&transcript, &problem, &environment);
+                // This writes the files of each.
+                let text = failure_text(&transcript, &problem, LINES - LINES_OF_LIST - 5, &environment);
                 if first.is_empty() {
                     first = text;
-                } else {
-                    others += &format!("\n{}: {problem}\n{}\n", classic.name, text.lines().last().unwrap_or(""));
                 }
+                failed_rows.push(row);
             }
         }
         let [passed, failed, not_applicable] = counts;
-        table += &format!("{passed} passed, {failed} failed, {not_applicable} not applicable.");
-        if failed == 0 { Ok(table) } else { Err(format!("{first}{others}\n{table}")) }
+        let sum = format!("{passed} passed, {failed} failed, {not_applicable} not applicable.");
+        if failed == 0 {
+            return Ok(table + &sum);
+        }
+        // `#[should_panic]` may look for the name of any of them.
+        let list = folded(&failed_rows.concat(), LINES_OF_LIST);
+        let others = if failed > 1 { " The files of each failure are beside those above." } else { "" };
+        Err(format!("{first}\nThe classic stories on {}:\n{list}{sum}{others}", self.settings.subject.name))
     }
 }
