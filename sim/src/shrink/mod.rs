@@ -6,6 +6,10 @@
 //! step is needed. At last the plan is simplified, and the times are made shorter and rounder. Other seeds that fail in
 //! the same way are shrunk too, if the failure is late or the result is long.
 //!
+//! In some long runs, nearly every removal changes all that follows, and the failure is gone. So removals end when they
+//! stop paying (`turn.rs`). The budget then goes to a search for a smaller run that fails in the same way, with less
+//! time, another load or fewer servers (`search.rs`). The two take turns until the run is short or the budget is spent.
+//!
 //! If a cluster fails to [recover](crate::Scenario::with_liveness), only the plan is shrunk, and no single message is left out.
 //! So the shrunk run passes once the bug is fixed.
 
@@ -19,12 +23,14 @@ mod passes;
 mod plans;
 mod recording;
 mod rounds;
+mod search;
 mod starts;
 mod steps;
 mod streams;
 pub(crate) mod test_source;
 mod times;
 mod tries;
+mod turn;
 
 use std::sync::Arc;
 
@@ -170,7 +176,7 @@ pub(crate) fn shrink_any_seed(
     let plan = scenario.plan(seed);
     let rerolled =
         |number| Tape { seed: Choices::new(seed).rerolled(number).seed(), plan: plan.clone(), ..tape_of(seed) };
-    shrink_any(&tape_of(seed), Sizes::of(scenario), how, |number| match number % 2 {
+    shrink_any(&tape_of(seed), Sizes::of(scenario), how, &|number| match number % 2 {
         0 => rerolled(number),
         _ => tape_of(seed.wrapping_add(number.div_ceil(2))),
     })
@@ -194,19 +200,22 @@ pub fn shrink_tape<S: Subject>(
 
 /// Like [`shrink_tape`], but the cluster may get any of these `sizes`.
 pub(crate) fn shrink_tape_to(tape: AnyTape, sizes: Sizes, how: &Effort<'_>) -> Result<Option<AnyShrunk>, PlanError> {
-    shrink_any(&tape.clone(), sizes, how, move |number| {
+    shrink_any(&tape.clone(), sizes, how, &move |number| {
         let seed = Choices::new(tape.seed).rerolled(number).seed();
         Tape { seed, ..tape.clone() }
     })
 }
 
-/// Shrinks the run of `tape`, and other runs that fail in the same way: `others(n)` is the tape of the n-th candidate,
-/// from 1. Returns the shortest result, or `None` if the run of `tape` does not fail.
+/// Returns the tape of the n-th other run that may fail in the same way, from 1.
+type Others<'a> = &'a dyn Fn(u64) -> AnyTape;
+
+/// Shrinks the run of `tape`, and other runs that fail in the same way. Returns the shortest result, or `None` if the
+/// run of `tape` does not fail.
 fn shrink_any(
     tape: &AnyTape,
     sizes: Sizes,
     how: &Effort<'_>,
-    others: impl Fn(u64) -> AnyTape,
+    others: Others<'_>,
 ) -> Result<Option<AnyShrunk>, PlanError> {
     let Some(original) = record(tape)? else { return Ok(None) };
     let (failure, steps_before) = (original.failure.clone(), original.before_heal());
@@ -215,26 +224,25 @@ fn shrink_any(
         && failure.code != Code::Grows
         && tape.subject().platform.has_further_runs;
     let plan = coarse::until_violation(&original).unwrap_or_else(|| original.schedule.clone()).into_plan();
+    let scope = Scope { sizes, others: has_others.then_some(others) };
     let mut work = Work { events_left: how.budget, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
-    let is_over_tcp = original.is_unsafe_over_tcp();
-    let sooner =
-        if has_others && !is_over_tcp { starts::find_sooner(&failure, &mut work, how, &others)? } else { None };
+    let sooner = if has_others { starts::find_sooner(&original, &mut work, how, others)? } else { None };
     let sooner = match &sooner {
-        Some(sooner) => shrink_other(sooner, &failure, sizes, how, &mut work)?,
+        Some(sooner) => shrink_other(sooner, &failure, scope, how, &mut work)?,
         None => None,
     };
     // Handshakes alone take some steps.
-    let short = if is_over_tcp { passes::READABLE } else { starts::SHORT };
+    let short = if original.is_unsafe_over_tcp() { passes::READABLE } else { starts::SHORT };
     let goes_on = |best: &AnyShrunk, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
     let mut best = match sooner {
         Some(best) if !goes_on(&best, &work) => best,
-        Some(best) => shorter(shrink_one(tape, original, sizes, how, &mut work), best),
-        None => shrink_one(tape, original, sizes, how, &mut work),
+        Some(best) => shorter(shrink_one(tape, original, scope, how, &mut work), best),
+        None => shrink_one(tape, original, scope, how, &mut work),
     };
     if has_others && goes_on(&best, &work) {
-        for start in starts::find(&failure, &mut work, how, &others)? {
-            if let Some(other) = shrink_other(&start, &failure, sizes, how, &mut work)? {
+        for start in starts::find(&failure, &mut work, how, others)? {
+            if let Some(other) = shrink_other(&start, &failure, scope, how, &mut work)? {
                 best = shorter(best, other);
             }
             if !goes_on(&best, &work) {
@@ -259,6 +267,14 @@ fn shorter(first: AnyShrunk, second: AnyShrunk) -> AnyShrunk {
     if second.steps.1 < first.steps.1 { second } else { first }
 }
 
+/// Which runs may replace the failing one.
+#[derive(Clone, Copy)]
+struct Scope<'a> {
+    sizes: Sizes,
+    /// `None` if no other seed may be tried.
+    others: Option<Others<'a>>,
+}
+
 /// The work on one failure.
 struct Work {
     /// The number of events that may still be simulated.
@@ -271,29 +287,30 @@ struct Work {
 fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
     let (schedule, decisions) = (tape.schedule()?, tape.decisions.clone());
     let (mut world, report) = run::run_taped(&schedule, tape.seed, &Arc::new(decisions.clone()))?;
-    Ok(report.failure.map(|failure| FailingRun { schedule, decisions, recording: world.take_recording(), failure }))
+    let (seed, recording) = (tape.seed, world.take_recording());
+    Ok(report.failure.map(|failure| FailingRun { seed, schedule, decisions, recording, failure }))
 }
 
 /// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
 fn shrink_other(
     tape: &AnyTape,
     failure: &Failed,
-    sizes: Sizes,
+    scope: Scope<'_>,
     how: &Effort<'_>,
     work: &mut Work,
 ) -> Result<Option<AnyShrunk>, PlanError> {
     let failing = record(tape)?.filter(|failing| failing.failure.signature == failure.signature);
-    Ok(failing.map(|failing| shrink_one(tape, failing, sizes, how, work)))
+    Ok(failing.map(|failing| shrink_one(tape, failing, scope, how, work)))
 }
 
 /// Shrinks `failing`, which is the run of `tape`.
-fn shrink_one(tape: &AnyTape, failing: FailingRun, sizes: Sizes, how: &Effort<'_>, work: &mut Work) -> AnyShrunk {
+fn shrink_one(tape: &AnyTape, failing: FailingRun, scope: Scope<'_>, how: &Effort<'_>, work: &mut Work) -> AnyShrunk {
     // A run that is not the same each time cannot be shrunk.
     let can_shrink = failing.failure.kind != FailureKind::Divergence;
     let how = Effort { budget: work.events_left, ..*how };
-    let mut tries = Tries::new(tape.seed, &failing, sizes, how);
+    let mut tries = Tries::new(&failing, scope.sizes, how);
     let before = failing.before_heal();
-    let failing = if can_shrink { passes::shrink(&mut tries, failing) } else { failing };
+    let failing = if can_shrink { passes::shrink(&mut tries, failing, scope.others) } else { failing };
     *work = Work { events_left: tries.events_left(), runs: work.runs + tries.made() };
     AnyShrunk {
         steps: (before, failing.before_heal()),
@@ -303,7 +320,7 @@ fn shrink_one(tape: &AnyTape, failing: FailingRun, sizes: Sizes, how: &Effort<'_
         original: None,
         tape: Tape {
             scenario: tape.scenario.clone(),
-            seed: tries.seed(),
+            seed: failing.seed,
             expects: failing.failure.signature.clone(),
             plan: failing.schedule.into_plan(),
             decisions: failing.decisions,

@@ -3,10 +3,11 @@
 use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
-use super::{coarse, first_faults, plans, rounds, streams, times};
+use super::turn::Turn;
+use super::{Others, coarse, first_faults, plans, rounds, search, streams, times};
 use crate::base::FailureKind;
 use crate::findings::Code;
-use crate::schedule::{Background, Decision, Effect, Jitter, Schedule};
+use crate::schedule::{Background, Decision, Effect, Jitter, Otherwise, Schedule};
 use crate::subject::AnySchedule;
 use crate::world::{Recording, Undelivered};
 
@@ -19,8 +20,8 @@ const FIRST_ORDER: &[Effects] =
 const SECOND_ORDER: &[Effects] =
     &[Effects::Kept(Undelivered::IsLost), Effects::Removed, Effects::Kept(Undelivered::Waits)];
 
-/// Returns the shortest run that was found.
-pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
+/// Returns the shortest run that was found. With `others`, it may be the run of another seed.
+pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun, others: Option<Others<'_>>) -> FailingRun {
     if failing.failure.code == Code::Grows {
         // Growth needs a long run. It may not need the crashes.
         let mut schedule = failing.schedule.clone();
@@ -44,24 +45,63 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
             }
         }
         true => plans::shrink(tries, failing),
-        false => shrink_steps(tries, failing),
+        false => shrink_steps(tries, failing, others),
     };
     let failing = plans::narrow_hosts(tries, failing);
     plans::narrow_fault_points(tries, failing)
 }
 
-fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
+fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun, others: Option<Others<'_>>) -> FailingRun {
     let is_checked_later = coarse::until_violation(&failing).is_some_and(|cut| cut.duration_ns < failing.ends_ns());
-    let failing = if is_checked_later {
-        let cut = coarse::end_at_violation(tries, failing.clone());
-        let (steps, cut) = (cut.before_heal(), remove_inputs(tries, cut));
-        // Over TCP, each removal changes all later timing. The whole run then has more chances to fail again.
-        let is_stuck = failing.is_unsafe_over_tcp() && 2 * cut.before_heal() > steps;
-        let whole = is_stuck.then(|| remove_inputs(tries, failing));
-        whole.filter(|whole| whole.before_heal() < cut.before_heal()).unwrap_or(cut)
-    } else {
-        remove_inputs(tries, failing)
-    };
+    let failing = if is_checked_later { coarse::end_at_violation(tries, failing) } else { failing };
+    match others {
+        Some(others) => remove_and_search(tries, failing, others),
+        None => {
+            let failing = remove_inputs(tries, failing);
+            remove_single_steps(tries, failing)
+        }
+    }
+}
+
+/// Lets removals and the search for a smaller run take turns, for as long as the result is too long for one turn.
+/// `drawn` is a run in which the seed decides.
+fn remove_and_search(tries: &mut Tries<'_>, mut drawn: FailingRun, others: Others<'_>) -> FailingRun {
+    let mut work = Turn::first(drawn.schedule.subject(), tries.events_left());
+    let mut best = remove_in_turns(tries, drawn.clone(), work);
+    while Turn::is_too_long(best.before_heal(), work) && !tries.are_over() {
+        let removed = match search::smaller_run(tries, &drawn, others) {
+            Some(smaller) => {
+                drawn = smaller;
+                remove_in_turns(tries, drawn.clone(), work)
+            }
+            None => {
+                work = work.saturating_mul(Turn::GROWTH);
+                remove_in_turns(tries, best.clone(), work)
+            }
+        };
+        if removed.before_heal() <= best.before_heal() {
+            best = removed;
+        }
+    }
+    tries.go_on_with(&best, None);
+    best
+}
+
+/// Gives one turn of `work` to the removal of inputs, and one to that of single steps.
+fn remove_in_turns(tries: &mut Tries<'_>, failing: FailingRun, work: u64) -> FailingRun {
+    tries.go_on_with(&failing, Some(Turn::new(work, failing.before_heal())));
+    let fewer = remove_inputs(tries, failing.clone());
+    // The removal of inputs brings back the single steps that an earlier turn has removed.
+    let is_setback = failing.decisions.otherwise == Otherwise::Nothing && fewer.before_heal() > failing.before_heal();
+    let failing = if is_setback { failing } else { fewer };
+    tries.go_on_with(&failing, Some(Turn::new(work, failing.before_heal())));
+    let failing = remove_single_steps(tries, failing);
+    tries.go_on_with(&failing, None);
+    failing
+}
+
+/// Makes a tape in which nothing happens but the steps of the run, and removes as many of them as possible.
+fn remove_single_steps(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let failing = starts::end_faults_earlier(tries, failing);
     let Some(taped) = replay_recording_alone(tries, &failing) else {
         // The recording alone does not repeat the failure, so the seed is still needed. Then only the plan can be made

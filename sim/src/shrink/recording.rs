@@ -93,9 +93,12 @@ impl Recording {
         });
         for step in &mut recording.steps {
             step.node = place(step.node);
-            // A message to the removed node still counts for the numbering. So it is sent to the sender itself, a link
-            // that is never used.
-            step.sent.iter_mut().for_each(|(to, _)| *to = if *to == gone { step.node } else { place(*to) });
+            // A message to or from the removed node still counts for the numbering. So it goes from the node of the
+            // step to itself, on a link that is never used.
+            for (from, to, _) in &mut step.sent {
+                let is_gone = [*from, *to].contains(&gone);
+                (*from, *to) = if is_gone { (step.node, step.node) } else { (place(*from), place(*to)) };
+            }
             step.crashes.retain(|(node, _)| *node != gone);
             step.crashes.iter_mut().for_each(|(node, _)| *node = place(*node));
             step.damages.retain(|(node, _)| *node != gone);
@@ -208,8 +211,8 @@ impl Recording {
                 }
                 Cause::Message { step: parent, sent } => {
                     let sender = &self.steps[parent];
-                    let (to, kind) = sender.sent[sent];
-                    let message = Message { from: sender.node, to, kind, number: numbers[parent][sent] };
+                    let (from, to, kind) = sender.sent[sent];
+                    let message = Message { from, to, kind, number: numbers[parent][sent] };
                     let copies = [Decision::Latency(message), Decision::Again(message), Decision::Stale(message)];
                     if let Some(copy) = copies.into_iter().find(|copy| !values.contains_key(copy)) {
                         values.insert(copy, step.at_ns - sender.at_ns);
@@ -236,7 +239,7 @@ impl Recording {
                 numbers.push(Vec::new());
                 continue;
             }
-            let count = |&(to, kind): &(NodeId, u8)| next(links.entry((node, to, kind)).or_default());
+            let count = |link: &(NodeId, NodeId, u8)| next(links.entry(*link).or_default());
             numbers.push(step.sent.iter().map(count).collect());
             for (write, write_ns) in step.writes_ns.iter().enumerate() {
                 let ends_ns = &mut written_ns[node.index()];

@@ -1,7 +1,8 @@
 //! Finds a better run to start shrinking from: one that fails in the same way, but sooner.
 
 use super::tries::{Candidate, FailingRun, Tries};
-use super::{Effort, Work};
+use super::turn::Turn;
+use super::{Effort, Others, Work};
 use crate::base::{FailureKind, sort_by_key};
 use crate::findings::Failed;
 use crate::schedule::{PlanError, Schedule};
@@ -20,15 +21,17 @@ const MOST_STARTS: usize = 3;
 /// A failure after more events than this is late. Each try on such a run is slow.
 const LATE: u64 = 3_000;
 
-/// The search for an earlier failure may cost as much as this many runs up to the late one.
+/// The search for an earlier failure may cost as much as this many runs up to the late one, and at most this many
+/// [turns](Turn). If removals get stuck, the search goes on.
 const RUNS_FOR_SOONER: u64 = 50;
+const TURNS_FOR_SOONER: u64 = 2;
 
 /// Runs the tapes that `others` returns, and finds those that fail like `failure`, the shortest first.
 pub(super) fn find(
     failure: &Failed,
     work: &mut Work,
     how: &Effort<'_>,
-    others: impl Fn(u64) -> AnyTape,
+    others: Others<'_>,
 ) -> Result<Vec<AnyTape>, PlanError> {
     let mut found = Vec::new();
     let reserve = work.events_left.saturating_sub(MOST_EVENTS);
@@ -47,16 +50,17 @@ pub(super) fn find(
 
 /// If `failure` is late, looks for a tape of `others` that fails in the same way in less than half as many events.
 pub(super) fn find_sooner(
-    failure: &Failed,
+    FailingRun { failure, schedule, .. }: &FailingRun,
     work: &mut Work,
     how: &Effort<'_>,
-    others: impl Fn(u64) -> AnyTape,
+    others: Others<'_>,
 ) -> Result<Option<AnyTape>, PlanError> {
     // A failure of liveness comes at the end of its run. `end_faults_earlier` makes that run shorter.
     if failure.event <= LATE || failure.kind == FailureKind::Liveness {
         return Ok(None);
     }
-    let reserve = work.events_left - failure.event.saturating_mul(RUNS_FOR_SOONER).min(work.events_left / 2);
+    let most = failure.event.saturating_mul(RUNS_FOR_SOONER).min(TURNS_FOR_SOONER * Turn::usual(schedule.subject()));
+    let reserve = work.events_left - most.min(work.events_left / 2);
     let (mut sooner, mut most_events) = (None, failure.event / 2);
     for number in 1..=MOST_RUNS {
         if work.events_left <= reserve || !(how.may_go_on)() {

@@ -5,10 +5,11 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use super::Effort;
+use super::turn::Turn;
 use crate::base::{Caller, Failure, FailureKind, Interest};
 use crate::findings::Failed;
-use crate::run::{AnyScenario, run_by_timetable};
-use crate::schedule::{Decisions, RecoveryPhase};
+use crate::run::{AnyScenario, AnyWorld, Judged, run_by_timetable};
+use crate::schedule::{Decisions, PlanError, RecoveryPhase};
 use crate::subject::AnySchedule;
 use crate::world::{Recording, Timetable, Undelivered};
 
@@ -18,6 +19,7 @@ const PATIENCE: Duration = Duration::from_millis(250);
 /// A run that fails in the way that is looked for, and the recording of it.
 #[derive(Clone, Debug)]
 pub(super) struct FailingRun {
+    pub(super) seed: u64,
     pub(super) schedule: AnySchedule,
     pub(super) decisions: Decisions,
     pub(super) recording: Recording,
@@ -63,17 +65,24 @@ pub(super) struct Candidate {
     timetable: Option<Timetable>,
     /// If it fails with this other seed, all later tries have that.
     seed: Option<u64>,
+    /// The run is given up after so many events.
+    most_events: Option<u64>,
 }
 
 impl Candidate {
     pub(super) fn new(mut schedule: AnySchedule, decisions: Decisions) -> Self {
         schedule.order_bursts();
-        Self { schedule, decisions, timetable: None, seed: None }
+        Self { schedule, decisions, timetable: None, seed: None, most_events: None }
     }
 
     /// The same with another seed.
     pub(super) fn with_seed(self, seed: u64) -> Self {
         Self { seed: Some(seed), ..self }
+    }
+
+    /// The same, but it must fail within `events`.
+    pub(super) fn within(self, events: u64) -> Self {
+        Self { most_events: Some(events), ..self }
     }
 
     pub(super) fn of(schedule: &AnySchedule, recording: &Recording) -> Self {
@@ -92,14 +101,16 @@ impl Candidate {
         let (schedule, recording) = recording.in_order(schedule);
         let timetable = Some(Timetable::of(&recording, undelivered, &is_kept));
         let (schedule, recording) = recording.keep(&schedule, is_kept);
-        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None }
+        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None, most_events: None }
     }
 
     /// The steps of `recording` for which `is_kept` is true, and all deliveries and deadlines that follow from them.
     pub(super) fn lenient(schedule: &AnySchedule, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
-        let timetable = Some(Timetable::lenient(recording));
-        let (schedule, recording) = recording.keep(schedule, is_kept);
-        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None }
+        // Otherwise a fault would come before the step that has triggered it.
+        let (schedule, recording) = recording.in_order(schedule);
+        let timetable = Some(Timetable::lenient(&recording));
+        let (schedule, recording) = recording.keep(&schedule, is_kept);
+        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None, most_events: None }
     }
 }
 
@@ -134,14 +145,16 @@ pub(super) struct Tries<'a> {
     made: u64,
     events_left: u64,
     is_over: bool,
+    /// `None` if only the budget limits the tries.
+    turn: Option<Turn>,
 }
 
 impl<'a> Tries<'a> {
-    pub(super) fn new(seed: u64, failing: &FailingRun, sizes: Sizes, how: Effort<'a>) -> Self {
+    pub(super) fn new(failing: &FailingRun, sizes: Sizes, how: Effort<'a>) -> Self {
         let Failure { kind, signature, .. } = failing.failure.public.clone();
-        let (made, events_left) = (0, how.budget);
+        let (seed, made, events_left) = (failing.seed, 0, how.budget);
         let heal = failing.schedule.recovery.clone();
-        Self { seed, kind, signature, heal, sizes, how, made, events_left, is_over: false }
+        Self { seed, kind, signature, heal, sizes, how, made, events_left, is_over: false, turn: None }
     }
 
     /// That of the last run that has failed.
@@ -172,9 +185,14 @@ impl<'a> Tries<'a> {
         (1..nodes).rev().find(|size| self.sizes.has(*size))
     }
 
-    /// True if no more runs may be made.
+    /// True if no more runs may be made, at least in this turn.
     pub(super) fn are_over(&self) -> bool {
-        self.is_over
+        self.is_over || self.turn.as_ref().is_some_and(Turn::is_over)
+    }
+
+    /// Ends the current turn. The next tries are changes of `failing`, and are limited by `turn`.
+    pub(super) fn go_on_with(&mut self, failing: &FailingRun, turn: Option<Turn>) {
+        (self.seed, self.turn) = (failing.seed, turn);
     }
 
     /// Returns the first of `candidates` that fails in the same way.
@@ -189,20 +207,24 @@ impl<'a> Tries<'a> {
         loop {
             let batch: Vec<_> = candidates.by_ref().take(jobs).collect();
             self.is_over |= !(self.how.may_go_on)();
-            if batch.is_empty() || self.is_over {
+            if batch.is_empty() || self.are_over() {
                 return None;
             }
             for Attempt { number, seed, events, failing } in self.run(batch) {
                 // Later candidates of the batch do not count, since a single thread would not have run them.
                 self.made += 1;
                 self.events_left = self.events_left.saturating_sub(events);
-                (self.how.watch)(events, failing.as_ref().map(FailingRun::before_heal));
+                let steps = failing.as_ref().map(FailingRun::before_heal);
+                (self.how.watch)(events, steps);
+                if let Some(turn) = &mut self.turn {
+                    turn.count(events, steps);
+                }
                 if failing.is_some() {
                     self.seed = seed;
                     return failing.map(|failing| (number, failing));
                 }
                 self.is_over = self.events_left == 0;
-                if self.is_over {
+                if self.are_over() {
                     return None;
                 }
             }
@@ -253,6 +275,22 @@ struct Attempt {
     failing: Option<FailingRun>,
 }
 
+/// Runs to the end, or for `most_events`.
+fn run_within(
+    schedule: &AnySchedule,
+    seed: u64,
+    decisions: &Arc<Decisions>,
+    timetable: Option<Timetable>,
+    most_events: Option<u64>,
+) -> Result<(AnyWorld, Judged), PlanError> {
+    let Some(most_events) = most_events else { return run_by_timetable(schedule, seed, decisions, timetable) };
+    let mut world = AnyWorld::by_timetable(schedule.clone(), seed, Arc::clone(decisions), timetable)?;
+    world.with_nodes(|world, adapter| world.advance(adapter, most_events));
+    world.within_limits()?;
+    let report = Judged::of(&world, seed);
+    Ok((world, report))
+}
+
 fn attempt(
     number: usize,
     candidate: Candidate,
@@ -260,11 +298,12 @@ fn attempt(
     (kind, signature): (FailureKind, &str),
     counts_calls: bool,
 ) -> Attempt {
-    let (seed, Candidate { schedule, decisions, timetable, .. }) = (candidate.seed.unwrap_or(seed), candidate);
+    let seed = candidate.seed.unwrap_or(seed);
+    let Candidate { schedule, decisions, timetable, most_events, .. } = candidate;
     let has_timetable = timetable.is_some();
     let decisions = Arc::new(decisions);
     // A plan that makes no sense is not a shorter run.
-    let Ok((mut world, report)) = run_by_timetable(&schedule, seed, &decisions, timetable) else {
+    let Ok((mut world, report)) = run_within(&schedule, seed, &decisions, timetable, most_events) else {
         return Attempt { number, seed, events: 0, failing: None };
     };
     let events = Effort::work_of(counts_calls, &world);
@@ -272,7 +311,7 @@ fn attempt(
     let failing = report.failure.filter(is_same).map(|failure| {
         let recording = world.take_recording();
         drop(world);
-        FailingRun { schedule, decisions: Arc::unwrap_or_clone(decisions), recording, failure }
+        FailingRun { seed, schedule, decisions: Arc::unwrap_or_clone(decisions), recording, failure }
     });
     match failing {
         // A tape has no timetable. The run counts only if the tape of its recording fails too.

@@ -279,6 +279,33 @@ fn a_shrunk_run_hides_no_steps_in_a_healed_phase() {
     );
 }
 
+/// The seed decides which read fails. So its run needs all earlier reads, and only another run can be much shorter.
+#[test]
+fn a_run_that_needs_nearly_all_its_steps_gives_way_to_a_shorter_one() {
+    let scenario = service::<0, _>(Nemesis { duration: (30, 30), ..calm(2) }, (), async |node| {
+        if node.id() == NodeId(1) {
+            let mut stream = connect("n1:80").await;
+            loop {
+                stream.write_u8(0).await?;
+                sleep(MOMENT).await;
+            }
+        }
+        let (mut stream, _) = TcpListener::bind("[::]:80").await?.accept().await?;
+        while node.random(0..200) != 100 {
+            let _ = stream.read(&mut [0; 1_000]).await?;
+        }
+        node.violate("luck", "this read fails");
+        Ok(())
+    });
+    let fails_late = |seed: &u64| sim::run_seed(&scenario, *seed).unwrap().failure.is_some_and(|it| it.event > 600);
+    let seed = (0..100).find(fails_late).unwrap();
+    let how = sim::shrink::Shrinking { most_events: 40_000, ..sim::shrink::Shrinking::usual() };
+    let shrunk = sim::shrink::shrink_seed(&scenario, seed, &how).unwrap().unwrap();
+    assert!(shrunk.steps.0 > 500 && shrunk.steps.1 <= 50, "{:?}", shrunk.steps);
+    let on_threads = sim::shrink::shrink_seed(&scenario, seed, &sim::shrink::Shrinking { jobs: 3, ..how });
+    assert!(on_threads.unwrap().unwrap() == shrunk);
+}
+
 #[test]
 fn client_hosts_are_no_part_of_the_cluster() {
     let scenario = |writer: u8| {

@@ -83,7 +83,7 @@ impl TapedRun {
     #[cold]
     pub(super) fn sent(&mut self, message: (NodeId, NodeId, u8), drawn: Arrivals, median_ns: u64) -> Arrivals {
         if let Some(step) = self.recorder.step() {
-            step.sent.push((message.1, message.2));
+            step.sent.push(message);
             match &mut self.timetable {
                 Some(timetable) if timetable.is_lenient => {
                     let usual = Arrivals { first_ns: Some(median_ns), ..Arrivals::default() };

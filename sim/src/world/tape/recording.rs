@@ -33,8 +33,8 @@ pub(crate) struct Step {
     /// The node that it happened to. Without a meaning for a fault.
     pub(crate) node: NodeId,
     pub(crate) cause: Cause,
-    /// The messages that the node sent in this step: receiver and type.
-    pub(crate) sent: Vec<(NodeId, u8)>,
+    /// The messages that were sent in this step: sender, receiver and type. A fault can make several nodes send.
+    pub(crate) sent: Vec<(NodeId, NodeId, u8)>,
     /// For each write that the node started, how long it should take. One that takes longer completes in a
     /// [step](Cause::Written) of its own.
     pub(crate) writes_ns: Vec<u64>,

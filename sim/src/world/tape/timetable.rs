@@ -64,13 +64,13 @@ impl Timetable {
         let done = recording.done_writes();
         let mut timetable = Self::default();
         for (number, step) in recording.steps.iter().enumerate() {
-            for (sent, (to, kind)) in step.sent.iter().enumerate() {
+            for (sent, link) in step.sent.iter().enumerate() {
                 let arrivals_ns = match arrivals[number][sent].take() {
                     Some(arrivals_ns) if arrivals_ns.is_empty() && undelivered == Undelivered::Waits => continue,
                     arrivals_ns => arrivals_ns.unwrap_or_default(),
                 };
                 let journey = Journey { sent_ns: step.at_ns, arrivals_ns };
-                timetable.messages.entry((step.node, *to, *kind)).or_default().push(journey);
+                timetable.messages.entry(*link).or_default().push(journey);
             }
             for (write, planned_ns) in step.writes_ns.iter().enumerate() {
                 let takes_ns = done.get(&(number, write)).map_or(*planned_ns, |done_ns| done_ns - step.at_ns);
