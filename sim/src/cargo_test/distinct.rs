@@ -123,7 +123,8 @@ impl Results {
         {
             Some(mistake) => {
                 let text = format!(
-                    "Hint: {failed} of {all} runs fail, which often means that the connection to the simulator is wrong. {mistake}"
+                    "Hint: {failed} of {all} runs fail, which often means that the connection to the simulator is \
+                     wrong. {mistake}"
                 );
                 wrapped(&text, 0) + "\n\n"
             }

@@ -66,7 +66,7 @@ fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun, others: Option<Other
 /// Lets removals and the search for a smaller run take turns, for as long as the result is too long for one turn.
 /// `drawn` is a run in which the seed decides.
 fn remove_and_search(tries: &mut Tries<'_>, mut drawn: FailingRun, others: Others<'_>) -> FailingRun {
-    let mut work = Turn::first(drawn.schedule.subject(), tries.events_left());
+    let mut work = Turn::usual(drawn.schedule.subject());
     let mut best = remove_in_turns(tries, drawn.clone(), work);
     while Turn::is_too_long(best.before_heal(), work) && !tries.are_over() {
         let removed = match search::smaller_run(tries, &drawn, others) {

@@ -32,14 +32,9 @@ impl Turn {
     /// Turns become so many times as long whenever the search has found nothing.
     pub(super) const GROWTH: u64 = 4;
 
-    /// The usual work of a turn.
+    /// The work of the first turn. It does not depend on the budget: in shorter turns, removals would get nowhere.
     pub(super) fn usual(subject: &SubjectInfo) -> u64 {
         small_budget(subject) / TURNS
-    }
-
-    /// The work of the first turn. A large `budget` does not raise it, since a time may have replaced the budget.
-    pub(super) fn first(subject: &SubjectInfo, budget: u64) -> u64 {
-        Self::usual(subject).min(budget / TURNS).max(1)
     }
 
     /// True if a turn of `work` cannot try each of so many `steps`.

@@ -265,6 +265,7 @@ fn a_task_that_spins_beside_a_waiting_one_is_named() {
 
 #[test]
 fn a_task_that_spins_for_ever_beside_a_waiting_one_fails_the_test() {
+    sim::do_not_remember();
     let serve = |node: Plain| async move {
         let spinning = node.clone();
         node.spawn(async move {

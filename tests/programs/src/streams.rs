@@ -299,7 +299,7 @@ fn a_run_that_needs_nearly_all_its_steps_gives_way_to_a_shorter_one() {
     });
     let fails_late = |seed: &u64| sim::run_seed(&scenario, *seed).unwrap().failure.is_some_and(|it| it.event > 600);
     let seed = (0..100).find(fails_late).unwrap();
-    let how = sim::shrink::Shrinking { most_events: 40_000, ..sim::shrink::Shrinking::usual() };
+    let how = sim::shrink::Shrinking { most_events: 300_000, ..sim::shrink::Shrinking::usual() };
     let shrunk = sim::shrink::shrink_seed(&scenario, seed, &how).unwrap().unwrap();
     assert!(shrunk.steps.0 > 500 && shrunk.steps.1 <= 50, "{:?}", shrunk.steps);
     let on_threads = sim::shrink::shrink_seed(&scenario, seed, &sim::shrink::Shrinking { jobs: 3, ..how });
