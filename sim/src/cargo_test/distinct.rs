@@ -110,26 +110,18 @@ impl Results {
 
     /// A paragraph on the mistake in the connection to the simulator that would explain nearly all runs, or nothing.
     pub(super) fn hint(&self, subject: &SubjectInfo) -> String {
-        let runs_with = |mistake| -> u64 {
-            let explained = self.failures.iter().filter(|one| likely_mistake(subject, &one.failure) == Some(mistake));
-            explained.map(|one| one.runs).sum()
+        let mistake_of = |one: &Distinct| likely_mistake(subject, &one.failure, &self.report.totals);
+        let runs_with = |mistake: &&str| -> u64 {
+            self.failures.iter().filter(|one| mistake_of(one) == Some(mistake)).map(|one| one.runs).sum()
         };
-        let mistakes = self.failures.iter().filter_map(|one| likely_mistake(subject, &one.failure));
         let (all, failed) = (self.report.runs, self.failures.iter().map(|one| one.runs).sum::<u64>());
         let is_nearly_all = all >= FEW_RUNS && 4 * failed >= 3 * all;
-        match mistakes
-            .max_by_key(|mistake| runs_with(*mistake))
-            .filter(|it| is_nearly_all && 2 * runs_with(it) > failed)
-        {
-            Some(mistake) => {
-                let text = format!(
-                    "Hint: {failed} of {all} runs fail, which often means that the connection to the simulator is \
-                     wrong. {mistake}"
-                );
-                wrapped(&text, 0) + "\n\n"
-            }
-            None => String::new(),
-        }
+        let mut mistakes = self.failures.iter().filter_map(mistake_of);
+        let Some(mistake) = mistakes.find(|mistake| is_nearly_all && 2 * runs_with(mistake) > failed) else {
+            return String::new();
+        };
+        let cause = "which often means that the connection to the simulator is wrong";
+        wrapped(&format!("Hint: {failed} of {all} runs fail, {cause}. {mistake}"), 0) + "\n\n"
     }
 
     /// The list with which a failing test ends. It has one row for each signature, or for each `panic!`.

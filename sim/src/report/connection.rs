@@ -5,9 +5,11 @@
 use crate::findings::Code::*;
 use crate::findings::Failed;
 use crate::subject::SubjectInfo;
+use crate::trace::Totals;
 
-/// What to check if nearly all runs end like `failure`. `None` if no usual mistake explains it.
-pub(crate) fn likely_mistake(subject: &SubjectInfo, failure: &Failed) -> Option<&'static str> {
+/// What to check if nearly all runs, which have these `totals`, end like `failure`. `None` if no usual mistake explains
+/// it.
+pub(crate) fn likely_mistake(subject: &SubjectInfo, failure: &Failed, totals: &Totals) -> Option<&'static str> {
     // These users write no code that tells the checkers of the state.
     if !subject.platform.is_users_code || subject.options.has_raft_facts {
         return None;
@@ -54,9 +56,10 @@ pub(crate) fn likely_mistake(subject: &SubjectInfo, failure: &Failed) -> Option<
              is unknown."
         }
         AnswersUnasked => "Each request gets at most one reply, from the server and the process that has received it.",
-        NoProgress | NoService | SilentNodes | DropsRequests | UnansweredFinalRequest | UnendedRequest => {
-            "Each step must pass on all messages and replies of the server, and the deadline must cover all its \
-             timers. Each request needs a reply, also when a leader steps down."
+        // A Raft that works until the faults has a bug of its own.
+        NoProgress if totals.commits == 0 => {
+            "No command was ever committed. Each step must pass on all messages and writes of the server, and the \
+             deadline must cover all its timers."
         }
         _ => return None,
     })
