@@ -41,10 +41,12 @@ impl Story {
             }
         };
         let (remembered, mut work) = (Remembered::read(&scenario, environment), 0);
-        if let Some(again) = remembered.play() {
+        let (seeds, mut again) = (environment.seeds_or(0..seeds), remembered.play());
+        // A seed that runs anyway gives the fuller report, and shrinks a run that was stored whole.
+        if let Some(again) = again.take_if(|again| !seeds.contains(&again.seed())) {
             return Err(again.text(environment));
         }
-        for seed in environment.seeds_or(0..seeds) {
+        for seed in seeds {
             let world = run(seed, false)?;
             world.within_limits().map_err(|problem| problem.to_string())?;
             let again = |is_recorded| run(seed, is_recorded).map_err(|problem| PlanError { field: "story", problem });
@@ -63,7 +65,7 @@ impl Story {
             work += world.work();
             report.add(judged.into_report());
         }
-        if let Some(again) = remembered.vary(work) {
+        if let Some(again) = again.or_else(|| remembered.vary(work)) {
             return Err(again.text(environment));
         }
         if report.runs == 0 {

@@ -132,6 +132,11 @@ impl Stored {
 }
 
 impl Again<'_> {
+    /// The seed that has found the failure.
+    pub(crate) fn seed(&self) -> u64 {
+        self.stored.seed
+    }
+
     /// True if the seed that has found the failure still finds it.
     pub(super) fn has_failing_seed(&self) -> bool {
         let Stored { scenario, seed, .. } = self.stored;
