@@ -1,5 +1,5 @@
-//! Runs of state machines become log files, whose lines are lost, late, cut and joined. `check` must pass those of
-//! `raft-core`, and find the bugs of the Go program. `RAFT_SIM_SEEDS` sets the number of runs of `raft-core`.
+//! Runs of state machines become log files, whose lines are lost, late, repeated, cut, joined and merged. `check` must
+//! pass those of `raft-core`, and find the bugs of the Go program. `RAFT_SIM_SEEDS` sets the number of runs of the first.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -101,8 +101,12 @@ impl<S: Subject> Subject for Printing<S> {
     /// The simulator calls this when a message is sent.
     fn claim(from: NodeId, to: NodeId, message: &S::Message) -> Option<Claim> {
         let claim = S::claim(from, to, message)?;
-        if let Claim::Promises(Promise::Vote { term, candidate }) = claim {
-            state(from, &format!("voted term={term} for={candidate}"));
+        match claim {
+            Claim::Promises(Promise::Vote { term, candidate }) => {
+                state(from, &format!("voted term={term} for={candidate}"))
+            }
+            Claim::Promises(Promise::Log { term, .. }) => state(from, &format!("follower term={term} leader={to}")),
+            _ => {}
         }
         Some(claim)
     }
@@ -134,7 +138,7 @@ impl<S: Subject> Subject for Printing<S> {
 
 /// The file that a logger may leave of `facts`.
 fn damaged(facts: Vec<String>, choice: &mut Choice) -> String {
-    let [lost, late, cut, joined] = [(); 4].map(|()| *choice.pick(&[0, 10_000, 300_000]));
+    let [lost, late, repeated, cut, joined] = [(); 5].map(|()| *choice.pick(&[0, 10_000, 300_000]));
     let (prefix, mut lines) = (*choice.pick(&["", "2027-01-15 INFO ", "7 "]), Vec::new());
     for (place, fact) in (0..).zip(facts) {
         for text in [&fact, *choice.pick(&["3 requests end", "7", "term=1 digest=5"])] {
@@ -142,11 +146,48 @@ fn damaged(facts: Vec<String>, choice: &mut Choice) -> String {
             line.truncate(if choice.chance_ppm(cut) { choice.below(line.len() as u64) as usize } else { line.len() });
             line += if choice.chance_ppm(joined) { "" } else { "\n" };
             let delay = if choice.chance_ppm(late) { choice.below(200) } else { 0 };
+            lines.extend(choice.chance_ppm(repeated).then(|| (place + choice.below(200), line.clone())));
             lines.extend((!choice.chance_ppm(lost)).then_some((place + delay, line)));
         }
     }
     lines.sort_by_key(|(place, _)| *place);
     lines.into_iter().map(|(_, line)| line).collect()
+}
+
+/// How the lines of the servers reach `check`.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Layout {
+    FileForEach,
+    /// One stream, in which each fact names its server.
+    Named,
+    /// One stream with the prefixes of `docker compose`.
+    Prefixed,
+}
+
+/// The names and the lines of the files, for the `facts` of each server.
+fn files_of(facts: Vec<Vec<String>>, choice: &mut Choice) -> Vec<(String, Vec<String>)> {
+    let (layout, mut files) = (*choice.pick(&[Layout::FileForEach, Layout::Named, Layout::Prefixed]), Vec::new());
+    for (node, mut facts) in (0..).map(NodeId).zip(facts) {
+        if layout == Layout::Named {
+            facts.iter_mut().for_each(|fact| *fact = fact.replace(" :end", &format!(" server={node} :end")));
+        }
+        let (text, prefix) =
+            (damaged(facts, choice), if layout == Layout::Prefixed { format!("{node}  | ") } else { String::new() });
+        files.push((format!("{node}.log"), text.lines().map(|line| format!("{prefix}{line}\n")).collect::<Vec<_>>()));
+    }
+    if layout == Layout::FileForEach {
+        return files;
+    }
+    let (mut left, mut merged): (Vec<_>, _) =
+        (files.into_iter().map(|(_, lines)| lines.into_iter()).collect(), Vec::new());
+    while !left.is_empty() {
+        let server = choice.below(left.len() as u64) as usize;
+        match left[server].next() {
+            Some(line) => merged.push(line),
+            None => drop(left.swap_remove(server)),
+        }
+    }
+    vec![("all.log".to_owned(), merged)]
 }
 
 /// What `check --json` says about the run of `seed`. No checker of the simulator ends that run.
@@ -158,10 +199,16 @@ fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
     let run = sim::run_seed(&printing, seed).expect("the plan is valid");
     assert!(run.failure.is_none() || S::NAME == KvstoreGo::NAME, "seed {seed}: {:?}", run.failure);
     let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
-    for (node, facts) in (0..run.nodes).map(NodeId).zip(PRINTED.take()) {
-        fs::write(here.join(node.to_string()), damaged(facts, &mut choice)).expect("the folder is writable");
+    command.args(["check", "--raft", "facts", "--json"]);
+    for (name, lines) in files_of(PRINTED.take().into_iter().take(run.nodes.into()).collect(), &mut choice) {
+        // The rotated part overlaps with the newest one.
+        let ends = [(); 2].map(|()| choice.below(lines.len() as u64 + 1) as usize);
+        let parts = [(&lines[ends[0].min(ends[1])..], name.clone()), (&lines[..ends[0].max(ends[1])], name + ".1")];
+        for (lines, name) in parts {
+            fs::write(here.join(&name), lines.concat()).expect("the folder is writable");
+            command.arg(name);
+        }
     }
-    command.args(["check", "--raft", "facts", "--json"]).args((0..run.nodes).map(|node| NodeId(node).to_string()));
     serde_json::from_slice(&command.current_dir(here).output().expect("it starts").stdout).expect("it prints JSON")
 }
 

@@ -3,7 +3,24 @@
 /// `text` with a space for each character that ends a line or controls a terminal, or that changes the direction of
 /// text. The Rust compiler refuses the last kind in comments.
 pub(crate) fn one_line(text: &str) -> String {
-    text.replace(|c: char| c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'), " ")
+    text.replace(is_control, " ")
+}
+
+/// Like [`one_line`], but it shows such characters as `\u{7}`. Only tabs become spaces.
+pub(crate) fn visible(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            '\t' => shown.push(' '),
+            _ if is_control(c) => shown.extend(c.escape_unicode()),
+            _ => shown.push(c),
+        }
+    }
+    shown
+}
+
+fn is_control(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// `argument`, with quotation marks unless a shell reads it as one word and as it is.

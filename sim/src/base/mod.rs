@@ -37,7 +37,7 @@ pub(crate) use self::caller::Caller;
 pub(crate) use self::choices::{Choice, Choices, Fixed, Kind, LazyChoice, Turn};
 pub(crate) use self::clock::{Clock, in_ms};
 pub(crate) use self::environment::{Environment, WITHOUT, file_name, parse_seed, run_name, short_hash};
-pub(crate) use self::escaping::{one_line, quoted};
+pub(crate) use self::escaping::{one_line, quoted, visible};
 pub(crate) use self::failure::{About, Failure, FailureKind, GROWTH, NO_BACKOFF, RUNAWAY, Violation};
 pub(crate) use self::fingerprint::{Fingerprint, Seen, unordered};
 pub(crate) use self::hermetic::{Aside, IS_HERMETIC};

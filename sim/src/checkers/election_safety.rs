@@ -16,7 +16,6 @@ use litemap::LiteMap;
 use super::About;
 use crate::base::{Membership, NodeId, NodeSet, unordered};
 use crate::findings::Finding;
-use crate::raft_facts::rules;
 use crate::subject::{AnyAdapter, Claim, Promise, Role, TermAndVote};
 use crate::world::facts::Change;
 use crate::world::{Appended, Checked, Cluster, Observer, Start};
@@ -70,7 +69,8 @@ impl ElectionSafety {
     /// # Errors
     /// Where another node leads this term, or has led it at any time.
     pub(super) fn check_sole_leader(&mut self, node: NodeId, term: u64) -> Checked {
-        rules::same_leader(term, *self.leaders.entry(term).or_insert(node), node)
+        let first = *self.leaders.entry(term).or_insert(node);
+        if first == node { Ok(()) } else { Err(Finding::TwoLeaders { term, first, second: node }.boxed()) }
     }
 
     /// Called when `node` leads `term` and is the only voter. Checks that no other node has led the term. The node's

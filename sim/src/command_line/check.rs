@@ -1,4 +1,4 @@
-//! `check`: checks a history from a file. `check_logs.rs` has its form for log files.
+//! `check`: checks a history from a file. `check_logs/` has its form for log files.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -9,22 +9,23 @@ use clap::Parser;
 use clap::error::ErrorKind;
 use serde::Serialize;
 
-use super::exit;
 use super::output::{print, print_json, usage_error};
+use super::{check_logs, exit};
 use crate::findings::Class;
 use crate::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
 
 /// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON), or Raft's rules in log files
 ///
-/// The exit code is 0 if the input is valid, 1 if it is not, 6 if that is unknown, and 2 for bad input. A file may have
-/// 1 GiB once it is unpacked, and values may be nested 127 deep. docs/workloads.md has the guarantees and the format of
-/// histories, and docs/raft-facts.md that of log lines.
+/// The exit code is 0 if the input is valid, 1 if it is not, 6 if that is unknown, and 2 for bad input. A history may
+/// have 1 GiB once it is unpacked, and values may be nested 127 deep. Logs may have any size, with up to 10 million
+/// facts and 32 MiB in a line. docs/workloads.md has the guarantees and the format of histories, and
+/// docs/raft-facts.md that of log lines.
 #[derive(Parser, Debug)]
 struct Args {
-    /// The history, or one log file for each server. A file is plain or compressed with gzip, and - is the standard
-    /// input. `replay --history FILE` writes the history of a run
-    #[arg(required = true)]
+    /// The history, or log files and folders. A file is plain or compressed with gzip, and - is the standard input.
+    /// `replay --history FILE` writes the history of a run
+    #[arg(required_unless_present = "tee")]
     file: Vec<PathBuf>,
     /// What the clients did: register, set, log, queue, list-append or lock
     #[arg(long, value_name = "NAME")]
@@ -36,6 +37,12 @@ struct Args {
     #[arg(long, value_name = "KIND=REGEX", conflicts_with_all = OF_HISTORIES)]
     #[allow(rustdoc::invalid_html_tags, reason = "this is a text for --help")]
     pattern: Vec<String>,
+    /// Check the standard input for `raft-fact:` lines, or as --raft says, and copy it to the standard output
+    #[arg(long, conflicts_with_all = OF_HISTORIES, conflicts_with = "json")]
+    tee: bool,
+    /// Switch off this rule of Raft, such as one_vote; can be repeated, or comma-separated
+    #[arg(long, value_name = "CHECKER", value_delimiter = ',', conflicts_with_all = OF_HISTORIES)]
+    without: Vec<String>,
     /// The guarantees to check, comma-separated, such as snapshot-isolation [default: the first in docs/workloads.md]
     #[arg(long, value_name = "GUARANTEES", value_delimiter = ',')]
     promises: Vec<String>,
@@ -74,8 +81,19 @@ pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
         }
         Err(error) => return Err(usage_error(&error)),
     };
-    if args.raft.is_some() || !args.pattern.is_empty() {
-        return super::check_logs::run(&args.file, args.raft.as_deref().unwrap_or("facts"), &args.pattern, args.json);
+    if args.raft.is_some() || !args.pattern.is_empty() || args.tee {
+        let standard_input = [PathBuf::from("-")];
+        if args.tee && !args.file.is_empty() && !args.file.contains(&standard_input[0]) {
+            return Err("--tee copies the standard input, so name no file, or also the file -".to_owned());
+        }
+        return check_logs::run(&check_logs::Request {
+            paths: if args.file.is_empty() { &standard_input } else { &args.file },
+            library: args.raft.as_deref().unwrap_or("facts"),
+            patterns: &args.pattern,
+            without: &args.without,
+            copies_input: args.tee,
+            as_json: args.json,
+        });
     }
     let workload = args.workload.ok_or("a history needs --workload <NAME>, and log files need --raft <LIBRARY>")?;
     let [file] = &args.file[..] else { return Err(format!("--workload takes one history, not {}", args.file.len())) };

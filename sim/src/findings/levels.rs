@@ -18,6 +18,7 @@ impl Code {
     pub(crate) fn shows_harm(self) -> bool {
         matches!(self, TwoLeaders | LeaderChangesLog | OtherPredecessor | OtherEntry)
             || matches!(self, ElectedWithoutEntry | CommittedWithoutLeader | DropsCommitted | CommitsOtherEntry)
+            || matches!(self, TwoLeadersOnHost | AppendedOverCommit | CommittedTermsFall)
             || matches!(self, AppliedOtherLog | AppliesOtherEntry | StateChanged | StatesDiffer | DecidesOtherwise)
             || matches!(
                 self,

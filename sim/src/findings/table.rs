@@ -8,6 +8,10 @@ findings! {
     // ---- Elections ----
     Safety "election_safety" {
         TwoLeaders { term: Term, first: Host, second: Host } "two leaders in term {term}: {first} and {second}",
+        TwoLeadersOnHost { term: Term, first: Name, second: Name, node: Host }
+            "two leaders in term {term}: {first} and {second}, both on {node}",
+        NamesOtherLeader { term: Term, first: Name, node: Host, second: Name, other: Host }
+            "the leader of term {term} is {first} in a line of {node}, but {second} in a line of {other}",
         FollowerActsAsLeader { node: Host, term: Term }
             "{node} sends a message as leader of term {term}, but it is a follower, and no server has won that term",
         EntryOfUnprovenLeader { node: Host, term: Term, leader: Host }
@@ -155,6 +159,9 @@ findings! {
         OtherEntry { node: Host, term: Term, index: Index }
             "{node} has an entry of term {term} at index {index}, but another log has had a different entry with the \
              same index and term",
+        FallingTerms { node: Host, index: Index, term: Term, previous: Term }
+            "{node} has an entry of term {term} at index {index} after one of term {previous}, but terms never fall \
+             within a log",
         ChangedEntry { node: Host, index: Index }
             "the entry at index {index} of {node}'s log has changed, but {node} did not report a change of its log \
              there",
@@ -169,6 +176,9 @@ findings! {
     Safety "leader_completeness" {
         ElectedWithoutEntry { node: Host, term: Term, index: Index, earlier: Term }
             "{node} leads term {term}, but its log lacks entry {index}, which was committed in term {earlier}",
+        AppendedOverCommit { node: Host, term: Term, index: Index, own: Index, earlier: Term }
+            "{node} has an entry of term {term} at index {own}, so the leader of that term lacked entry {index}, which \
+             was committed in term {earlier}",
         CommittedWithoutLeader { index: Index, term: Term, node: Host, later: Term }
             "entry {index} is committed in term {term}, but {node} was already elected leader of term {later} without \
              it",
@@ -188,6 +198,9 @@ findings! {
             "{node} committed an entry of term {term} at index {index}, but {earlier}",
         AppliesOtherEntry { node: Host, index: Index, other: Host }
             "{node} applies an entry at index {index}, but {other} has applied a different one there",
+        CommittedTermsFall { node: Host, index: Index, term: Term, other: Host, before: Index, known: Term }
+            "{node} committed an entry of term {term} at index {index}, but {other} committed one of term {known} at \
+             index {before}, and terms never fall within a log",
         CommittedBy { other: Witness, known: Number } "{other} committed a different one there, of term {known}",
         CommittedBefore { known: Number } "a different one, of term {known}, was already committed there",
         Overwritten { known: Number } "that overwrites a different one, of term {known}, which it had committed there",

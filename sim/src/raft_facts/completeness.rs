@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::checker::{Quote, Results};
 use super::fact::Fact;
+use super::results::{Doubt, Results};
+use super::speaker::Quote;
 use crate::findings::Finding;
 
 /// A committed entry, or the last entry of a leader.
@@ -17,6 +18,18 @@ struct Point {
     rank: (u64, u64),
     index: u64,
     quote: Arc<Quote>,
+    origin: Origin,
+}
+
+/// What a line says about a point.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Origin {
+    /// It states the commit, or the leader's last entry.
+    Stated,
+    /// It is the request for votes before the win.
+    Request,
+    /// It has an entry of the leader's term at this index. A leader appends its entries after all that it has.
+    Entry(u64),
 }
 
 /// The commits that demand most and the leaders that have least, by term. In both maps, the ranks grow with the terms.
@@ -57,8 +70,11 @@ impl Order {
 
 fn compare((&earlier, commit): (&u64, &Point), (&term, leader): (&u64, &Point), results: &mut Results) {
     if leader.rank < commit.rank {
-        let finding = Finding::ElectedWithoutEntry { node: leader.quote.node, term, index: commit.index, earlier };
-        results.judge(Err(finding.boxed()), &commit.quote, &leader.quote);
+        let (index, doubt) = (commit.index, (leader.origin == Origin::Request).then_some(Doubt::LostRestart));
+        results.add([&commit.quote, &leader.quote], doubt, &|_, node| match leader.origin {
+            Origin::Entry(own) => Finding::AppendedOverCommit { node, term, index, own, earlier },
+            _ => Finding::ElectedWithoutEntry { node, term, index, earlier },
+        });
     }
 }
 
@@ -71,12 +87,35 @@ pub(super) struct Completeness {
 }
 
 impl Completeness {
-    pub(super) fn leads(&mut self, term: u64, fact: &Fact, quote: &Arc<Quote>, results: &mut Results) {
+    pub(super) fn leads(&mut self, term: u64, fact: &Fact, line: (&Arc<Quote>, Origin), results: &mut Results) {
         let Some(index) = fact.last_index else { return };
-        let point = |rank| Point { rank, index, quote: Arc::clone(quote) };
         self.uncounted.push(term);
-        self.by_index.add_leader(term, point((index, !fact.last_term.unwrap_or(0))), results);
-        if let Some(last_term) = fact.last_term {
+        self.add_leader(term, (index, fact.last_term), line, results);
+    }
+
+    pub(super) fn appended(
+        &mut self,
+        (index, term): (u64, u64),
+        fact: &Fact,
+        quote: &Arc<Quote>,
+        results: &mut Results,
+    ) {
+        // The entry before the first one of a term is the last one that its leader had.
+        let last = (index.saturating_sub(1), fact.previous_term.filter(|previous| *previous < term));
+        self.add_leader(term, last, (quote, Origin::Entry(index)), results);
+    }
+
+    /// The log of the leader of `term` ended no later than `index` when it was elected.
+    fn add_leader(
+        &mut self,
+        term: u64,
+        (index, last_term): (u64, Option<u64>),
+        (quote, origin): (&Arc<Quote>, Origin),
+        results: &mut Results,
+    ) {
+        let point = |rank| Point { rank, index, quote: Arc::clone(quote), origin };
+        self.by_index.add_leader(term, point((index, !last_term.unwrap_or(0))), results);
+        if let Some(last_term) = last_term {
             self.by_term.add_leader(term, point((last_term, index)), results);
         }
     }
@@ -84,7 +123,7 @@ impl Completeness {
     pub(super) fn committed(&mut self, index: u64, fact: &Fact, quote: &Arc<Quote>, results: &mut Results) {
         // A commit index of 0 mostly means that nothing is committed.
         let Some(in_term) = fact.in_term.filter(|_| index > 0 || fact.term > Some(0)) else { return };
-        let point = |rank| Point { rank, index, quote: Arc::clone(quote) };
+        let point = |rank| Point { rank, index, quote: Arc::clone(quote), origin: Origin::Stated };
         self.by_index.add_commit(in_term, point((index, !fact.term.unwrap_or(u64::MAX))), results);
         if let Some(term) = fact.term {
             self.by_term.add_commit(in_term, point((term, index)), results);

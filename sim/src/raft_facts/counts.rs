@@ -35,7 +35,7 @@ pub(crate) struct FactCounts {
     /// The names of their kinds, in the order of their first occurrence.
     matched_kinds: Vec<String>,
     // The facts that have these fields.
-    votes: u64,
+    pub(super) votes: u64,
     appended_digests: u64,
     previous_terms: u64,
     last_indexes: u64,
@@ -51,6 +51,12 @@ pub(crate) struct FactCounts {
     pub(crate) catch_ups: u64,
     pub(super) unreadable: Cases,
     pub(super) votes_for_leaders: Cases,
+    /// Second votes in a term whose leader has no known id.
+    pub(super) undecided_votes: Cases,
+    /// Roles and votes without a name, in a source with several servers.
+    pub(super) unattributed: Cases,
+    /// Terms with two leaders, of which one was a sole voter that came back in an earlier term.
+    pub(super) forgotten_leads: Cases,
 }
 
 type Count = fn(&FactCounts) -> u64;
@@ -133,7 +139,6 @@ impl FactCounts {
         }
         match fact.kind {
             Kind::Role(Role::Leader) => self.last_indexes += has(fact.last_index),
-            Kind::Voted => self.votes += 1,
             Kind::Appended => {
                 self.appended_digests += has(fact.digest);
                 self.previous_terms += has(fact.previous_term);
@@ -175,11 +180,16 @@ impl FactCounts {
         self.catch_ups += other.catch_ups;
         self.unreadable.add(&other.unreadable);
         self.votes_for_leaders.add(&other.votes_for_leaders);
+        self.undecided_votes.add(&other.undecided_votes);
+        self.unattributed.add(&other.unattributed);
+        self.forgotten_leads.add(&other.forgotten_leads);
     }
 
     /// Says in which run the first cases were.
     pub(crate) fn name_seed(&mut self, seed: u64) {
-        for first in [&mut self.unreadable.first, &mut self.votes_for_leaders.first].into_iter().flatten() {
+        let Self { unreadable, votes_for_leaders, undecided_votes, unattributed, forgotten_leads, .. } = self;
+        let all = [unreadable, votes_for_leaders, undecided_votes, unattributed, forgotten_leads];
+        for first in all.into_iter().filter_map(|cases| cases.first.as_mut()) {
             *first += &format!(" (seed {seed:#x})");
         }
     }
@@ -189,10 +199,15 @@ impl FactCounts {
         match self.facts {
             0 if self.has_unreadable() => Some("no fact of Raft could be read"),
             0 => Some("no line has stated a fact of Raft or matched a pattern"),
-            _ if self.matched_facts == 0 && !patterns.all.is_empty() => Some("no line has matched a pattern for facts"),
+            _ if self.matched_facts == 0 && patterns.all.iter().any(|it| it.form.kind.is_fact()) => {
+                Some("no line has matched a pattern for facts")
+            }
             // Every Raft has leaders, so these are mistakes in its lines or in their pattern.
             _ if self.terms_with_leader == 0 && self.has_unreadable() => {
                 Some("some facts of Raft cannot be read, and none of the others names a leader")
+            }
+            _ if self.terms_with_leader == 0 && self.unattributed.count > 0 => {
+                Some("the lines are of several servers, and no line of a leader names its own")
             }
             _ if self.terms_with_leader == 0 && patterns.own_kinds.contains(&"leader") => {
                 Some("no line has matched the pattern for leaders")
@@ -209,14 +224,27 @@ impl FactCounts {
     /// The warning for the user's own `patterns` that have found no fact.
     pub(crate) fn idle_patterns(&self, patterns: &Patterns) -> Option<String> {
         let is_idle = |name: &&str| patterns.own_kinds.contains(name) && !self.has_matched(name);
-        let idle: Vec<&str> = FORMS.iter().map(|form| form.name).filter(is_idle).collect();
+        let idle: Vec<&str> =
+            FORMS.iter().filter(|form| form.kind.is_fact()).map(|form| form.name).filter(is_idle).collect();
         (!idle.is_empty()).then(|| format!("no fact was found by the pattern for {}", idle.join(", ")))
     }
 
     /// Without final full stops.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let harmless = "second votes that do not fail the run, since they may be for the leader of their term";
-        let all = [("facts of Raft that cannot be read", &self.unreadable), (harmless, &self.votes_for_leaders)];
+        const HARMLESS: &str = "second votes that do not fail the run, since they may be for the leader of their term";
+        const UNDECIDED: &str = "second votes that do not fail the run, since they may be for the leader of their term \
+            (the field server=ID in that leader's line would decide it)";
+        const UNATTRIBUTED: &str = "unattributed roles and votes, which have no server=ID although their source has \
+            several servers";
+        const FORGOTTEN: &str = "terms with two leaders that do not fail, since one of them may have been a sole voter \
+            that crashed before its term was durable (if it lost its disk instead, this is a violation)";
+        let all = [
+            ("facts of Raft that cannot be read", &self.unreadable),
+            (HARMLESS, &self.votes_for_leaders),
+            (UNDECIDED, &self.undecided_votes),
+            (UNATTRIBUTED, &self.unattributed),
+            (FORGOTTEN, &self.forgotten_leads),
+        ];
         let warning = |(what, Cases { count, first }): (&str, &Cases)| {
             Some(format!("{what}: {count}. The first: {}", first.as_ref()?))
         };

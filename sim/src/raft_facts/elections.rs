@@ -6,89 +6,183 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::checker::{Quote, Results};
-use super::rules;
-use crate::base::NodeId;
+use super::results::{Doubt, Results};
+use super::speaker::Quote;
+use crate::base::{Names, NodeId, visible};
 use crate::findings::Finding;
 
+/// A line that names a server: a vote for it, or a follower's word that it leads.
 #[derive(Clone, Debug)]
-struct Vote {
-    candidate: String,
+struct Mention {
+    name: String,
     quote: Arc<Quote>,
+}
+
+impl Mention {
+    fn new(name: &str, quote: &Arc<Quote>) -> Self {
+        Self { name: name.to_owned(), quote: Arc::clone(quote) }
+    }
+
+    fn shown(&self) -> String {
+        visible(&format!("{:.80}", self.name))
+    }
 }
 
 #[derive(Clone, Debug, Default)]
 struct Term {
+    /// The first win, or the first that is attributed to a server.
     leader: Option<Arc<Quote>>,
-    /// The first vote of each server, and a second one that is not judged yet.
-    votes: Vec<(Vote, Option<Vote>)>,
+    is_counted: bool,
+    /// The leader that followers have named first.
+    named: Option<Mention>,
+    /// True once that name has been compared with the leader's own.
+    is_compared: bool,
+    /// The first vote of each server, by its number, and its second one.
+    votes: BTreeMap<usize, (Mention, Option<Mention>)>,
+    /// The servers whose second vote is not judged yet.
+    open: Vec<usize>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections(BTreeMap<u64, Term>);
 
 impl Elections {
-    pub(super) fn leads(&mut self, term: u64, quote: &Arc<Quote>, results: &mut Results) {
+    /// `is_evidence` says that another line about the leader could fail.
+    fn with_leader(&mut self, term: u64, is_evidence: bool, results: &mut Results) -> &mut Term {
         let known = self.0.entry(term).or_default();
-        results.counts.terms_with_leader += u64::from(known.leader.is_none());
-        let first = known.leader.get_or_insert_with(|| Arc::clone(quote));
-        results.judge(rules::same_leader(term, first.node, quote.node), first, quote);
-        known.judge_second_votes(term, false, results);
+        results.counts.terms_with_leader += u64::from(is_evidence && !known.is_counted);
+        known.is_counted |= is_evidence;
+        known
+    }
+
+    pub(super) fn leads(&mut self, term: u64, quote: &Arc<Quote>, doubt: Option<Doubt>, results: &mut Results) {
+        let is_only_source = quote.speaker.sources.as_ref().is_some_and(|all| all.len() == 1);
+        let known = self.with_leader(term, quote.speaker.server.is_some() || !is_only_source, results);
+        match &known.leader {
+            Some(first) if first.is_other_win_than(quote) => two_leaders(term, [first, quote], doubt, results),
+            Some(first) if first.speaker.server.is_some() => {}
+            _ => {
+                known.leader = Some(Arc::clone(quote));
+                known.judge(term, false, results);
+            }
+        }
+    }
+
+    /// A line by which another server than that of `win` leads `term`.
+    pub(super) fn rival_of(&self, term: u64, win: &Quote) -> Option<&Quote> {
+        let known = self.0.get(&term)?;
+        let named = known.named.as_ref().filter(|it| win.speaker.name().is_some_and(|own| own != it.name));
+        known.leader.as_deref().filter(|it| it.is_other_win_than(win)).or(named.map(|it| &*it.quote))
+    }
+
+    pub(super) fn names_leader(&mut self, term: u64, name: &str, quote: &Arc<Quote>, results: &mut Results) {
+        let (known, mention) = (self.with_leader(term, true, results), Mention::new(name, quote));
+        match &known.named {
+            Some(first) if first.name != name => other_leader(term, first, &mention, results),
+            Some(_) => {}
+            None => {
+                known.named = Some(mention);
+                known.judge(term, false, results);
+            }
+        }
     }
 
     pub(super) fn voted(&mut self, term: u64, candidate: &str, quote: &Arc<Quote>, results: &mut Results) {
-        let known = self.0.entry(term).or_default();
-        let vote = Vote { candidate: candidate.to_owned(), quote: Arc::clone(quote) };
-        match known.votes.iter_mut().find(|(first, _)| first.quote.node == quote.node) {
-            None => known.votes.push((vote, None)),
-            Some((first, _)) if first.candidate == candidate => {}
-            Some((_, second @ None)) => *second = Some(vote),
-            Some((_, Some(second))) if second.candidate == candidate => {}
+        let Some(voter) = quote.speaker.server else { return };
+        results.counts.votes += 1;
+        let (known, vote) = (self.0.entry(term).or_default(), Mention::new(candidate, quote));
+        match known.votes.get_mut(&voter) {
+            None => {
+                known.votes.insert(voter, (vote, None));
+                if known.leader.as_ref().is_some_and(|leader| leader.speaker.server == Some(voter)) {
+                    known.judge(term, false, results);
+                }
+            }
+            Some((first, _)) if first.name == candidate => {}
+            Some((_, second @ None)) => {
+                *second = Some(vote);
+                if !known.judge_second_vote(term, voter, false, results) {
+                    known.open.push(voter);
+                }
+            }
+            Some((_, Some(second))) if second.name == candidate => {}
             // At most one of the later votes is for the leader.
-            Some((first, Some(_))) => results.judge(Err(two_votes(term, first, &vote)), &first.quote, quote),
+            Some((first, Some(_))) => {
+                results.add([&first.quote, quote], None, &|_, it| two_votes(it, term, first, &vote));
+            }
         }
-        known.judge_second_votes(term, false, results);
     }
 
     pub(super) fn finish(&mut self, results: &mut Results) {
-        self.0.iter_mut().for_each(|(term, known)| known.judge_second_votes(*term, true, results));
+        self.0.iter_mut().for_each(|(term, known)| known.judge(*term, true, results));
     }
 }
 
 impl Term {
-    fn judge_second_votes(&mut self, term: u64, is_over: bool, results: &mut Results) {
-        for place in 0..self.votes.len() {
-            let (first, Some(second)) = &self.votes[place] else { continue };
-            let finding = two_votes(term, first, second);
-            match self.is_for_leader(first, second).or(is_over.then_some(self.leader.is_some())) {
-                None => continue,
-                Some(true) => results.counts.votes_for_leaders.count(&|| finding.text()),
-                Some(false) => results.judge(Err(finding), &first.quote, &second.quote),
+    /// Judges what has waited for the leader or for its name.
+    fn judge(&mut self, term: u64, is_over: bool, results: &mut Results) {
+        if let (Some(leader), Some(named), false) = (&self.leader, &self.named, self.is_compared)
+            && let Some(name) = leader.speaker.name().or(self.own_vote())
+        {
+            if name != named.name {
+                other_leader(term, &Mention::new(name, leader), named, results);
             }
-            self.votes[place].1 = None;
+            self.is_compared = true;
         }
+        let mut open = std::mem::take(&mut self.open);
+        open.retain(|voter| !self.judge_second_vote(term, *voter, is_over, results));
+        self.open = open;
     }
 
-    /// Whether `second` is for another server that leads. `None` if the lines so far do not tell.
-    fn is_for_leader(&self, first: &Vote, second: &Vote) -> Option<bool> {
-        let leader = self.leader.as_ref()?.node;
-        // A leader has voted for itself, so its vote has the name by which the others know it.
-        match self.votes.iter().find(|(vote, _)| vote.quote.node == leader) {
-            Some((own, _)) => Some(own.candidate == second.candidate),
-            None if is_name_of(leader, &second.candidate) => Some(true),
-            None => is_name_of(leader, &first.candidate).then_some(false),
-        }
+    /// A leader has voted for itself, so its vote has the name by which the others know it.
+    fn own_vote(&self) -> Option<&str> {
+        Some(&self.votes.get(&self.leader.as_ref()?.speaker.server?)?.0.name)
+    }
+
+    /// Returns false if the lines so far do not tell whether the vote is for another server that leads.
+    fn judge_second_vote(&self, term: u64, voter: usize, is_over: bool, results: &mut Results) -> bool {
+        let Some((first, Some(second))) = self.votes.get(&voter) else { return true };
+        let leader = self.leader.as_ref().map(|quote| &quote.speaker);
+        let is_named = self.named.as_ref().is_some_and(|named| named.name == second.name);
+        let described = || {
+            let _names = Names::new(vec![first.quote.speaker.shown()]).enter();
+            two_votes(NodeId(0), term, first, second).text()
+        };
+        let doubt = match (self.own_vote(), leader) {
+            (Some(own), _) if own != second.name => None,
+            (None, Some(leader)) if leader.is_stated && leader.name().is_some_and(|own| own != second.name) => None,
+            (own, _) if own.is_some() || is_named || leader.is_some_and(|it| it.is_called(&second.name)) => {
+                results.counts.votes_for_leaders.count(&described);
+                return true;
+            }
+            (_, Some(leader)) if leader.is_called(&first.name) => leader.name().is_none().then_some(Doubt::GuessedId),
+            _ if !is_over => return false,
+            (_, None) => self.named.is_none().then_some(Doubt::LostLeader),
+            (_, Some(_)) => {
+                results.counts.undecided_votes.count(&described);
+                return true;
+            }
+        };
+        results.add([&first.quote, &second.quote], doubt, &|_, voter| two_votes(voter, term, first, second));
+        true
     }
 }
 
-/// The name of a node may be the path of its log file.
-fn is_name_of(node: NodeId, candidate: &str) -> bool {
-    let name = node.to_string();
-    name == candidate
-        || candidate.starts_with(char::is_alphabetic) && name.split(['/', '\\', '.']).any(|it| it == candidate)
+fn two_leaders(term: u64, quotes: [&Arc<Quote>; 2], doubt: Option<Doubt>, results: &mut Results) {
+    let [one, other] = quotes.map(|quote| &quote.speaker);
+    let doubt = if one.shares_a_name_with(other) { Some(Doubt::LoggedTwice) } else { doubt };
+    results.add(quotes, doubt, &|first, second| match first == second {
+        true => Finding::TwoLeadersOnHost { term, first: one.shown(), second: other.shown(), node: first },
+        false => Finding::TwoLeaders { term, first, second },
+    });
 }
 
-fn two_votes(term: u64, first: &Vote, second: &Vote) -> Box<Finding> {
-    let name = |vote: &Vote| crate::base::one_line(&format!("{:.80}", vote.candidate));
-    Finding::SecondVoteByName { voter: first.quote.node, candidate: name(second), term, first: name(first) }.boxed()
+fn other_leader(term: u64, first: &Mention, second: &Mention, results: &mut Results) {
+    let finding =
+        |node, other| Finding::NamesOtherLeader { term, first: first.shown(), node, second: second.shown(), other };
+    results.add([&first.quote, &second.quote], None, &finding);
+}
+
+fn two_votes(voter: NodeId, term: u64, first: &Mention, second: &Mention) -> Finding {
+    Finding::SecondVoteByName { voter, candidate: second.shown(), term, first: first.shown() }
 }

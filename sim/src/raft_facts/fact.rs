@@ -16,16 +16,26 @@ pub(crate) enum Kind {
     Snapshot,
     /// The leader gives up its term on purpose.
     Handover,
+    /// The lines after this one are about another cluster.
+    NewCluster,
     // Only patterns have the rest. They say nothing alone, and complete other facts.
     /// The server's current term.
     Term,
     /// The group that the line is about.
     Group,
+    /// The server that has printed the line.
+    Server,
+    /// The cluster of this line and the following ones.
+    Cluster,
     /// A candidate asks other servers for their votes, so it is no sole voter.
     Asks,
+    /// The server names the leader of a term, and keeps its role.
+    NamesLeader,
+    /// A reply has raised the server's term. Up to version 3.2, etcd then names its sender as the leader.
+    HearsReply,
 }
 
-/// A kind of fact, and its fields other than `group`.
+/// A kind of fact, and its fields other than those that all kinds have.
 #[derive(Debug)]
 pub(super) struct Form {
     pub(super) name: &'static str,
@@ -43,20 +53,38 @@ pub(super) const FORMS: &[Form] = &[
     role("leader", Role::Leader),
     role("candidate", Role::Candidate),
     role("pre-candidate", Role::PreCandidate),
-    role("follower", Role::Follower),
+    Form { optional: &["leader", "last_index", "last_term"], ..role("follower", Role::Follower) },
     Form { name: "voted", kind: Kind::Voted, needed: &["term", "for"], optional: &[] },
     Form { name: "appended", kind: Kind::Appended, needed: &["index", "term"], optional: &["previous_term", "digest"] },
     Form { name: "committed", kind: Kind::Committed, needed: &["index"], optional: &["term", "in_term"] },
     Form { name: "applied", kind: Kind::Applied, needed: &["index"], optional: &["term", "in_term", "digest"] },
     Form { name: "snapshot", kind: Kind::Snapshot, needed: &["index"], optional: &["term", "in_term"] },
     Form { name: "handover", kind: Kind::Handover, needed: &["term"], optional: &[] },
+    Form { name: "new-cluster", kind: Kind::NewCluster, needed: &[], optional: &[] },
 ];
 /// The further kinds that users' patterns may have.
 pub(super) const CONTEXTS: &[Form] = &[
     Form { name: "term", kind: Kind::Term, needed: &["term"], optional: &[] },
     Form { name: "group", kind: Kind::Group, needed: &["group"], optional: &[] },
+    Form { name: "server", kind: Kind::Server, needed: &["server"], optional: &[] },
+    Form { name: "cluster", kind: Kind::Cluster, needed: &["cluster"], optional: &[] },
 ];
-pub(super) const ASKS: &Form = &Form { name: "asks", kind: Kind::Asks, needed: &[], optional: LAST };
+/// The further kinds that the patterns of libraries may have.
+pub(super) const OF_LIBRARIES: &[Form] = &[
+    Form { name: "asks", kind: Kind::Asks, needed: &[], optional: &["term", "last_index", "last_term"] },
+    Form { name: "names", kind: Kind::NamesLeader, needed: &["term", "leader"], optional: &[] },
+    Form { name: "hears", kind: Kind::HearsReply, needed: &["term", "leader"], optional: &[] },
+];
+
+impl Kind {
+    /// True if a line of this kind counts as a fact.
+    pub(crate) fn is_fact(self) -> bool {
+        !matches!(
+            self,
+            Self::NewCluster | Self::Term | Self::Group | Self::Server | Self::Cluster | Self::Asks | Self::HearsReply
+        )
+    }
+}
 
 /// True if two names differ at most in letter case, hyphens and underscores.
 fn is_same_name(one: &str, other: &str) -> bool {
@@ -76,7 +104,8 @@ impl Form {
 
     /// The usual spelling of one of its fields.
     pub(super) fn field(&self, name: &str) -> Result<&'static str, String> {
-        let all = || self.needed.iter().chain(self.optional).chain(&["group"]).copied();
+        let common = ["server", "group", "cluster"].iter().filter(|field| !self.needed.contains(field));
+        let all = || self.needed.iter().chain(self.optional).chain(common.clone()).copied();
         all().find(|field| is_same_name(field, name)).ok_or_else(|| {
             format!("`{}` has no field `{name:.40}`, only {}", self.name, all().collect::<Vec<_>>().join(", "))
         })
@@ -84,10 +113,12 @@ impl Form {
 }
 
 /// A field is `None` if the server has not stated it.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Fact {
     pub(crate) kind: Kind,
+    pub(crate) server: Option<String>,
     pub(crate) group: Option<String>,
+    pub(crate) cluster: Option<String>,
     pub(crate) index: Option<u64>,
     /// With an `index`, the term of that entry. Otherwise that of the server.
     pub(crate) term: Option<u64>,
@@ -100,8 +131,11 @@ pub(crate) struct Fact {
     pub(crate) digest: Option<u64>,
     /// The server's own name for the candidate.
     pub(crate) candidate: Option<String>,
-    /// True for a leader that may be a sole voter whose term is only in memory.
-    pub(super) is_unproven: bool,
+    /// Its name for the leader of `term`.
+    pub(crate) leader: Option<String>,
+    /// True if `server` or `cluster` is an id that a library has printed. Two servers may have the same by mistake, and
+    /// the servers of one cluster different ones.
+    pub(crate) has_library_id: bool,
     /// True if a pattern has found it.
     pub(super) is_matched: bool,
     /// True if nothing follows its term in its line.
@@ -112,7 +146,9 @@ impl Fact {
     pub(super) fn new(kind: Kind) -> Self {
         Self {
             kind,
+            server: None,
             group: None,
+            cluster: None,
             index: None,
             term: None,
             previous_term: None,
@@ -121,7 +157,8 @@ impl Fact {
             last_term: None,
             digest: None,
             candidate: None,
-            is_unproven: false,
+            leader: None,
+            has_library_id: false,
             is_matched: false,
             ends_with_term: false,
         }
@@ -136,7 +173,7 @@ impl Fact {
             let (name, value) = word.split_once('=').ok_or_else(|| format!("`{word:.40}` is no name=value"))?;
             fact.set(form.field(name)?, value)?;
         }
-        fact.check_needed(form).map(|()| fact)
+        fact.check_needed().map(|()| fact)
     }
 
     /// `field` is in its [usual spelling](Form::field).
@@ -146,11 +183,14 @@ impl Fact {
             "-1" if matches!(field, "previous_term" | "last_index" | "last_term") => Ok(0),
             _ => value.parse().map_err(|_| format!("`{field}={value:.40}` is no number from 0 to 2^64 - 1")),
         };
+        let is_nobody = || ["", "-1", "none", "null", "nil"].iter().any(|word| word.eq_ignore_ascii_case(value));
         let was_set = match field {
+            "leader" if is_nobody() => false,
             _ if value.is_empty() => return Err(format!("`{field}` has no value")),
-            "for" if ["-1", "none", "null", "nil"].iter().any(|word| word.eq_ignore_ascii_case(value)) => {
-                return Err(format!("`for={value}` is no vote"));
-            }
+            "for" if is_nobody() => return Err(format!("`for={value}` is no vote")),
+            "server" => self.server.replace(value.to_owned()).is_some(),
+            "cluster" => self.cluster.replace(value.to_owned()).is_some(),
+            "leader" => self.leader.replace(value.to_owned()).is_some(),
             "group" => self.group.replace(value.to_owned()).is_some(),
             "for" => self.candidate.replace(value.to_owned()).is_some(),
             "digest" => self.digest.replace(Fingerprint::of(value)).is_some(),
@@ -165,7 +205,22 @@ impl Fact {
         if was_set { Err(format!("it has `{field}` twice")) } else { Ok(()) }
     }
 
-    pub(super) fn check_needed(&self, form: &Form) -> Result<(), String> {
+    pub(super) fn form(&self) -> &'static Form {
+        let mut forms = FORMS.iter().chain(CONTEXTS).chain(OF_LIBRARIES);
+        forms.find(|form| form.kind == self.kind).expect("each kind has a form")
+    }
+
+    pub(crate) fn kind_name(&self) -> &'static str {
+        self.form().name
+    }
+
+    /// The name that the user gives to its cluster.
+    pub(crate) fn stated_cluster(&self) -> Option<&String> {
+        self.cluster.as_ref().filter(|_| !(self.kind == Kind::Cluster && self.has_library_id))
+    }
+
+    pub(super) fn check_needed(&self) -> Result<(), String> {
+        let form = self.form();
         let lacks = [("term", self.term.is_none()), ("index", self.index.is_none()), ("for", self.candidate.is_none())];
         match lacks.iter().find(|(field, lacks)| *lacks && form.needed.contains(field)) {
             Some((field, _)) => Err(format!("`{}` needs the field `{field}`", form.name)),

@@ -1,24 +1,29 @@
-//! Finds the facts in the lines of one server.
+//! Finds the facts in a line.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
 use super::fact::{BEGIN, END, Fact, Form, Kind};
-use crate::base::{Role, one_line};
+use crate::base::{sorting, visible};
 
 /// Where a fact begins in its line, and the fact or why it cannot be read.
 pub(super) type Found = (usize, Result<Fact, String>);
 
-/// Searches a line. The flag is true if the line may be cut.
-pub(super) type Search = dyn Fn(&str, bool) -> Option<Found> + Send + Sync + RefUnwindSafe;
+/// Finds all matches in a line. The flag is true if the line may be cut.
+pub(super) type Search = dyn Fn(&str, bool) -> Vec<Found> + Send + Sync + RefUnwindSafe;
+
+#[derive(Clone)]
+pub(super) struct Compiled {
+    pub(super) form: &'static Form,
+    pub(super) search: Arc<Search>,
+}
 
 /// What turns other lines into facts. Of each kind, the first pattern that matches a line counts.
 #[derive(Clone, Default)]
 pub(crate) struct Patterns {
-    pub(super) all: Vec<(&'static Form, Arc<Search>)>,
+    pub(super) all: Vec<Compiled>,
     /// The names of the kinds for which the user has given a pattern. With one for groups, each matched line needs one.
     pub(super) own_kinds: Vec<&'static str>,
 }
@@ -29,121 +34,98 @@ impl fmt::Debug for Patterns {
     }
 }
 
-/// What patterns have found in the lines of a group, since its last change of role.
-#[derive(Clone, Copy, Debug, Default)]
-struct Earlier {
-    term: Option<u64>,
-    /// The index and the term of its last entry, once it has asked for votes.
-    asked_with: Option<(Option<u64>, Option<u64>)>,
+impl Patterns {
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.all.iter().any(|pattern| pattern.form.kind == kind)
+    }
+
+    /// True if some facts follow from the order of lines.
+    pub(crate) fn depend_on_order(&self) -> bool {
+        self.has(Kind::Asks)
+    }
+
+    /// What the first matching pattern of this `kind` finds. It must be the same for all the facts of the line.
+    fn context(&self, kind: Kind, line: &str, is_cut: bool, has_several: bool) -> Result<Option<Fact>, String> {
+        let mut found = self.all.iter().filter(|it| it.form.kind == kind).map(|it| (it.search)(line, is_cut));
+        let mut all = found.find(|all| !all.is_empty()).unwrap_or_default().into_iter().map(|(_, fact)| fact);
+        match all.next().transpose()? {
+            Some(first) if has_several && all.any(|other| other.as_ref() != Ok(&first)) => {
+                Err(format!("its line has several facts and several values for `{}`", first.form().name))
+            }
+            first => Ok(first),
+        }
+    }
 }
 
+/// Reads the lines of one host or file.
 #[derive(Clone, Debug)]
 pub(crate) struct Reader {
     patterns: Patterns,
-    /// True if it gets all lines of the server, in order. Only then may a fact take a number from an earlier line.
-    has_all_lines: bool,
-    earlier: BTreeMap<Option<String>, Earlier>,
     has_groups: bool,
-    /// The highest term that a pattern has found for the server itself, outside groups.
-    highest_term: u64,
 }
 
 impl Reader {
-    pub(crate) fn new(patterns: &Patterns, has_all_lines: bool) -> Self {
-        Self {
-            patterns: patterns.clone(),
-            has_all_lines,
-            earlier: BTreeMap::new(),
-            has_groups: patterns.own_kinds.contains(&"group"),
-            highest_term: 0,
-        }
-    }
-
-    /// Called when the server's process ends.
-    pub(crate) fn forget(&mut self) {
-        self.earlier.clear();
+    pub(crate) fn new(patterns: &Patterns) -> Self {
+        Self { patterns: patterns.clone(), has_groups: patterns.own_kinds.contains(&"group") }
     }
 
     /// Each fact of `line`, or why it cannot be read, with the part of the line that reports quote. A line `is_cut`
     /// unless its line break was seen.
     pub(crate) fn read(&mut self, line: &str, is_cut: bool) -> Vec<(Result<Fact, String>, String)> {
         let line = without_colours(line);
-        let mut found = stated_in(&line);
+        let stated = stated_in(&line);
+        let is_wanted = |kind| match kind {
+            Kind::Group | Kind::Server => false,
+            _ => stated.is_empty() || matches!(kind, Kind::Cluster | Kind::NewCluster),
+        };
+        let (mut found, mut kinds) = (Vec::new(), Vec::new());
+        for Compiled { form, search } in &self.patterns.all {
+            if is_wanted(form.kind) && !kinds.contains(&form.kind) {
+                let matches = search(&line, is_cut);
+                kinds.extend(matches.first().map(|_| form.kind));
+                // A line may say the same twice, and its cluster comes before its other facts.
+                let place = if matches!(form.kind, Kind::Cluster | Kind::NewCluster) { 0 } else { found.len() };
+                found.splice(place..place, matches);
+            }
+        }
+        found.dedup_by(|one, other| one.1 == other.1);
+        if kinds.len() > 1 && found.len() > kinds.len() {
+            sorting::sort_by_key(&mut found, |(start, _)| *start);
+        }
+        let has_several = found.len() > kinds.len() || stated.len() > 1;
+        found.extend(stated);
         if found.is_empty() {
-            found = self.matched_in(&line, is_cut);
+            return Vec::new();
         }
-        found.into_iter().map(|(start, fact)| (fact, excerpt(&line, start))).collect()
+        let [server, group] =
+            [Kind::Server, Kind::Group].map(|kind| self.patterns.context(kind, &line, is_cut, has_several));
+        let mut read = |fact: Result<Fact, String>| self.add_context(fact?, &server, &group);
+        found.into_iter().map(|(start, fact)| (read(fact), excerpt(&line, start))).collect()
     }
 
-    fn matched_in(&mut self, line: &str, is_cut: bool) -> Vec<Found> {
-        let mut matches: Vec<(&Form, Found)> = Vec::new();
-        for (form, search) in &self.patterns.all {
-            if form.kind != Kind::Group && matches.iter().all(|(known, _)| known.kind != form.kind) {
-                matches.extend(search(line, is_cut).map(|found| (*form, found)));
-            }
+    fn add_context(
+        &mut self,
+        mut fact: Fact,
+        server: &Result<Option<Fact>, String>,
+        group: &Result<Option<Fact>, String>,
+    ) -> Result<Fact, String> {
+        if matches!(fact.kind, Kind::Cluster | Kind::NewCluster) {
+            return Ok(fact);
         }
-        let mut groups = self.patterns.all.iter().filter(|(form, _)| form.kind == Kind::Group && !matches.is_empty());
-        let group = groups.find_map(|(_, search)| search(line, is_cut)).map_or(Ok(None), |(_, it)| Ok(it?.group));
-        let mut all = Vec::new();
-        for (form, (start, fact)) in matches {
-            let fact = group.clone().and_then(|group| self.complete(form, fact?, group));
-            if fact.is_err() {
-                self.forget();
-            }
-            if fact.is_err() || !matches!(form.kind, Kind::Term | Kind::Asks) {
-                all.push((start, fact));
-            }
+        if fact.server.is_none()
+            && let Some(context) = server.clone()?
+        {
+            (fact.server, fact.has_library_id) = (context.server, context.has_library_id);
         }
-        all
-    }
-
-    /// Adds to a matched fact what its line leaves out.
-    fn complete(&mut self, form: &Form, mut fact: Fact, group: Option<String>) -> Result<Fact, String> {
-        (fact.group, fact.is_matched) = (fact.group.or(group), true);
-        self.has_groups |= fact.group.is_some();
-        if self.has_groups && fact.group.is_none() {
-            return Err("it names no group".to_owned());
+        if fact.is_matched && fact.group.is_none() {
+            fact.group = group.clone()?.and_then(|context| context.group);
         }
-        if let Some(term) = fact.term.filter(|_| !self.has_all_lines && !self.has_groups && fact.index.is_none()) {
-            // A logger may have put a line break after a cut.
-            if fact.ends_with_term && (1..=self.highest_term.saturating_add(1) / 10).contains(&term) {
-                return Err(format!("its `term` may be cut, since an earlier line has the term {}", self.highest_term));
-            }
-            self.highest_term = self.highest_term.max(term);
+        self.has_groups |= fact.is_matched && fact.group.is_some();
+        if fact.is_matched && self.has_groups && fact.group.is_none() {
+            Err("it names no group".to_owned())
+        } else {
+            Ok(fact)
         }
-        let earlier = self.earlier.entry(fact.group.clone()).or_default();
-        if matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) && fact.term.is_none() {
-            if !self.has_all_lines {
-                return Err("it has no term, and in a file the line with its term may be missing".to_owned());
-            }
-            fact.term = Some(earlier.term.ok_or("it has no term, and neither has the fact before it")?);
-        }
-        match fact.kind {
-            Kind::Term => earlier.term = fact.term,
-            Kind::Asks => earlier.asked_with = Some((fact.last_index, fact.last_term)),
-            Kind::Role(role) => {
-                let Earlier { term, asked_with } = std::mem::take(earlier);
-                earlier.term = fact.term.or(term.filter(|_| self.patterns.has(Kind::Term)));
-                // The log of a candidate does not change.
-                if let Some(last) =
-                    asked_with.filter(|_| self.has_all_lines && role == Role::Leader && term == fact.term)
-                {
-                    (fact.last_index, fact.last_term) = last;
-                }
-                fact.is_unproven = role == Role::Leader && asked_with.is_none() && self.patterns.has(Kind::Asks);
-                fact.term = earlier.term.filter(|_| self.has_all_lines).or(fact.term);
-            }
-            // Without a term, it means the one that the server leads.
-            Kind::Handover => {}
-            _ => fact.check_needed(form)?,
-        }
-        Ok(fact)
-    }
-}
-
-impl Patterns {
-    fn has(&self, kind: Kind) -> bool {
-        self.all.iter().any(|(form, _)| form.kind == kind)
     }
 }
 
@@ -171,7 +153,7 @@ fn find_marker(text: &str, from: usize, marker: &str) -> Option<usize> {
 }
 
 /// Removes the escape sequences and control sequences of terminals (ECMA-48).
-fn without_colours(line: &str) -> Cow<'_, str> {
+pub(super) fn without_colours(line: &str) -> Cow<'_, str> {
     if !line.contains('\x1b') {
         return line.into();
     }
@@ -190,5 +172,5 @@ fn excerpt(line: &str, start: usize) -> String {
     let from = line.floor_char_boundary(start.saturating_sub(BYTES_AROUND));
     let to = line.floor_char_boundary(start + BYTES_AROUND);
     let dots = |is_cut| if is_cut { "..." } else { "" };
-    [dots(from > 0), one_line(&line[from..to]).trim(), dots(to < line.len())].concat()
+    [dots(from > 0), &visible(line[from..to].trim()), dots(to < line.len())].concat()
 }

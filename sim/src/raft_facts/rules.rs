@@ -4,12 +4,6 @@
 use crate::base::NodeId;
 use crate::findings::{Checked, Finding};
 
-/// Election Safety (Figure 3).
-#[inline]
-pub(crate) fn same_leader(term: u64, first: NodeId, second: NodeId) -> Checked {
-    if first == second { Ok(()) } else { Err(Finding::TwoLeaders { term, first, second }.boxed()) }
-}
-
 /// Log Matching (Figure 3): an index and a term determine the entry.
 #[inline]
 pub(crate) fn same_entry(node: NodeId, (index, term): (u64, u64), (digest, known): (u64, u64)) -> Checked {

@@ -67,7 +67,7 @@ pub use self::guarantees::Guarantee;
 pub(crate) use self::calls::NIL;
 pub(crate) use self::clients::Clients;
 #[cfg(feature = "check")]
-pub(crate) use self::files::{Options, Pairs, check_file, read_text};
+pub(crate) use self::files::{Options, Pairs, TextStream, check_file, read_text};
 pub(crate) use self::final_reads::Progress;
 pub(crate) use self::guarantees::{CHECKER, Kind, Rules};
 pub(crate) use self::history::{History, Moment, Op};

@@ -33,6 +33,23 @@ fn two_leaders_fail_through_tracing_and_through_log() {
 }
 
 #[test]
+fn one_host_may_run_several_servers_and_clusters() {
+    let two_leaders = |host| {
+        tracing::info!("raft-fact: leader term={host} server=a :end raft-fact: leader term={host} server=b :end");
+    };
+    let failure = servers(two_leaders).raft_facts().expect_failure(1);
+    assert!(failure.detail.starts_with("two leaders in term 1: a and b, both on db-1"), "{}", failure.detail);
+    let correct = |host| {
+        for fact in ["voted for=a server=a", "voted for=b server=b", "voted for=c", "leader server=a"] {
+            tracing::info!("raft-fact: {fact} term={host} :end");
+        }
+        tracing::info!("raft-fact: new-cluster :end raft-fact: leader term={host} server=b :end");
+        tracing::info!("raft-fact: leader term={host} server=a cluster=other :end");
+    };
+    servers(correct).raft_facts().check(1);
+}
+
+#[test]
 fn patterns_read_fields_and_the_lines_of_a_library() {
     let own = servers(|_| tracing::info!(term = 2, "elected")).raft_pattern("leader", r"elected term=(?<term>\d+)");
     let library = servers(|_| log::info!("became leader at term 2, raft_id: 1")).raft_library("raft-rs");

@@ -23,4 +23,4 @@ mod times;
 mod writing;
 
 #[cfg(feature = "check")]
-pub(crate) use self::{checking::check_file, input::read_text, keys::Pairs, reading::Options};
+pub(crate) use self::{checking::check_file, input::TextStream, input::read_text, keys::Pairs, reading::Options};

@@ -1,19 +1,22 @@
 //! The [facts of Raft](crate::raft_facts) that the nodes of a run state in their log lines.
 //!
-//! They go to the checker and trigger faults. `lanes.rs` shows them in reports, and `indexes.rs` follows how far each
-//! server has come.
+//! They go to the checker and trigger faults. `naming.rs` finds their servers, `lanes.rs` shows them in reports, and
+//! `indexes.rs` follows how far each server has come.
 
 mod indexes;
 mod lanes;
+mod naming;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use self::indexes::Indexes;
 use self::lanes::Lane;
+use self::naming::Naming;
 use crate::base::logs::Heard;
 use crate::base::{HostSet, NodeId, PerHost, Role};
 use crate::context::RunContext;
-use crate::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Reader};
+use crate::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Quote, Reader, Speaker};
 use crate::schedule::Moment;
 use crate::subject::AnySchedule;
 use crate::world::{Observer, Simulator};
@@ -36,6 +39,7 @@ pub(super) struct Stated {
 #[derive(Clone, Debug)]
 struct Server {
     reader: Reader,
+    naming: Naming,
     /// From its oldest blocking sync on. A crash takes these lines back.
     waiting: VecDeque<Heard>,
     /// The process that has stated its latest fact.
@@ -65,9 +69,10 @@ impl Stated {
     pub(super) fn of(schedule: &AnySchedule) -> Option<Box<Self>> {
         let subject = schedule.subject();
         (subject.options.has_raft_facts || subject.platform.has_kernel).then(|| {
-            let reader = Reader::new(&schedule.settings.raft_patterns(), true);
+            let patterns = schedule.settings.raft_patterns();
             let server = Server {
-                reader,
+                reader: Reader::new(&patterns),
+                naming: Naming::default(),
                 waiting: VecDeque::new(),
                 process: None,
                 leads: None,
@@ -75,9 +80,9 @@ impl Stated {
                 lane: Lane::default(),
             };
             let servers = PerHost::from_fn(schedule.nodes, |_| server.clone());
-            let (checker, indexes, stating) = Default::default();
+            let (indexes, stating) = Default::default();
             Box::new(Self {
-                checker,
+                checker: Checker::new(&patterns, true),
                 servers,
                 first_group: None,
                 indexes,
@@ -110,7 +115,7 @@ impl<O: Observer> Simulator<O> {
                 Heard::Line { process, text, is_cut } => {
                     let facts: Vec<_> = text.lines().flat_map(|line| server.reader.read(line, is_cut)).collect();
                     self.growth.work.note_line(node, &text);
-                    facts.into_iter().for_each(|(fact, quoted)| self.take_fact(node, process, &fact, quoted));
+                    facts.into_iter().for_each(|(fact, quoted)| self.take_fact(node, process, fact, quoted));
                 }
                 Heard::End(process) if server.process == Some(process) => self.forget_stated_role(node),
                 _ => {}
@@ -119,11 +124,23 @@ impl<O: Observer> Simulator<O> {
         self.fail_if_contradicted();
     }
 
-    fn take_fact(&mut self, node: NodeId, process: u64, fact: &Result<Fact, String>, quoted: String) {
+    fn take_fact(&mut self, node: NodeId, process: u64, fact: Result<Fact, String>, text: String) {
         let Some(stated) = &mut self.stated else { return };
-        fact.iter().for_each(|fact| self.growth.work.note_fact(node, fact, &quoted));
-        stated.checker.take(node, Place::Time(self.cluster.now_ns), fact, quoted);
-        let Ok(fact) = fact else { return };
+        let (naming, place) = (&mut stated.servers[node].naming, Place::Time(self.cluster.now_ns));
+        let fact = &mut match fact {
+            Ok(fact) => fact,
+            Err(problem) => {
+                let speaker = Arc::new(Speaker { source: node.index(), ..Speaker::default() });
+                return stated.checker.take_unreadable(&Quote { speaker, place, text }, &problem);
+            }
+        };
+        naming.add_cluster_to_group(fact);
+        let (speaker, is_followed) = naming.speaker(node, fact);
+        let quote = Arc::new(Quote { speaker, place, text });
+        if !stated.checker.take(&quote, fact) || !is_followed || fact.kind == Kind::NamesLeader {
+            return;
+        }
+        self.growth.work.note_fact(node, fact, &quote.text);
         stated.indexes.note(node, fact);
         if *stated.first_group.get_or_insert_with(|| fact.group.clone()) != fact.group {
             return;
@@ -161,10 +178,11 @@ impl<O: Observer> Simulator<O> {
     /// Called when the process of `node` has ended, and before it starts.
     #[cold]
     pub(super) fn forget_stated_role(&mut self, node: NodeId) {
-        let Some(Stated { servers, indexes, .. }) = self.stated.as_deref_mut() else { return };
+        let Some(Stated { servers, indexes, checker, .. }) = self.stated.as_deref_mut() else { return };
         let server = &mut servers[node];
         indexes.note_end(node);
-        server.reader.forget();
+        checker.interrupt(node.index());
+        server.naming.note_end_of_process();
         server.waiting.clear();
         if server.process.take().is_some() {
             (server.leads, server.commit_index) = (None, 0);
@@ -214,8 +232,8 @@ impl<O: Observer> Simulator<O> {
         let Some(stated) = &mut self.stated else { return };
         for contradiction in std::mem::take(&mut stated.checker.results.contradictions) {
             if !self.has_violation() && !self.observer.ignores(contradiction.finding.checker()) {
-                let [earlier, later] = contradiction.lines();
-                self.fail_with_lines(*contradiction.finding, &format!("\n| {earlier}\n| {later}"));
+                let lines = format!("\n| {}", contradiction.lines().join("\n| "));
+                self.fail_with_lines(*contradiction.finding, &lines);
             }
         }
     }

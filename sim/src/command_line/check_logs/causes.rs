@@ -1,0 +1,70 @@
+//! What else than a bug of the Raft could have led to a contradiction, and what to do then.
+
+use crate::base::visible;
+use crate::raft_facts::logs::{Cluster, Statement, first_fall};
+use crate::raft_facts::{Doubt, Place};
+
+/// No input can rule these out.
+pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft groups or servers, or of a cluster that was \
+    restored from a backup, tell them apart with the fields or patterns `cluster`, `group` and `server`.";
+
+/// Without final full stops.
+pub(super) fn of(doubt: Option<Doubt>, lines: [&Statement; 2], cluster: &Cluster) -> Vec<String> {
+    let other_clusters =
+        other_ids(lines).or_else(|| other_runs(lines, cluster)).or_else(|| falling_term(lines, cluster));
+    doubt.map(|doubt| explained(doubt).to_owned()).into_iter().chain(other_clusters).collect()
+}
+
+fn explained(doubt: Doubt) -> &'static str {
+    match doubt {
+        Doubt::LostRestart => {
+            "lost lines. The leader's last entry is the one in its request for votes, unless it restarted before it won"
+        }
+        Doubt::SoleVoter => {
+            "lost lines. A sole voter may lead a term that is not durable yet, and then restart in an earlier one"
+        }
+        Doubt::LostLeader => {
+            "lost lines. No line names the leader of this term, and a second vote for a server that has already won is \
+             harmless"
+        }
+        Doubt::GuessedId => {
+            "a wrong id. A second vote for the leader is harmless, and the leader's id was taken from the name of its \
+             file or prefix. Add server=ID to its lines"
+        }
+        Doubt::LoggedTwice => {
+            "one win is logged in two forms; then leave out one of them. Otherwise two servers have the same id"
+        }
+    }
+}
+
+fn other_ids([one, other]: [&Statement; 2]) -> Option<String> {
+    let (one, other) = one.cluster_id.as_ref().zip(other.cluster_id.as_ref()).filter(|(one, other)| one != other)?;
+    let [one, other] = [one, other].map(|id| visible(&format!("{id:.80}")));
+    Some(format!(
+        "the servers are in two clusters, {one} and {other}. If they should have formed one, this is a split brain. If \
+         one was restored from a backup, check its lines alone, or find its id with --pattern \
+         'cluster=cluster\\W(id\\W+)?(?<cluster>{one}|{other})'"
+    ))
+}
+
+/// Each of two files names several servers.
+fn other_runs(lines: [&Statement; 2], cluster: &Cluster) -> Option<String> {
+    let has_several = |line: &Statement| {
+        let own = &line.quote.speaker;
+        let speakers = cluster.statements.iter().map(|statement| &statement.quote.speaker);
+        speakers.filter(|speaker| speaker.source == own.source).any(|speaker| speaker.server != own.server)
+    };
+    let [Place::Line(one, _), Place::Line(other, _)] = lines.map(|line| &line.quote.place) else { return None };
+    (one != other && lines.into_iter().all(has_several))
+        .then(|| format!("{one} and {other} each have several servers. If they are of two runs, check each file alone"))
+}
+
+fn falling_term(lines: [&Statement; 2], cluster: &Cluster) -> Option<String> {
+    let (quote, before, after) = lines.into_iter().find_map(|line| first_fall(cluster, line))?;
+    Some(format!(
+        "the term of {} falls from {before} to {after} at {}. If another test or a restored cluster begins there, print \
+         `raft-fact: new-cluster :end` before it, or find such a line with --pattern new-cluster=REGEX",
+        quote.speaker.shown(),
+        quote.shown_place()
+    ))
+}

@@ -1,0 +1,236 @@
+//! `check --raft`: checks Raft's rules in log files, or in the output of tests.
+//!
+//! `violation.rs` describes a contradiction, `table.rs` shows the facts around it, and `causes.rs` says what else than
+//! a bug could have led to it.
+
+mod causes;
+mod table;
+mod violation;
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use serde::Serialize;
+
+use self::violation::Violation;
+use super::exit;
+use super::numbers::{counted, grouped};
+use super::output::{print, print_json};
+use crate::base::{SCREEN_WIDTH, visible, wrapped_within};
+use crate::findings::{Class, Code};
+use crate::raft_facts::logs::{Cluster, Logs, Order, Statement};
+use crate::raft_facts::{Checker, FactCounts, Patterns, RULES};
+use crate::report::conclusion::{Cause, Conclusion, Verdict};
+
+const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
+    faults is checked only in the simulator.";
+const ONE_SERVER: &str = "all facts are of one server. If a file has the lines of several, name the server in each \
+    fact with server=ID, or with a pattern of the kind `server`";
+
+/// The arguments of `check` that are about log files.
+pub(super) struct Request<'a> {
+    pub(super) paths: &'a [PathBuf],
+    pub(super) library: &'a str,
+    /// Each is a kind of fact and its pattern, with `=` in between.
+    pub(super) patterns: &'a [String],
+    pub(super) without: &'a [String],
+    pub(super) copies_input: bool,
+    pub(super) as_json: bool,
+}
+
+#[derive(Default, Serialize)]
+struct Report {
+    violations: Vec<Violation>,
+    files: usize,
+    servers: usize,
+    clusters: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    without: Vec<&'static str>,
+    raft_facts: FactCounts,
+    #[serde(flatten)]
+    conclusion: Conclusion,
+}
+
+#[derive(Serialize)]
+struct Document<'a> {
+    verdict: Verdict,
+    #[serde(flatten)]
+    report: &'a Report,
+}
+
+pub(super) fn run(request: &Request<'_>) -> Result<ExitCode, String> {
+    let mut copy: Box<dyn Write> = if request.copies_input { Box::new(io::stdout()) } else { Box::new(io::sink()) };
+    let report = Report::of(request, &mut copy);
+    if request.copies_input {
+        // After an error too, the tests must go on and their output must be seen.
+        let _ = io::copy(&mut io::stdin(), &mut copy).and_then(|_| writeln!(copy));
+    }
+    let report = report?;
+    let printed = match request.as_json {
+        true => print_json(&Document { verdict: report.conclusion.verdict(), report: &report }),
+        false => print(&report.text()),
+    };
+    exit::conclude(exit::of(&report.conclusion), printed.err().as_slice())
+}
+
+impl Request<'_> {
+    fn compiled_patterns(&self) -> Result<Patterns, String> {
+        let mut patterns = Patterns::default();
+        for text in self.patterns {
+            let (kind, pattern) =
+                text.split_once('=').ok_or_else(|| format!("--pattern: `{text}` is not KIND=REGEX"))?;
+            patterns.add(kind, pattern).map_err(|problem| format!("--pattern: {problem}"))?;
+        }
+        patterns.add_library(self.library).map_err(|problem| format!("--raft: {problem}"))?;
+        Ok(patterns)
+    }
+
+    fn disabled_rules(&self) -> Result<Vec<&'static str>, String> {
+        let all = RULES.map(|rule| rule.checker);
+        let known = |name: &String| {
+            let found = all.into_iter().find(|known| known.eq_ignore_ascii_case(&name.replace('-', "_")));
+            found.ok_or_else(|| format!("--without: `{}` is none of {}", visible(name), all.join(", ")))
+        };
+        self.without.iter().map(known).collect()
+    }
+}
+
+/// Up to three of `names`, and the number of the others.
+fn listed(names: &[String]) -> String {
+    match names.split_at(names.len().min(3)) {
+        (all, []) => all.join(", "),
+        (first, rest) => format!("{} and {} more", first.join(", "), grouped(rest.len() as u64)),
+    }
+}
+
+fn fitted(words: &str) -> String {
+    wrapped_within(words, 0, SCREEN_WIDTH)
+}
+
+impl Report {
+    fn of(request: &Request<'_>, copy: &mut dyn Write) -> Result<Self, String> {
+        let (patterns, without) = (request.compiled_patterns()?, request.disabled_rules()?);
+        let Logs { clusters, files, silent, skipped } = Logs::read(request.paths, &patterns, copy)?;
+        let (mut report, mut order) = (Self { files, without, ..Self::default() }, Order::default());
+        let (mut servers, mut sources, mut has_several) = (BTreeSet::new(), BTreeSet::new(), false);
+        for mut cluster in clusters {
+            report.check(&mut cluster, &patterns);
+            order.add(&cluster);
+            let mut first_of_group = None;
+            for (fact, speaker) in
+                cluster.statements.iter().filter_map(|it| Some((it.fact.as_ref().ok()?, &it.quote.speaker)))
+            {
+                let Some(name) = speaker.server.map(|_| speaker.shown()) else { continue };
+                let (group, first) = first_of_group.get_or_insert_with(|| (&fact.group, name.clone()));
+                has_several |= **group == fact.group && *first != name;
+                sources.insert(speaker.source);
+                servers.insert(name);
+            }
+        }
+        report.servers = servers.len();
+        report.conclude(&patterns, has_several || sources.len().min(servers.len()) > 1, order.reversed());
+        let Self { conclusion: Conclusion { warnings, .. }, raft_facts, .. } = &mut report;
+        if !silent.is_empty() && raft_facts.facts > 0 {
+            warnings.push(format!("no fact was found in {}", listed(&silent)));
+        }
+        warnings.extend((!skipped.is_empty()).then(|| format!("these files were not read: {}", listed(&skipped))));
+        Ok(report)
+    }
+
+    fn check(&mut self, cluster: &mut Cluster, patterns: &Patterns) {
+        let (mut checker, mut seen) = (Checker::new(patterns, false), BTreeSet::new());
+        let mut firsts = Vec::new();
+        let mut take_contradictions = |checker: &mut Checker| {
+            for contradiction in checker.results.contradictions.drain(..) {
+                let (code, focus) = (contradiction.finding.code(), table::Focus::of(&contradiction.finding));
+                // Many lines may repeat one mistake.
+                if !self.without.contains(&code.checker()) && seen.insert((code as usize, focus)) {
+                    match firsts.iter_mut().find(|(known, ..): &&mut (Code, _, _)| *known == code) {
+                        Some((.., count)) => *count += 1,
+                        None => firsts.push((code, contradiction, 1)),
+                    }
+                }
+            }
+        };
+        for Statement { fact, quote, .. } in &mut cluster.statements {
+            match fact {
+                Ok(fact) => _ = checker.take(quote, fact),
+                Err(problem) => checker.take_unreadable(quote, problem),
+            }
+            take_contradictions(&mut checker);
+        }
+        checker.finish();
+        take_contradictions(&mut checker);
+        for (code, contradiction, count) in firsts {
+            match self.violations.iter_mut().find(|known| known.code == code) {
+                Some(known) => known.add(count, cluster),
+                None => self.violations.push(Violation::new(&contradiction, count, cluster)),
+            }
+            self.conclusion.gravest = Some(Class::Safety);
+        }
+        self.clusters += usize::from(checker.results.counts.facts > 0);
+        self.raft_facts.add(&checker.results.counts);
+    }
+
+    fn conclude(&mut self, patterns: &Patterns, has_several_servers: bool, reversed: Option<&str>) {
+        let Self { raft_facts: counts, conclusion, violations, without, .. } = self;
+        let is_tested = RULES.iter().any(|rule| !without.contains(&rule.checker) && (rule.evidence)(counts) > 0);
+        let why = counts.why_untested(patterns).or((!has_several_servers).then_some(ONE_SERVER));
+        let why = why.or((!is_tested).then_some("only the rules that are switched off have facts"));
+        if let Some(why) = why.filter(|_| violations.is_empty()) {
+            conclusion.add_gap(Cause::NothingTested, why.to_owned());
+        }
+        conclusion.warnings = counts.warnings();
+        conclusion.warnings.extend(counts.idle_patterns(patterns).filter(|_| conclusion.gaps.is_empty()));
+        if let Some(source) = reversed {
+            let text = format!("the lines of {source} seem to be in reverse order. Put the oldest line first");
+            match patterns.depend_on_order() && violations.is_empty() {
+                true => conclusion.add_gap(Cause::NoVerdict, text),
+                false => conclusion.warnings.push(text),
+            }
+        }
+    }
+
+    fn text(&self) -> String {
+        let (counts, number) = (&self.raft_facts, |count: usize, noun| counted(count as u64, noun));
+        let (servers, files) = (number(self.servers, "server"), number(self.files, "file"));
+        let apart = if self.clusters > 1 {
+            format!(", in {} tests or clusters", grouped(self.clusters as u64))
+        } else {
+            String::new()
+        };
+        let mut text = format!("{} of {servers} from {files}{apart}:\n", counted(counts.facts, "fact"));
+        for rule in &RULES {
+            let missing = if self.without.contains(&rule.checker) { Vec::new() } else { rule.missing_lines(counts) };
+            let result = match (rule.evidence)(counts) {
+                _ if self.without.contains(&rule.checker) => "switched off".to_owned(),
+                _ if self.violations.iter().any(|violation| violation.checker == rule.checker) => "VIOLATED".to_owned(),
+                _ if !rule.is_active(counts) => "NOT CHECKED".to_owned(),
+                0 => format!("NOT TESTED: no {}", rule.unit),
+                count => {
+                    format!("{} {}{}", grouped(count), rule.unit, if missing.is_empty() { "" } else { "; IN PART" })
+                }
+            };
+            let _ = writeln!(text, "  {:<21} {result}", rule.checker);
+            text.extend(missing.iter().map(|line| format!("      needs {line}\n")));
+        }
+        let _ = writeln!(text, "{}\n", fitted(WITHOUT_CLOCKS));
+        text.extend(self.violations.iter().map(Violation::text));
+        text.extend(self.conclusion.warnings.iter().map(|warning| fitted(&format!("Warning: {warning}.")) + "\n\n"));
+        text + &match (self.violations.iter().map(|violation| violation.count).sum(), self.conclusion.gaps.first()) {
+            (0, None) => "Nothing was violated: no two lines contradict each other.".to_owned(),
+            (0, Some(_)) => {
+                let gaps = self.conclusion.gaps.iter().map(|gap| fitted(&format!("INCOMPLETE: {}.", gap.text)));
+                gaps.collect::<Vec<_>>().join("\n")
+            }
+            (count, _) => format!(
+                "{}\nFAILED: {}. The first of each kind is shown.",
+                fitted(causes::ALWAYS),
+                counted(count, "contradiction")
+            ),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The first contradiction of a kind, with all that helps to debug it.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::table::{Focus, Table};
+use super::{causes, fitted, listed};
+use crate::base::Names;
+use crate::command_line::numbers::grouped;
+use crate::findings::Code;
+use crate::raft_facts::Contradiction;
+use crate::raft_facts::logs::Cluster;
+
+#[derive(Serialize)]
+pub(super) struct Violation {
+    #[serde(skip)]
+    pub(super) code: Code,
+    pub(super) checker: &'static str,
+    detail: String,
+    /// Both are the same if one line contradicts itself.
+    lines: [String; 2],
+    /// The test or the cluster of the lines.
+    cluster: Option<String>,
+    causes: Vec<String>,
+    /// The terms or indexes with a contradiction of this kind, in all clusters.
+    pub(super) count: u64,
+    /// The further tests or clusters that have one.
+    other_clusters: Vec<String>,
+    #[serde(skip)]
+    table: String,
+}
+
+impl Violation {
+    pub(super) fn new(contradiction: &Contradiction, count: u64, cluster: &Cluster) -> Self {
+        let Contradiction { finding, quotes, doubt } = contradiction;
+        let statements = quotes.each_ref().map(|quote| {
+            let found = cluster.statements.iter().find(|statement| Arc::ptr_eq(&statement.quote, quote));
+            found.expect("the lines of a contradiction are in its cluster")
+        });
+        let [one, other] = quotes.each_ref().map(|quote| &quote.speaker);
+        let is_ambiguous = one.shown() == other.shown() && one.server != other.server;
+        let name = |quote: &Arc<crate::raft_facts::Quote>| match is_ambiguous {
+            true => format!("{} of {}", quote.speaker.shown(), quote.shown_place()),
+            false => quote.speaker.shown(),
+        };
+        let _names = Names::new(quotes.iter().map(name).collect()).enter();
+        Self {
+            code: finding.code(),
+            checker: finding.checker(),
+            detail: finding.text().replace('\n', ": "),
+            lines: quotes.each_ref().map(|quote| quote.shown()),
+            cluster: cluster.title.clone(),
+            causes: causes::of(*doubt, statements, cluster),
+            count,
+            other_clusters: Vec::new(),
+            table: Table::new(Focus::of(finding), statements, cluster).text(),
+        }
+    }
+
+    /// Counts the contradictions of this kind in a further `cluster`.
+    pub(super) fn add(&mut self, count: u64, cluster: &Cluster) {
+        self.count += count;
+        self.other_clusters.extend(cluster.title.clone());
+    }
+
+    pub(super) fn text(&self) -> String {
+        let Self { checker, detail, lines: [one, other], table, .. } = self;
+        let mut lines: Vec<String> = self.cluster.iter().map(|title| format!("In {title}:")).collect();
+        lines.push(fitted(&format!("{checker}: {detail}")));
+        lines.extend([one].into_iter().chain((one != other).then_some(other)).map(|line| format!("| {line}")));
+        lines.push(table.clone());
+        lines.extend(self.causes.iter().map(|cause| fitted(&format!("Possible cause: {cause}."))));
+        if self.count > 1 {
+            let places = match self.other_clusters[..] {
+                [] => String::new(),
+                _ => format!(", also in {}", listed(&self.other_clusters)),
+            };
+            lines.push(fitted(&format!("{} more of this kind{places}.", grouped(self.count - 1))));
+        }
+        lines.join("\n") + "\n\n"
+    }
+}

@@ -1,0 +1,124 @@
+//! Lists the files in folders, and finds those that are rotated parts of one log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+use regex_lite::Regex;
+
+use crate::base::{sorting, visible};
+
+/// A date, perhaps with a time, as logrotate, lumberjack and the kubelet add it.
+const DATE: &str = r"[-._]20\d\d-?[01]\d-?[0-3]\d(?:[-T_]?\d\d(?:[-:.]?\d\d){0,2}(?:\.\d{3})?)?";
+
+pub(super) struct File {
+    pub(super) path: PathBuf,
+    /// For reports.
+    pub(super) name: Arc<str>,
+    /// True if it was found in a folder, so that it may be no log.
+    pub(super) is_found: bool,
+}
+
+/// A file and its rotated parts, from the oldest to the newest.
+pub(super) struct Log {
+    pub(super) parts: Vec<File>,
+}
+
+impl Log {
+    pub(super) fn name(&self) -> &str {
+        self.parts.last().map_or("", |file| &file.name)
+    }
+}
+
+impl File {
+    fn new(path: PathBuf, is_found: bool) -> Self {
+        let name =
+            if path == Path::new("-") { "standard input".into() } else { visible(&path.to_string_lossy()).into() };
+        Self { path, name, is_found }
+    }
+}
+
+pub(super) fn list(paths: &[PathBuf]) -> Result<Vec<Log>, String> {
+    let (mut files, mut seen) = (Vec::new(), BTreeSet::new());
+    for path in paths {
+        let mut found = Vec::new();
+        match path.is_dir() && path != Path::new("-") {
+            true => add_files_in(path, &mut found)?,
+            false => found.push(File::new(path.clone(), false)),
+        }
+        if found.is_empty() {
+            return Err(format!("{}: the folder has no file", File::new(path.clone(), false).name));
+        }
+        for file in found {
+            match seen.insert(file.path.canonicalize().unwrap_or_else(|_| file.path.clone())) {
+                true => files.push(file),
+                false if file.is_found => {}
+                false => return Err(format!("{}: it is named twice", file.name)),
+            }
+        }
+    }
+    Ok(joined(files))
+}
+
+/// Leaves out hidden files, and follows no link to a folder.
+fn add_files_in(folder: &Path, all: &mut Vec<File>) -> Result<(), String> {
+    let entries = fs::read_dir(folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let mut entries = entries.map_err(|error| format!("{}: {error}", visible(&folder.to_string_lossy())))?;
+    sorting::sort_by_key(&mut entries, fs::DirEntry::file_name);
+    for entry in entries.iter().filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b".")) {
+        match entry.path() {
+            path if entry.file_type().is_ok_and(|kind| kind.is_dir()) => add_files_in(&path, all)?,
+            path if path.is_file() => all.push(File::new(path, true)),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// A file is a rotated part of another if its name has a further date or number. `.gz` does not count.
+fn joined(files: Vec<File>) -> Vec<Log> {
+    let date = Regex::new(DATE).expect("the pattern is valid");
+    let unpacked = |file: &File| file.name.strip_suffix(".gz").unwrap_or(&file.name).to_owned();
+    let mut names = BTreeSet::new();
+    names.extend(files.iter().map(unpacked));
+    let (mut places, mut logs) = (BTreeMap::new(), Vec::new());
+    for file in files {
+        let name = unpacked(&file);
+        let last_part = name.rfind(['/', '\\']).unwrap_or(0);
+        let dated = date.find_at(&name, last_part).map(|it| ([&name[..it.start()], &name[it.end()..]].concat(), 0));
+        let numbered = name.rsplit_once('.').and_then(|(stem, end)| Some((stem.to_owned(), !end.parse::<u32>().ok()?)));
+        let rotated = dated.into_iter().chain(numbered).find(|(newest, _)| names.contains(newest));
+        // Dates rise and numbers fall towards the newest part.
+        let (newest, rank) = rotated.map_or((name, u64::MAX), |(newest, rank)| (newest, rank.into()));
+        let place = *places.entry(newest).or_insert(logs.len());
+        logs.resize_with(logs.len().max(place + 1), Vec::new);
+        logs[place].push((rank, file));
+    }
+    let sorted = |mut parts: Vec<(u64, File)>| {
+        sorting::sort_by_key(&mut parts, |(rank, file)| (*rank, !file.name.ends_with(".gz"), Arc::clone(&file.name)));
+        Log { parts: parts.into_iter().map(|(_, file)| file).collect() }
+    };
+    logs.into_iter().map(sorted).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rotated_parts_are_one_log_from_the_oldest_on() {
+        for (names, logs) in [
+            ("a.log a.log.1 a.log.10.gz a.log.2.gz b.log", "a.log.10.gz a.log.2.gz a.log.1 a.log; b.log"),
+            ("a.log a.log.gz a.log-20270104 a.log-20261231.gz", "a.log-20261231.gz a.log-20270104 a.log.gz a.log"),
+            ("a.log a-2027-01-04T10-00-00.000.log", "a-2027-01-04T10-00-00.000.log a.log"),
+            ("0.log 0.log.20270104-120000.gz", "0.log.20270104-120000.gz 0.log"),
+            ("node.1 node.2 a-20270104.log a-20270105.log", "node.1; node.2; a-20270104.log; a-20270105.log"),
+            ("x-20270104/a.log x/a.log", "x-20270104/a.log; x/a.log"),
+        ] {
+            let all = joined(names.split(' ').map(|name| File::new(name.into(), false)).collect());
+            let shown = |log: &Log| log.parts.iter().map(|file| &*file.name).collect::<Vec<_>>().join(" ");
+            assert_eq!(all.iter().map(shown).collect::<Vec<_>>().join("; "), logs);
+        }
+    }
+}

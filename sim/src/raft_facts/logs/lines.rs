@@ -1,0 +1,134 @@
+//! Reads all files, and keeps the lines that have a fact or mark a test.
+
+use std::borrow::Cow;
+use std::io::{self, Read, Write};
+use std::path::Path;
+use std::sync::Arc;
+
+use super::files::{File, Log};
+use super::marks::{self, TestMark};
+use super::records::{self, Record};
+use crate::raft_facts::reader::without_colours;
+use crate::raft_facts::{Fact, Patterns, Place, Reader};
+use crate::workload::TextStream;
+
+/// The limit for the lines that are kept.
+pub(super) const MOST_FACTS: usize = 10_000_000;
+
+pub(super) enum Content {
+    /// With the part of the line that reports quote.
+    Fact(Result<Box<Fact>, String>, String),
+    Test(TestMark),
+}
+
+pub(super) struct Line {
+    /// The number of its [`Log`].
+    pub(super) log: usize,
+    pub(super) prefix: Option<Arc<str>>,
+    pub(super) place: Place,
+    pub(super) content: Content,
+}
+
+#[derive(Default)]
+pub(super) struct Lines {
+    pub(super) all: Vec<Line>,
+    pub(super) silent: Vec<String>,
+    pub(super) skipped: Vec<String>,
+}
+
+/// The standard input, which it copies. It goes on if nobody reads the copy.
+struct Copied<'a>(&'a mut dyn Write);
+
+impl Read for Copied<'_> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        let length = io::stdin().read(bytes)?;
+        let _ = self.0.write_all(&bytes[..length]).and_then(|()| self.0.flush());
+        Ok(length)
+    }
+}
+
+pub(super) fn read(logs: &[Log], patterns: &Patterns, copy: &mut dyn Write, most: usize) -> Result<Lines, String> {
+    let mut lines = Lines::default();
+    for (number, log) in logs.iter().enumerate() {
+        let (mut reader, before, skipped) = (Reader::new(patterns), lines.all.len(), lines.skipped.len());
+        for file in &log.parts {
+            let input = match file.path == Path::new("-") {
+                true => Ok(Box::new(Copied(copy)) as Box<dyn Read>),
+                false => std::fs::File::open(&file.path).map(|file| Box::new(file) as _),
+            };
+            match input.and_then(|input| lines.read_file(input, (number, file), &mut reader, most)) {
+                Err(error) if file.is_found && error.kind() == io::ErrorKind::Unsupported => {
+                    lines.skipped.push(format!("{} ({error})", file.name));
+                }
+                outcome => outcome.map_err(|error| format!("{}: {error}", file.name))?,
+            }
+        }
+        let is_fact = |line: &Line| matches!(&line.content, Content::Fact(Ok(fact), _) if fact.kind.is_fact());
+        if !lines.all[before..].iter().any(is_fact) && lines.skipped.len() == skipped {
+            lines.silent.push(log.name().to_owned());
+        }
+    }
+    Ok(lines)
+}
+
+impl Lines {
+    fn read_file(
+        &mut self,
+        input: Box<dyn Read + '_>,
+        (log, file): (usize, &File),
+        reader: &mut Reader,
+        most: usize,
+    ) -> io::Result<()> {
+        let TextStream { start, mut all } = TextStream::of(input)?;
+        records::read(&start, &mut all, &mut |record| {
+            if record.text.starts_with(b"\x1f\x8b\x08") {
+                let problem = "a part of it is compressed; name the rotated files, or join them with `zcat -f`";
+                return Err(io::Error::new(io::ErrorKind::Unsupported, problem));
+            }
+            self.add(&record, (log, file), reader);
+            match self.all.len() <= most {
+                true => Ok(()),
+                false => Err(io::Error::other(format!(
+                    "there are too many facts at line {}; the limit is {most} in all. Check fewer files or tests at once",
+                    record.number
+                ))),
+            }
+        })
+    }
+
+    fn add(&mut self, record: &Record<'_>, (log, file): (usize, &File), reader: &mut Reader) {
+        let text = str::from_utf8(record.text).map_or_else(|_| String::from_utf8_lossy(record.text), Cow::from);
+        let text = without_colours(&text);
+        let facts = reader.read(&text, record.is_cut);
+        if facts.is_empty() && !marks::may_mark_test(&text) {
+            return;
+        }
+        let (prefix, rest) = marks::split_prefix(&text);
+        // `go test -json` names the test in each line.
+        let mark = marks::test_mark(rest).filter(|mark| mark.begins || !facts.is_empty() || !rest.starts_with('{'));
+        let facts = facts.into_iter().map(|(fact, quoted)| Content::Fact(fact.map(Box::new), quoted));
+        let prefix = prefix.map(Arc::from);
+        self.all.extend(mark.map(Content::Test).into_iter().chain(facts).map(|content| Line {
+            log,
+            prefix: prefix.clone(),
+            place: Place::Line(Arc::clone(&file.name), record.number),
+            content,
+        }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn more_facts_than_the_limit_are_refused() {
+        let file = File { path: "a".into(), name: "a".into(), is_found: false };
+        let read = |most| {
+            let input = Box::new(&b"raft-fact: leader term=1 :end\nother\nraft-fact: leader term=2 :end\n"[..]);
+            Lines::default().read_file(input, (0, &file), &mut Reader::new(&Patterns::default()), most)
+        };
+        assert!(read(2).is_ok());
+        assert!(read(1).unwrap_err().to_string().starts_with("there are too many facts at line 3; the limit is 1 "));
+    }
+}

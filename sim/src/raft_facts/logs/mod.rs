@@ -1,0 +1,62 @@
+//! Reads log files for `check`, and finds the server and the cluster of each fact.
+//!
+//! ```text
+//! paths ─▶ files ─▶ records ─▶ lines ─▶ speakers, clusters ─▶ a Checker for each cluster
+//! ```
+//!
+//! Who has printed a line may show only later in the input. So the facts are kept until all is read, and nothing else
+//! is. `marks.rs` knows the prefixes of merged streams and the lines of test runners, and `order.rs` notices terms that
+//! fall.
+
+mod clusters;
+mod files;
+mod lines;
+mod marks;
+mod order;
+mod records;
+mod speakers;
+
+use std::io::Write;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+pub(crate) use self::order::{Order, first_fall};
+use super::{Fact, Patterns, Quote};
+
+/// A fact or why it cannot be read, and its line.
+pub(crate) struct Statement {
+    pub(crate) fact: Result<Box<Fact>, String>,
+    pub(crate) quote: Arc<Quote>,
+    /// The id of the cluster that a library has last printed in this source.
+    pub(crate) cluster_id: Option<Arc<str>>,
+}
+
+/// The facts that are compared with each other, in the order of their sources.
+pub(crate) struct Cluster {
+    /// What tells it from the others, such as its test. `None` for the lines before any such mark.
+    pub(crate) title: Option<String>,
+    pub(crate) statements: Vec<Statement>,
+}
+
+pub(crate) struct Logs {
+    pub(crate) clusters: Vec<Cluster>,
+    pub(crate) files: usize,
+    /// The names of the files in which no line has a fact, and neither in their rotated parts.
+    pub(crate) silent: Vec<String>,
+    /// The files in folders that are no text, each with the reason.
+    pub(crate) skipped: Vec<String>,
+}
+
+impl Logs {
+    /// `-` is the standard input. All its bytes also go to `copy`.
+    ///
+    /// # Errors
+    /// One line that names the file.
+    pub(crate) fn read(paths: &[PathBuf], patterns: &Patterns, copy: &mut dyn Write) -> Result<Self, String> {
+        let logs = files::list(paths)?;
+        let lines::Lines { mut all, silent, skipped } = lines::read(&logs, patterns, copy, lines::MOST_FACTS)?;
+        let sources = speakers::Sources::of(&logs, &mut all);
+        let files = logs.iter().map(|log| log.parts.len()).sum::<usize>() - skipped.len();
+        Ok(Self { clusters: clusters::split(all, sources), files, silent, skipped })
+    }
+}
