@@ -54,7 +54,7 @@ fn log_files_get_a_verdict_and_bad_input_gets_one_error() {
         ("--raft facts a c", 0, "NOT CHECKED\n      needs raft-fact: voted term=T for=ID :end"),
         ("--raft facts a c", 0, "cannot be read: 1."),
         ("--raft facts a c silent", 0, "no fact was found in silent"),
-        ("--raft facts <(cat a b)", 6, "all facts are of one server"),
+        ("--raft facts <(cat a b)", 6, "are of one server"),
         ("--raft etcd a c", 6, "no line has matched a pattern"),
         (r"a c --pattern 'leader=I lead (?<term>\d+)' --pattern 'group=g(?<group>.)'", 6, "cannot be read: 2"),
         ("--raft etcd silent", 6, "no line has stated a fact"),
@@ -88,7 +88,8 @@ fn a_line_belongs_to_the_server_that_it_names_or_to_the_one_of_its_source() {
             0,
             "unattributed",
         ),
-        (&["a: raft | <leader term=1>", "b: raft | <leader term=1>"], 1, "two leaders"),
+        (&["a: raft | <leader term=1>; rpc | <voted term=1 for=a>", "b: raft | <leader term=1>"], 1, "two leaders"),
+        (&["a: w1 | <leader term=1>; w2 | <leader term=2>", "b: w1 | <leader term=3>"], 0, "have the prefix w1"),
         (&["a: INFO | <voted term=1 for=a>; WARN | <voted term=1 for=b>"], 1, "Possible cause: lost lines"),
         (
             &[
@@ -134,13 +135,17 @@ fn tests_and_clusters_are_kept_apart_unless_that_could_hide_a_violation() {
         (&[&marks[1]], 0, "in 2 tests or clusters"),
         (&[&marks[2]], 0, "in 2 tests or clusters"),
         (&[&named], 0, "in 2 tests or clusters"),
+        (&[&format!("x: === RUN A; {a}; === RUN B; {b}").replace('>', " cluster=1>")], 1, "In cluster 1: election"),
+        (&[&marks[0].replace('>', " cluster=1>")], 0, "in 2 tests or clusters"),
+        (&["a: <new-cluster>; <leader term=1>", "b: <leader term=1>"], 6, "only one server has facts in new cluster 1"),
+        (&[&format!("x.1: === RUN A; {a}; === RUN B; {b}"), &format!("x: {a}; === RUN B; {b}")], 0, "in 2 tests"),
         (&[&parallel], 1, "In test A: election_safety"),
         (&[&parallel], 1, "1 more of this kind, also in test C."),
         (&[&marks[0], &format!("y: === RUN   TestA; {b}")], 0, "in 3 tests or clusters"),
         (&[&format!("x: {a}; <follower term=9 server=a>; {b}")], 1, "the term of a falls from 9 to 1 at ./x:4"),
         (&[&format!("x: {a}; <follower term=1 server=b>"), &format!("y: {b}")], 1, "check each file alone"),
         (&["a: test disk ... good; <leader term=1>", "b: <leader term=1>"], 1, "two leaders"),
-        (&["a: === RUN A; <leader term=1>; === RUN B", "b: === RUN A; === RUN B; <leader term=1>"], 0, "in 2 tests"),
+        (&["a: === RUN A; <leader term=1>; === RUN B", "b: === RUN A; === RUN B; <leader term=1>"], 6, "in 2 tests"),
     ];
     expect_of_folders("check-clusters", "facts", rows);
 }

@@ -11,7 +11,7 @@ findings! {
         TwoLeadersOnHost { term: Term, first: Name, second: Name, node: Host }
             "two leaders in term {term}: {first} and {second}, both on {node}",
         NamesOtherLeader { term: Term, first: Name, node: Host, second: Name, other: Host }
-            "the leader of term {term} is {first} in a line of {node}, but {second} in a line of {other}",
+            "two leaders in term {term}: server {node} names {first}, but server {other} names {second}",
         FollowerActsAsLeader { node: Host, term: Term }
             "{node} sends a message as leader of term {term}, but it is a follower, and no server has won that term",
         EntryOfUnprovenLeader { node: Host, term: Term, leader: Host }

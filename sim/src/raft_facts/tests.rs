@@ -59,8 +59,8 @@ fn lines_that_contradict_each_other_fail_in_any_order() {
         ("1 committed index=5 in_term=2", "2 leader term=3 last_index=4", "n2 leads term 3, but its log lacks entry 5"),
         ("1 applied index=5 term=2 in_term=2", "2 leader term=3 last_index=9 last_term=1", "lacks entry 5"),
         ("1 committed index=5 term=2 in_term=4", "2 leader term=5 last_index=5 last_term=3", "lacks entry 5"),
-        ("1 follower term=2 leader=a", "2 follower term=2 leader=b", "the leader of term 2 is "),
-        ("1 follower term=2 leader=a", "2 leader term=2 server=b", "the leader of term 2 is "),
+        ("1 follower term=2 leader=a", "2 follower term=2 leader=b", "two leaders in term 2: server "),
+        ("1 follower term=2 leader=a", "2 leader term=2 server=b", "two leaders in term 2: server "),
         ("1 committed index=5 term=2 in_term=2", "2 appended index=5 term=3", "that term lacked entry 5"),
         ("1 committed index=5 in_term=2", "2 appended index=3 term=3", "that term lacked entry 5"),
         ("1 committed index=5 term=2 in_term=2", "2 appended index=8 term=3 previous_term=1", "lacked entry 5"),
@@ -249,7 +249,7 @@ fn a_follower_of_etcd_names_its_leader_unless_a_reply_may_have_misled_it() {
     let misled = "1 a [term: 1] received a MsgVoteResp message with higher term from b [term: 2]";
     let lines = [misled, "1 raft.node: a elected leader b at term 2", "3 c became leader at term 2"];
     assert_eq!(check(&library("etcd"), false, &lines).0, "");
-    assert!(check(&library("etcd"), false, &lines[1..]).0.starts_with("the leader of term 2 is c in a line of n3"));
+    assert!(check(&library("etcd"), false, &lines[1..]).0.starts_with("two leaders in term 2: server n3 names c"));
 }
 
 #[test]

@@ -27,7 +27,7 @@ use crate::report::conclusion::{Cause, Conclusion, Verdict};
 
 const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
     faults is checked only in the simulator.";
-const ONE_SERVER: &str = "all facts are of one server. If a file has the lines of several, name the server in each \
+const ONE_SERVER: &str = "all facts of each cluster are of one server. If a file has the lines of several, name the server in each \
     fact with server=ID, or with a pattern of the kind `server`";
 
 /// The arguments of `check` that are about log files.
@@ -113,29 +113,31 @@ fn fitted(words: &str) -> String {
 impl Report {
     fn of(request: &Request<'_>, copy: &mut dyn Write) -> Result<Self, String> {
         let (patterns, without) = (request.compiled_patterns()?, request.disabled_rules()?);
-        let Logs { clusters, files, silent, skipped } = Logs::read(request.paths, &patterns, copy)?;
+        let Logs { clusters, files, silent, skipped, shared_prefix } = Logs::read(request.paths, &patterns, copy)?;
         let (mut report, mut order) = (Self { files, without, ..Self::default() }, Order::default());
-        let (mut servers, mut sources, mut has_several) = (BTreeSet::new(), BTreeSet::new(), false);
+        let (mut servers, mut has_several, mut lonely) = (BTreeSet::new(), false, Vec::new());
         for mut cluster in clusters {
             report.check(&mut cluster, &patterns);
             order.add(&cluster);
-            let mut first_of_group = None;
-            for (fact, speaker) in
-                cluster.statements.iter().filter_map(|it| Some((it.fact.as_ref().ok()?, &it.quote.speaker)))
-            {
-                let Some(name) = speaker.server.map(|_| speaker.shown()) else { continue };
-                let (group, first) = first_of_group.get_or_insert_with(|| (&fact.group, name.clone()));
-                has_several |= **group == fact.group && *first != name;
-                sources.insert(speaker.source);
-                servers.insert(name);
-            }
+            let (own, are_several) = cluster.servers();
+            has_several |= are_several;
+            let is_in_one_of_several =
+                cluster.statements[0].quote.speaker.sources.as_ref().is_some_and(|it| it.len() > 1);
+            lonely.extend(cluster.title.filter(|_| !are_several && is_in_one_of_several));
+            servers.extend(own);
         }
         report.servers = servers.len();
-        report.conclude(&patterns, has_several || sources.len().min(servers.len()) > 1, order.reversed());
+        report.conclude(&patterns, has_several, order.reversed());
         let Self { conclusion: Conclusion { warnings, .. }, raft_facts, .. } = &mut report;
         if !silent.is_empty() && raft_facts.facts > 0 {
             warnings.push(format!("no fact was found in {}", listed(&silent)));
         }
+        warnings.extend((!lonely.is_empty()).then(|| format!("only one server has facts in {}", listed(&lonely))));
+        warnings.extend(shared_prefix.map(|prefix| {
+            format!(
+                "several files have the prefix {prefix}, which was taken for a server. If it is none, add server=ID"
+            )
+        }));
         warnings.extend((!skipped.is_empty()).then(|| format!("these files were not read: {}", listed(&skipped))));
         Ok(report)
     }

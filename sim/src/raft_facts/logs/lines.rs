@@ -15,6 +15,7 @@ use crate::workload::TextStream;
 /// The limit for the lines that are kept.
 pub(super) const MOST_FACTS: usize = 10_000_000;
 
+#[derive(PartialEq)]
 pub(super) enum Content {
     /// With the part of the line that reports quote.
     Fact(Result<Box<Fact>, String>, String),
@@ -34,6 +35,8 @@ pub(super) struct Lines {
     pub(super) all: Vec<Line>,
     pub(super) silent: Vec<String>,
     pub(super) skipped: Vec<String>,
+    /// True once the current log has had a line by which `cargo test` begins.
+    is_cargo: bool,
 }
 
 /// The standard input, which it copies. It goes on if nobody reads the copy.
@@ -51,7 +54,9 @@ pub(super) fn read(logs: &[Log], patterns: &Patterns, copy: &mut dyn Write, most
     let mut lines = Lines::default();
     for (number, log) in logs.iter().enumerate() {
         let (mut reader, before, skipped) = (Reader::new(patterns), lines.all.len(), lines.skipped.len());
+        lines.is_cargo = false;
         for file in &log.parts {
+            let earlier = lines.all.len();
             let input = match file.path == Path::new("-") {
                 true => Ok(Box::new(Copied(copy)) as Box<dyn Read>),
                 false => std::fs::File::open(&file.path).map(|file| Box::new(file) as _),
@@ -62,6 +67,8 @@ pub(super) fn read(logs: &[Log], patterns: &Patterns, copy: &mut dyn Write, most
                 }
                 outcome => outcome.map_err(|error| format!("{}: {error}", file.name))?,
             }
+            let repeated = overlap(&lines.all[before..earlier], &lines.all[earlier..]);
+            lines.all.drain(earlier..earlier + repeated);
         }
         let is_fact = |line: &Line| matches!(&line.content, Content::Fact(Ok(fact), _) if fact.kind.is_fact());
         if !lines.all[before..].iter().any(is_fact) && lines.skipped.len() == skipped {
@@ -69,6 +76,26 @@ pub(super) fn read(logs: &[Log], patterns: &Patterns, copy: &mut dyn Write, most
         }
     }
     Ok(lines)
+}
+
+/// The number of the first lines of `newer` with which `older` ends, by the algorithm of Knuth, Morris and Pratt.
+fn overlap(older: &[Line], newer: &[Line]) -> usize {
+    // The older part may end in the middle of a line.
+    let is_cut = matches!(older.last(), Some(Line { content: Content::Fact(Err(_), _), .. }));
+    let older = &older[..older.len() - usize::from(is_cut)];
+    let length = older.len().min(newer.len());
+    let (older, newer, mut borders) = (&older[older.len() - length..], &newer[..length], vec![0; length]);
+    let next = |borders: &[usize], mut matched: usize, line: &Line| loop {
+        match newer.get(matched) {
+            Some(other) if (&other.prefix, &other.content) == (&line.prefix, &line.content) => break matched + 1,
+            _ if matched == 0 => break 0,
+            _ => matched = borders[matched - 1],
+        }
+    };
+    for place in 1..length {
+        borders[place] = next(&borders, borders[place - 1], &newer[place]);
+    }
+    older.iter().fold(0, |matched, line| next(&borders, matched, line))
 }
 
 impl Lines {
@@ -105,7 +132,9 @@ impl Lines {
         }
         let (prefix, rest) = marks::split_prefix(&text);
         // `go test -json` names the test in each line.
-        let mark = marks::test_mark(rest).filter(|mark| mark.begins || !facts.is_empty() || !rest.starts_with('{'));
+        let is_needless =
+            |mark: &TestMark| matches!(mark, TestMark::GoesOn(_)) && facts.is_empty() && rest.starts_with('{');
+        let mark = marks::test_mark(rest, &mut self.is_cargo).filter(|mark| !is_needless(mark));
         let facts = facts.into_iter().map(|(fact, quoted)| Content::Fact(fact.map(Box::new), quoted));
         let prefix = prefix.map(Arc::from);
         self.all.extend(mark.map(Content::Test).into_iter().chain(facts).map(|content| Line {

@@ -16,6 +16,7 @@ mod order;
 mod records;
 mod speakers;
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -38,6 +39,22 @@ pub(crate) struct Cluster {
     pub(crate) statements: Vec<Statement>,
 }
 
+impl Cluster {
+    /// The names of its servers, and true if those are certainly several. One server may have an id in each group.
+    pub(crate) fn servers(&self) -> (BTreeSet<String>, bool) {
+        let (mut names, mut seen, mut first, mut are_several) = (BTreeSet::new(), BTreeSet::new(), None, false);
+        for Statement { fact, quote, .. } in &self.statements {
+            let (Ok(fact), speaker) = (fact, &quote.speaker) else { continue };
+            if speaker.server.is_some() && seen.insert((speaker.source, speaker.server, &fact.group)) {
+                let (source, group, name) = first.get_or_insert_with(|| (speaker.source, &fact.group, speaker.shown()));
+                are_several |= *name != speaker.shown() && (*source != speaker.source || **group == fact.group);
+                names.insert(speaker.shown());
+            }
+        }
+        (names, are_several)
+    }
+}
+
 pub(crate) struct Logs {
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) files: usize,
@@ -45,6 +62,8 @@ pub(crate) struct Logs {
     pub(crate) silent: Vec<String>,
     /// The files in folders that are no text, each with the reason.
     pub(crate) skipped: Vec<String>,
+    /// A prefix that was taken for one server, although two logs have it.
+    pub(crate) shared_prefix: Option<String>,
 }
 
 impl Logs {
@@ -54,9 +73,15 @@ impl Logs {
     /// One line that names the file.
     pub(crate) fn read(paths: &[PathBuf], patterns: &Patterns, copy: &mut dyn Write) -> Result<Self, String> {
         let logs = files::list(paths)?;
-        let lines::Lines { mut all, silent, skipped } = lines::read(&logs, patterns, copy, lines::MOST_FACTS)?;
+        let lines::Lines { mut all, silent, skipped, .. } = lines::read(&logs, patterns, copy, lines::MOST_FACTS)?;
         let sources = speakers::Sources::of(&logs, &mut all);
         let files = logs.iter().map(|log| log.parts.len()).sum::<usize>() - skipped.len();
-        Ok(Self { clusters: clusters::split(all, sources), files, silent, skipped })
+        Ok(Self {
+            shared_prefix: sources.shared_prefix(),
+            clusters: clusters::split(all, sources),
+            files,
+            silent,
+            skipped,
+        })
     }
 }

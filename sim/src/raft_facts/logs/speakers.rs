@@ -13,6 +13,7 @@ use crate::raft_facts::{Fact, Speaker};
 struct Source {
     /// The names that its lines give to servers, by group.
     names: BTreeMap<Option<String>, BTreeSet<String>>,
+    has_several_servers: bool,
     /// For the lines without a prefix in a merged stream: the other sources of that stream.
     others: Vec<usize>,
     /// By group and name.
@@ -24,6 +25,8 @@ pub(super) struct Sources {
     /// By log and prefix. Only sources with facts have a number.
     numbers: BTreeMap<(usize, Option<Arc<str>>), usize>,
     all: Vec<Source>,
+    /// How many of them each log has.
+    in_logs: Vec<usize>,
     names: Arc<[String]>,
     /// The names that the user has chosen. Each stands for one server, in whatever source.
     stated: BTreeSet<String>,
@@ -51,16 +54,20 @@ fn prefix_of_fact(line: &Line) -> Option<Arc<str>> {
 impl Sources {
     pub(super) fn of(logs: &[Log], lines: &mut [Line]) -> Self {
         keep_telling_prefixes(lines);
-        let (mut sources, mut names) = (Self::default(), Vec::new());
+        let (mut sources, mut names) = (Self { in_logs: vec![0; logs.len()], ..Self::default() }, Vec::new());
         for line in lines {
             let Content::Fact(fact, _) = &line.content else { continue };
             let number = *sources.numbers.entry((line.log, line.prefix.clone())).or_insert_with(|| {
                 names.push(visible(line.prefix.as_deref().unwrap_or(logs[line.log].name())));
                 sources.all.push(Source::default());
+                sources.in_logs[line.log] += 1;
                 names.len() - 1
             });
             if let Ok(Fact { server: Some(name), group, has_library_id, .. }) = fact.as_deref() {
-                sources.all[number].names.entry(group.clone()).or_default().insert(name.clone());
+                let source = &mut sources.all[number];
+                let names = source.names.entry(group.clone()).or_default();
+                names.insert(name.clone());
+                source.has_several_servers |= names.len() > 1;
                 sources.stated.extend((!has_library_id).then(|| name.clone()));
             }
         }
@@ -78,16 +85,20 @@ impl Sources {
         self.numbers.get(&(line.log, line.prefix.clone())).copied()
     }
 
-    /// The sources whose lines follow a mark in `line`: all those of its log, unless it has a prefix.
-    pub(super) fn marked_by(&self, line: &Line) -> Vec<usize> {
-        match line.prefix {
-            Some(_) => self.of_line(line).into_iter().collect(),
-            None => self.numbers.range((line.log, None)..(line.log + 1, None)).map(|(_, number)| *number).collect(),
-        }
+    /// The number of sources that a mark in `line` is for: all those of its log, unless it has a prefix.
+    pub(super) fn marked_by(&self, line: &Line) -> usize {
+        if line.prefix.is_some() { self.of_line(line).into_iter().count() } else { self.in_logs[line.log] }
     }
 
-    pub(super) fn has_several_servers(&self, source: usize) -> bool {
-        self.all[source].names.values().any(|names| names.len() > 1)
+    /// True if the lines that follow a mark in `line` are of several servers.
+    pub(super) fn are_several_servers_marked_by(&self, line: &Line) -> bool {
+        self.marked_by(line) > 1 || self.of_line(line).is_some_and(|source| self.all[source].has_several_servers)
+    }
+
+    /// A prefix that two logs have. It may be no prefix at all, but a column of their logger.
+    pub(super) fn shared_prefix(&self) -> Option<String> {
+        let mut seen = BTreeSet::new();
+        self.numbers.keys().filter_map(|(_, prefix)| prefix.as_deref()).find(|it| !seen.insert(*it)).map(visible)
     }
 
     pub(super) fn speaker(&mut self, source: usize, fact: Option<&Fact>) -> Arc<Speaker> {
