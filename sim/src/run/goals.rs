@@ -74,7 +74,7 @@ pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport, is_whole
         && let Some(deployment) = &scenario.plan(0).settings.deployment
     {
         for (name, needed, warning) in deployment.expected {
-            if is_missing(name) && !needed.is_some_and(is_missing) {
+            if (name.is_empty() || is_missing(name)) && !needed.is_some_and(is_missing) {
                 warnings.push((*warning).to_owned());
             }
         }

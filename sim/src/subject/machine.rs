@@ -123,7 +123,7 @@ pub struct Deployment {
     /// The name of the file that describes the cluster, for the titles and the folders of reports.
     pub file: Option<String>,
     /// Each entry is `(feature, condition, warning)`. A campaign prints the warning if no run has the feature. If the
-    /// condition names another feature, it does so only if some run has that one.
+    /// condition names another feature, it does so only if some run has that one. No run has the feature `""`.
     pub expected: &'static [(&'static str, Option<&'static str>, &'static str)],
     /// What the seed has chosen among the alternatives of that file, in words. Each failure ends with it.
     pub choices: Vec<String>,

@@ -107,6 +107,16 @@ pub(crate) enum Meaning {
     Error,
 }
 
+impl Meaning {
+    fn applies_to(self, operation: Operation) -> bool {
+        match self {
+            Self::Missing => operation != Operation::Put,
+            Self::Mismatch => operation == Operation::Cas,
+            Self::Refused | Self::Error => true,
+        }
+    }
+}
+
 /// The nodes that must carry out requests after the faults.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -161,9 +171,11 @@ impl Workload {
         self.refusals.iter().any(|refusal| reply.contains(refusal))
     }
 
-    /// That of the longest text which `body` contains. The empty text stands for an empty body.
-    pub(crate) fn meaning_of(&self, body: &str) -> Option<Meaning> {
-        let rules = self.bodies.iter().flat_map(|(meaning, texts)| texts.iter().map(|text| (text, *meaning)));
+    /// That of the longest text which `body` contains, among the meanings that `operation` can have. The empty text
+    /// stands for an empty body.
+    pub(crate) fn meaning_of(&self, body: &str, operation: Operation) -> Option<Meaning> {
+        let possible = self.bodies.iter().filter(|(meaning, _)| meaning.applies_to(operation));
+        let rules = possible.flat_map(|(meaning, texts)| texts.iter().map(|text| (text, *meaning)));
         let fitting = rules.filter(|(text, _)| body.contains(*text) && text.is_empty() == body.trim().is_empty());
         fitting.max_by_key(|(text, _)| text.len()).map(|(_, meaning)| meaning)
     }

@@ -157,7 +157,7 @@ impl Clients {
     ) -> Result<(), Stop> {
         let workload = &machine.cluster.workload;
         for (request, reply) in std::mem::take(&mut self.ended) {
-            let has_replied = !matches!(reply, Reply::Silence { .. });
+            let has_replied = !matches!(reply, Reply::Silence { .. } | Reply::MayBeCutOff);
             let result = match reply {
                 Reply::Done(answer) => Ok(answer),
                 Reply::Invalid(problem) => {
@@ -166,6 +166,10 @@ impl Clients {
                 }
                 Reply::Error { text, is_definite } => Err((text, is_definite)),
                 Reply::Silence { why, was_sent } => Err((why.to_owned(), !was_sent)),
+                Reply::MayBeCutOff => {
+                    sim::count_feature(true, coverage::EMPTY_WITHOUT_LENGTH);
+                    Err(("an empty reply without Content-Length, which may be cut off".to_owned(), false))
+                }
             };
             if let Err((text, _)) = &result {
                 log::info!(target: "client", "{:?}: {text}", request.asked);

@@ -19,6 +19,7 @@ pub(super) const CAS_TRIED: &str = "cas_tried";
 pub(super) const CAS_DONE: &str = "cas_done";
 pub(super) const DELETE_TRIED: &str = "delete_tried";
 pub(super) const DELETE_DONE: &str = "delete_done";
+pub(super) const EMPTY_WITHOUT_LENGTH: &str = "empty_reply_without_length";
 
 pub(super) const DEFINITIONS: &[(&str, &str)] = &[
     (WRITE, "a client's write succeeds before the faults end"),
@@ -29,7 +30,11 @@ pub(super) const DEFINITIONS: &[(&str, &str)] = &[
     (CAS_DONE, "a compare-and-set changes a value"),
     (DELETE_TRIED, "a delete of a client ends, with any result"),
     (DELETE_DONE, "a delete succeeds"),
+    (EMPTY_WITHOUT_LENGTH, "a get in HTTP has the status 200, but neither a body nor a length"),
 ];
+
+/// No run has this feature, so its warning depends only on the condition.
+const NO_FEATURE: &str = "";
 
 /// See [`Deployment::expected`].
 const EXPECTED: &[(&str, Option<&str>, &str)] = &[
@@ -42,6 +47,12 @@ const EXPECTED: &[(&str, Option<&str>, &str)] = &[
     ),
     (CAS_DONE, Some(CAS_TRIED), "no compare-and-set changed a value. To see the replies, replay with --trace full"),
     (DELETE_DONE, Some(DELETE_TRIED), "no delete succeeded. To see the replies, replay with --trace full"),
+    (
+        NO_FEATURE,
+        Some(EMPTY_WITHOUT_LENGTH),
+        "some replies to a get had neither a body nor a length. They were not checked, since a server that is killed \
+         after the head sends the same bytes. They may hide lost values: send Content-Length",
+    ),
 ];
 
 /// Called when the request of a client has ended. One that always fails would fit any history.

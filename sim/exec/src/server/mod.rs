@@ -236,6 +236,7 @@ impl Subject for Server {
         coverage::CAS_DONE,
         coverage::DELETE_TRIED,
         coverage::DELETE_DONE,
+        coverage::EMPTY_WITHOUT_LENGTH,
     ];
     const OPTIONS: Options = Options::new().defining(coverage::DEFINITIONS);
 

@@ -157,7 +157,7 @@ impl Redirect {
             _ if !self.target.as_ref().is_some_and(http::Target::may_have_effect) => reply,
             Reply::Error { text, .. } => Reply::Error { text, is_definite: false },
             Reply::Silence { why, .. } => Reply::Silence { why, was_sent: true },
-            Reply::Done(_) | Reply::Invalid(_) => reply,
+            Reply::Done(_) | Reply::Invalid(_) | Reply::MayBeCutOff => reply,
         }
     }
 }

@@ -312,6 +312,9 @@ pub(crate) enum Reply {
         why: &'static str,
         was_sent: bool,
     },
+    /// A successful read in HTTP has ended with its head, which names no length. The value may be empty, or the server
+    /// may have been killed before it sent the value.
+    MayBeCutOff,
 }
 
 impl Reply {

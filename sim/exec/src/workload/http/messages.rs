@@ -42,22 +42,31 @@ pub(super) enum End {
 
 impl Response {
     /// `None` if the head is not complete. An error says why the bytes are no HTTP.
-    pub(super) fn parse(bytes: &[u8]) -> Result<Option<Self>, String> {
+    pub(super) fn parse(mut bytes: &[u8]) -> Result<Option<Self>, String> {
         let mut headers = [httparse::EMPTY_HEADER; 100];
-        let mut response = httparse::Response::new(&mut headers);
-        let Status::Complete(length) = response.parse(bytes).map_err(|error| error.to_string())? else {
-            return Ok(None);
-        };
+        loop {
+            let mut response = httparse::Response::new(&mut headers);
+            let Status::Complete(length) = response.parse(bytes).map_err(|error| error.to_string())? else {
+                return Ok(None);
+            };
+            bytes = &bytes[length..];
+            // Any number of interim replies may come before the real one.
+            if response.code >= Some(200) {
+                return Self::with_head(&response, bytes).map(Some);
+            }
+        }
+    }
+
+    /// `rest` are the bytes after the head.
+    fn with_head(response: &httparse::Response<'_, '_>, rest: &[u8]) -> Result<Self, String> {
         let exact_header = |name: &str| {
             let found = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
             found.map(|header| String::from_utf8_lossy(header.value).trim().to_owned())
         };
         let header = |name: &str| exact_header(name).map(|value| value.to_lowercase());
-        let (status, rest) = (response.code.unwrap_or_default(), &bytes[length..]);
+        let status = response.code.unwrap_or_default();
         let if_whole = |body: Option<Vec<u8>>| body.map_or((Vec::new(), End::Awaited), |body| (body, End::Reached));
         let (body, end) = match header("content-length").map(|length| length.parse()) {
-            // An interim reply comes before the real one.
-            _ if status < 200 => return Self::parse(rest),
             _ if matches!(status, 204 | 304) => (Vec::new(), End::Reached),
             _ if header("transfer-encoding").is_some_and(|coding| coding.ends_with("chunked")) => {
                 if_whole(unchunked(rest).map_err(|error| error.to_string())?)
@@ -65,9 +74,16 @@ impl Response {
             Some(Ok(length)) => if_whole(rest.get(..length).map(<[u8]>::to_vec)),
             _ => (rest.to_vec(), End::Unmarked),
         };
-        let stays_open = response.version == Some(1) && header("connection").is_none_or(|value| value != "close");
-        Ok(Some(Self { status, location: exact_header("location"), body, end, stays_open }))
+        let stays_open = response.version == Some(1) && !asks_to_close(response.headers);
+        Ok(Self { status, location: exact_header("location"), body, end, stays_open })
     }
+}
+
+/// `Connection` is a list of options, and may be split over several lines (RFC 9110, 5.3 and 7.6.1).
+fn asks_to_close(headers: &[httparse::Header<'_>]) -> bool {
+    let lists = headers.iter().filter(|header| header.name.eq_ignore_ascii_case("connection"));
+    let mut options = lists.flat_map(|header| header.value.split(|byte| *byte == b','));
+    options.any(|option| option.trim_ascii().eq_ignore_ascii_case(b"close"))
 }
 
 /// `None` if the last chunk has not come yet.

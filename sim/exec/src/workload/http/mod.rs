@@ -92,7 +92,9 @@ pub(super) fn reply(
         End::Reached => {}
         End::Unmarked if redirect.is_some() => return Some((Step::Redirect(redirect?), false)),
         // The server may have been killed between the head and the value.
-        End::Unmarked if body.is_empty() && status == 200 && command.operation == Operation::Get => return None,
+        End::Unmarked if has_ended && body.is_empty() && status == 200 && command.operation == Operation::Get => {
+            return Some((Step::Ends(Reply::MayBeCutOff), false));
+        }
         End::Unmarked if has_ended => {}
         _ => return None,
     }
@@ -115,7 +117,7 @@ fn text_of(status: u16, body: &[u8]) -> String {
 
 fn interpret(status: u16, body: &[u8], operation: Operation, workload: &Workload) -> Reply {
     let text = text_of(status, body);
-    match (workload.meaning_of(&String::from_utf8_lossy(body)), operation) {
+    match (workload.meaning_of(&String::from_utf8_lossy(body), operation), operation) {
         // The empty body of an error says nothing, and that of a successful write is usual.
         _ if body.trim_ascii().is_empty() && (operation != Operation::Get || status >= 300) => {}
         (Some(Meaning::Missing), Operation::Get) => return Reply::Done(Answer::Found(None)),

@@ -23,6 +23,7 @@ fn name_of(reply: Reply) -> String {
         Reply::Error { is_definite: true, .. } => "refused".to_owned(),
         Reply::Error { .. } | Reply::Silence { .. } => "unknown".to_owned(),
         Reply::Invalid(_) => "invalid".to_owned(),
+        Reply::MayBeCutOff => "cut off".to_owned(),
     }
 }
 
@@ -40,13 +41,39 @@ fn an_interim_reply_is_skipped() {
 }
 
 #[test]
+fn many_interim_replies_need_no_stack() {
+    let bytes = "HTTP/1.1 102 X\r\n\r\n".repeat(20_000) + "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n7";
+    assert_eq!(outcome("", Operation::Get, &bytes, false).as_deref(), Some("7"));
+}
+
+#[test]
+fn a_connection_ends_if_any_of_its_options_is_close() {
+    let stays_open = |options: &str| {
+        let bytes = format!("HTTP/1.1 204 X\r\nConnection: {options}\r\n\r\n");
+        Response::parse(bytes.as_bytes()).expect("it is HTTP").expect("it is complete").stays_open
+    };
+    assert_eq!(["Upgrade, Close", "close,TE", "TE\r\nconnection: close"].map(stays_open), [false; 3]);
+    assert_eq!(["keep-alive", "x-close"].map(stays_open), [true; 2]);
+}
+
+#[test]
+fn a_text_for_another_operation_hides_no_refusal() {
+    let keys = "bodies = { refused = ['busy'], mismatch = ['false'], missing = ['no key'] }";
+    assert_eq!(outcome_of(keys, Operation::Put, 200, "false, no key: busy"), "refused");
+    assert_eq!(outcome_of(keys, Operation::Get, 200, "false: busy"), "refused");
+    assert_eq!(outcome_of(keys, Operation::Delete, 200, "false: busy"), "refused");
+    assert_eq!(outcome_of(keys, Operation::Cas, 200, "false: busy"), "mismatch");
+}
+
+#[test]
 fn a_read_without_content_has_found_no_value() {
     assert_eq!(outcome_of("", Operation::Get, 204, ""), "no value");
 }
 
 #[test]
 fn a_server_that_is_killed_between_head_and_body_has_not_answered() {
-    assert_eq!(outcome("", Operation::Get, "HTTP/1.0 200 OK\r\n\r\n", true), None);
+    assert_eq!(outcome("", Operation::Get, "HTTP/1.0 200 OK\r\n\r\n", false), None);
+    assert_eq!(outcome("", Operation::Get, "HTTP/1.0 200 OK\r\n\r\n", true).as_deref(), Some("cut off"));
     assert_eq!(outcome("", Operation::Get, "HTTP/1.0 200 OK\r\n\r\n7", true).as_deref(), Some("7"));
     assert_eq!(outcome("", Operation::Put, "HTTP/1.0 200 OK\r\n\r\n", true).as_deref(), Some("ok"));
 }
