@@ -50,6 +50,45 @@ fn goals_count_runs_without_the_set_up_and_survive_shards() {
     assert_has(&project.run("./raft-sim merge shards --json", 6), "\"cpu_ms\"…\"idle\"…\"goals\"…\"compaction\": 2");
 }
 
+/// Makes a folder with a copy of the server and its file, and runs one of two shards in it.
+fn run_shard_in(project: &Project, folder: &str, shard: u8) {
+    project.run(&format!("mkdir -p {folder}"), 0);
+    project.run(&format!("cp server chatty.toml {folder}"), 0);
+    let options = format!("--cluster chatty.toml --count 2 --jobs 1 --shard {shard}/2 --out shards");
+    project.run(&format!("env -C {folder} ../raft-sim fuzz {options}"), 0);
+}
+
+#[test]
+fn shards_merge_after_path_and_the_folder_have_changed() {
+    let Some(project) = project() else { return };
+    describe(&project, "plain", LIGHT);
+    run_shard_in(&project, "one", 0);
+    run_shard_in(&project, "two", 1);
+    project.run("env -C one PATH=/usr/bin:/usr ../raft-sim merge shards ../two", 0);
+    project.run("mkdir all", 0);
+    project.run("cp -r one/shards two/shards all", 0);
+    project.run("env -C all ../raft-sim merge .", 0);
+    project.run("mv one moved", 0);
+    project.run("rm chatty.toml", 0);
+    project.run("./raft-sim merge moved two", 0);
+    project.run("./raft-sim merge all", 2);
+    project.run("./raft-sim merge all --cluster moved/chatty.toml", 0);
+    project.run("strip moved/server", 0);
+    assert_has(&project.run("./raft-sim merge moved two", 2), "other plans");
+}
+
+#[test]
+fn a_shard_of_an_earlier_version_merges_with_a_new_one() {
+    let Some(project) = project() else { return };
+    describe(&project, "plain", LIGHT);
+    for shard in 0..2 {
+        fuzz(&project, &format!("--count 2 --shard {shard}/2 --out shards"), 0);
+    }
+    let old_form = r#"s/,"(plans_anywhere|started_in)":[^,]*//g"#;
+    project.run(&format!("sed -Ei {old_form} shards/shard-0-of-2/progress.json"), 0);
+    project.run("./raft-sim merge shards", 0);
+}
+
 #[test]
 fn a_campaign_warns_if_no_server_restarts_or_drops_more_than_a_temporary_file() {
     let Some(project) = project() else { return };

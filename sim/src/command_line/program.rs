@@ -277,7 +277,8 @@ impl Program {
             Verb::Merge(args) => {
                 let shards = Shards::find(args)?;
                 let one = self.find(shards.target().subject.as_deref(), arguments)?;
-                let files = self.files.iter().filter_map(|option| Some((option.name, shards.file(option.name)?)));
+                let file = |name| shards.file(name).map(|found| files.get(name).map_or(found, Into::into));
+                let files = self.files.iter().filter_map(|option| Some((option.name, file(option.name)?)));
                 let session = self.session(one, environment.clone(), Files(files.collect()));
                 let found = one.find(&session, &shards.target())?;
                 shards.merge(&session, args, found)
@@ -403,6 +404,8 @@ impl Program {
         for option in self.files.iter().filter(|option| option.subject.is_some()) {
             let arg = option.arg().help("Run the programs beside this file, instead of those that each tape finds");
             parser = parser.mut_subcommand("regress", |verb| verb.arg(arg));
+            let arg = option.arg().help("Where the file of the shards is now, if it has moved");
+            parser = parser.mut_subcommand("merge", |verb| verb.arg(arg));
         }
         let has_pre_vote = self.protocols.iter().any(AnyProtocol::has_settings_to_explore);
         parser = parser.mut_subcommand("explore", |verb| {
@@ -444,8 +447,9 @@ impl Program {
 
     fn named_files(&self, matches: &ArgMatches) -> Files {
         let Some((verb, matches)) = matches.subcommand() else { return Files::default() };
-        let is_taken =
-            |option: &&FileOption| WITH_SCENARIO.contains(&verb) || verb == "regress" && option.subject.is_some();
+        let is_taken = |option: &&FileOption| {
+            WITH_SCENARIO.contains(&verb) || matches!(verb, "regress" | "merge") && option.subject.is_some()
+        };
         let named = |FileOption { name, .. }: &FileOption| Some((*name, matches.get_one::<PathBuf>(name)?.clone()));
         Files(self.files.iter().filter(is_taken).filter_map(named).collect())
     }

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::plan_hashes::PlanHashes;
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
 use crate::base::outputs::{Obstacle, Reason, choose, obstacle_at};
@@ -51,18 +52,31 @@ pub(super) struct Identity {
     pub(super) engine: Engine,
     /// The files that the scenario is drawn from, by the name of their option.
     pub(super) files: BTreeMap<String, PathBuf>,
+    /// The folder in which their relative paths begin. Early versions do not write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) started_in: Option<String>,
     pub(super) is_guided: bool,
     /// The seeds of all shards together.
     pub(super) seeds: Range<u64>,
     /// `None` for `--forever`.
     pub(super) shard: Option<Shard>,
-    /// See [`hash_of_plans`].
+    /// See [`PlanHashes`].
     pub(super) plans: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) plans_anywhere: Option<u64>,
     /// See [`hash_of_program`].
     pub(super) program: u64,
 }
 
 impl Identity {
+    pub(super) fn has_plans(&self, other: PlanHashes) -> bool {
+        self.plans == other.plans || self.plans_anywhere.is_some() && self.plans_anywhere == other.plans_anywhere
+    }
+
+    pub(super) fn has_plans_of(&self, other: &Self) -> bool {
+        self.has_plans(PlanHashes { plans: other.plans, plans_anywhere: other.plans_anywhere })
+    }
+
     /// Names an option in which the campaigns differ, with the value of this one first.
     pub(super) fn difference(&self, other: &Self) -> Option<String> {
         let options = |of: &Self| {
@@ -86,20 +100,6 @@ impl Identity {
     pub(super) fn own_seeds(&self) -> Range<u64> {
         self.shard.map_or(self.seeds.clone(), |shard| shard.seeds(&self.seeds))
     }
-}
-
-/// A hash of a few plans. It changes with the code of the scenario, and with the files that it is drawn from.
-pub(super) fn hash_of_plans(scenario: &AnyScenario) -> u64 {
-    let plans: Result<Vec<_>, _> = (0..16).map(|seed| scenario.plan(seed).with_json_settings("")).collect();
-    // With sorted keys, and without spaces.
-    let text = plans.and_then(|plans| serde_json::to_string_pretty(&plans)).unwrap_or_default();
-    let mut plans = text.parse::<serde_json::Value>().unwrap_or_default();
-    if scenario.subject().platform.has_kernel {
-        // See `Machine::with_tapes`.
-        let all = plans.as_array_mut().into_iter().flatten().filter_map(|plan| plan["settings"].as_object_mut());
-        all.for_each(|settings| settings.retain(|key, _| key != "origin"));
-    }
-    Fingerprint::of(plans.to_string())
 }
 
 /// A hash of the file that this process runs, and of the real programs that the plans of `scenario` do not name.
@@ -248,14 +248,14 @@ impl Checkpoints {
             || stored.shard.filter(|_| stored.shard != own.shard).map(|shard| format!("the shard {shard}"));
         // A file that has moved, or that was renamed, is still the same.
         let other_file = || {
-            let mut pairs = stored.files.values().zip(own.files.values()).filter(|_| stored.plans != own.plans);
+            let mut pairs = stored.files.values().zip(own.files.values()).filter(|_| !stored.has_plans_of(own));
             let (file, _) = pairs.find(|(stored, own)| stored.file_name() != own.file_name() && stored.exists())?;
             Some(format!("the file {}", file.display()))
         };
         if let Some(difference) = stored.difference(own).or_else(other_shard).or_else(other_file) {
             return Err(advise(format!("{} has a campaign with {difference}", folder.display())));
         }
-        if (stored.plans, stored.program) != (own.plans, own.program) {
+        if !stored.has_plans_of(own) || stored.program != own.program {
             return Ok((opened, Earlier::Outdated { next_seed: progress.results.next_seed() }));
         }
         opened.runs_bytes = progress.runs_bytes;

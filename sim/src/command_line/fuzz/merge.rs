@@ -9,8 +9,9 @@ use litemap::LiteMap;
 use serde::Deserialize;
 
 use super::args::MergeArgs;
-use super::checkpoint::{Identity, PROGRESS, Progress, hash_of_plans, hash_of_program};
+use super::checkpoint::{Identity, PROGRESS, Progress, hash_of_program};
 use super::corpus_folder;
+use super::plan_hashes::PlanHashes;
 use super::report::{Missing, Reporter, Sample};
 use super::shard_number::Shard;
 use super::tally::Tally;
@@ -65,7 +66,7 @@ impl Shards {
                 continue;
             };
             let (other, identity) = first.get_or_insert_with(|| (folder.clone(), progress.campaign.clone()));
-            let other_plans = (progress.campaign.plans != identity.plans).then(|| "other plans".to_owned());
+            let other_plans = (!progress.campaign.has_plans_of(identity)).then(|| "other plans".to_owned());
             if let Some(difference) = progress.campaign.difference(identity).or(other_plans) {
                 return Err(at(&folder)(format!(
                     "it is of another campaign than {}: it has {difference}",
@@ -88,17 +89,26 @@ impl Shards {
         Target { scenario: Some(scenario), subject: Some(subject), without, narrowing }
     }
 
-    /// The file that the shards were given with `option`.
+    /// The file that the shards were given with `option`. If it is not at that path, it may be where they were
+    /// started, or have moved with them. [`merge`](Self::merge) refuses a file that gives other plans.
     pub(in crate::command_line) fn file(&self, option: &str) -> Option<PathBuf> {
-        self.identity.files.get(option).cloned()
+        let given = self.identity.files.get(option)?;
+        let mut places = vec![given.clone()];
+        places.extend(self.identity.started_in.iter().map(|folder| Path::new(folder).join(given)));
+        let shard = self.copies.values().flatten().next().and_then(|(folder, _)| folder.canonicalize().ok());
+        let names: Vec<_> = given.iter().collect();
+        for above in shard.iter().flat_map(|shard| shard.ancestors().skip(1).take(MOST_LEVELS as usize + 1)) {
+            places.extend((0..names.len()).map(|first| above.join(PathBuf::from_iter(&names[first..]))));
+        }
+        Some(places.into_iter().find(|place| place.exists()).unwrap_or_else(|| given.clone()))
     }
 
     pub(in crate::command_line) fn merge(self, session: &Session, args: &MergeArgs, found: Found) -> Outcome {
-        let Identity { engine, ref seeds, is_guided, plans, shard, .. } = self.identity;
+        let Identity { engine, ref seeds, is_guided, shard, .. } = self.identity;
         let chosen = (&self.target(), &EngineArgs::of(engine));
         let mut reporter = Reporter::new(session, &args.report, chosen, found, seeds.clone(), Sample::Whole(None))?;
         reporter.is_guided = is_guided;
-        if plans != hash_of_plans(&reporter.scenario) {
+        if !self.identity.has_plans(PlanHashes::of(&reporter.scenario)) {
             return Err("the shards ran other plans than this program draws; merge with their program and their files"
                 .to_owned());
         }

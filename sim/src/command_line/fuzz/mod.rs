@@ -18,6 +18,7 @@ mod document;
 mod forever;
 mod merge;
 mod page;
+mod plan_hashes;
 mod properties;
 mod report;
 mod running;
@@ -34,9 +35,10 @@ use std::ops::Range;
 use std::time::Instant;
 
 pub(super) use self::args::{FuzzArgs, MergeArgs};
-use self::checkpoint::{Identity, hash_of_plans, hash_of_program};
+use self::checkpoint::{Identity, hash_of_program};
 pub(super) use self::counters::{DEFINITIONS, family_of};
 pub(super) use self::merge::Shards;
+use self::plan_hashes::PlanHashes;
 use self::report::{Reporter, Sample};
 use self::running::Fuzzer;
 use self::tally::Tally;
@@ -94,6 +96,8 @@ fn run_whole(mut fuzzer: Fuzzer<'_>, sample: Sample) -> Outcome {
 }
 
 fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
+    let PlanHashes { plans, plans_anywhere } = PlanHashes::of(&reporter.scenario);
+    let here = std::env::current_dir().ok().filter(|_| !reporter.session.files.0.is_empty());
     Identity {
         subject: reporter.scenario.subject().name.to_owned(),
         scenario: reporter.scenario.name.to_owned(),
@@ -101,10 +105,12 @@ fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
         narrowing: args.target.narrowing.clone(),
         engine: reporter.scenario.engine(),
         files: map_of(reporter.session.files.0.iter().map(|(option, path)| ((*option).to_owned(), path.clone()))),
+        started_in: here.and_then(|folder| folder.into_os_string().into_string().ok()),
         is_guided: args.guided,
         seeds: reporter.seeds.clone(),
         shard: args.shard,
-        plans: hash_of_plans(&reporter.scenario),
+        plans,
+        plans_anywhere,
         program: hash_of_program(&reporter.scenario),
     }
 }
