@@ -1,5 +1,7 @@
 //! No summary or report hides why a server has ended, has stalled, or was not checked.
 
+use std::fs;
+
 use crate::project::{Project, assert_has};
 
 fn project() -> Option<Project> {
@@ -22,5 +24,43 @@ fn a_campaign_warns_of_empty_replies_without_a_length() {
     for (ailment, warns) in [("empty", true), ("none", false)] {
         project.describe(1, ailment, "");
         assert_eq!(fuzz(&project, "", 0).contains("send Content-Length"), warns, "{ailment}");
+    }
+}
+
+/// Calls the function of `engine.c` that its first argument names, with its second one.
+const LOADER: &str = "
+import ctypes, sys
+library = ctypes.CDLL(sys.argv[1])
+def load(name, which):
+    method = ctypes.CFUNCTYPE(None, ctypes.c_int)(ctypes.c_void_p.in_dll(library, 'table').value)
+    (method if name == 'method' else library[name])(int(which))
+print('loads entry 7', flush=True)
+load(*sys.argv[2:])
+";
+
+#[test]
+fn crashes_in_a_stripped_library_or_an_extension_have_different_signatures() {
+    let Some(project) = Project::new("cc -shared -fPIC -s", "engine.c") else { return };
+    fs::write(project.folder.join("loader.py"), LOADER).expect("the folder is writable");
+    for (options, function, old) in [
+        ("", "run", "SIGSEGV, in run"),
+        ("", "check", "SIGABRT, after loads entry #, in check"),
+        ("-X faulthandler", "method", "SIGSEGV, in load (loader.py)"),
+        ("", "__pyx_pw_6engine_run", "SIGSEGV, after loads entry #"),
+    ] {
+        let describe = |which: u8| {
+            let command = format!("/usr/bin/python3 -S {options} {{dir}}/loader.py {{dir}}/server {function} {which}");
+            project.describe(1, "", "");
+            let file = project.folder.join("cluster.toml");
+            let text = fs::read_to_string(&file).expect("it was just written").replace("./server {id}", &command);
+            fs::write(file, text).expect("the folder is writable");
+        };
+        describe(0);
+        fuzz(&project, &format!("--out {function}"), 4);
+        describe(1);
+        fuzz(&project, &format!("--known {function}"), 4);
+        let entry = format!("crash: n# stops: the server has ended by {old}");
+        fs::write(project.folder.join("known"), entry).expect("the folder is writable");
+        assert_has(&fuzz(&project, "--known known", 0), "is an old signature");
     }
 }

@@ -17,6 +17,7 @@ impl Failure {
             || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
             || without_numbers(&self.signature) == signature
             || self.was_livelock(signature)
+            || self.had_no_inner_place(signature).unwrap_or(false)
             || self.had_first_frame(signature).unwrap_or(false)
             || self.had_last_line(signature).unwrap_or(false)
             || self.had_cut_message(signature).unwrap_or(false)
@@ -30,6 +31,26 @@ impl Failure {
         old.strip_prefix("liveness: after the faults, servers repeat the same work without progress")
             == Some(self.remark())
             && STALLS.iter().any(|stall| text.starts_with(stall))
+    }
+
+    /// For a crash in a stripped library or in an interpreter's extension: true if `old` lacks the place in there. It
+    /// had only the function that has called this place, or else the last message.
+    fn had_no_inner_place(&self, old: &str) -> Option<bool> {
+        const OF_CYTHON: &str = "__pyx_";
+        let (head, site) = self.signature.strip_suffix(self.remark())?.rsplit_once(", in ")?;
+        match site.split_once(" from ") {
+            Some((inner, outer)) if inner.contains("+0x") || inner.starts_with(OF_CYTHON) => {
+                let signature = format!("{head}, in {outer}{}", self.remark());
+                Some(Self { signature, ..self.clone() }.has_signature(old))
+            }
+            None if site.starts_with(OF_CYTHON) => {
+                let rest = old.strip_suffix(self.remark())?.strip_prefix(head)?;
+                let mut quoted = self.detail.lines().filter_map(|line| line.strip_prefix("| "));
+                let is_quoted = |message: &str| quoted.any(|line| message.split('#').all(|words| line.contains(words)));
+                Some(rest.is_empty() || rest.strip_prefix(", after ").is_some_and(is_quoted))
+            }
+            _ => None,
+        }
     }
 
     /// For a real process: true if `old` has its last line in the place of the cause and the function.
@@ -111,6 +132,24 @@ mod tests {
             let failure = Failure::new(FailureKind::Crash, "crash", format!("it ends{new}{lines}"), 1, 0);
             assert!(failure.has_signature(&format!("crash: it ends{old}")), "{new}");
             assert!(!failure.has_signature("crash: it ends: up") && !failure.has_signature("crash: it ends, in vote"));
+        }
+    }
+
+    #[test]
+    fn a_crash_in_a_library_keeps_the_signature_without_the_place_in_there() {
+        for (site, old) in [
+            ("libraft.so+0x1f from raft_step", ", in raft_step"),
+            ("log.so+0x1f from load_v2 (a.py)", ", in load_v# (a.py)"),
+            ("__pyx_f_3log_cut from main", ", in main"),
+            ("__pyx_f_3log_cut", ", after entry # is cut"),
+            ("libraft.so+0x1f from raft_step", ": entry # is cut"),
+        ] {
+            let detail = format!("it ends, in {site} (in the set-up)\nits last lines:\n| entry 7 is cut");
+            let mut failure = Failure::new(FailureKind::Crash, "crash", detail, 1, 0);
+            failure.spell_out_site(&[format!(", in {site}")]);
+            let matches = |end: &str| failure.has_signature(&format!("crash: it ends{end} (in the set-up)"));
+            assert!(matches(old), "{site}");
+            assert_eq!([", in libraft.so+0x2f from raft_step", ", in vote", ", after up"].map(matches), [false; 3]);
         }
     }
 

@@ -149,7 +149,12 @@ impl Output {
             return self.after(text);
         };
         let lines: Vec<&str> = self.lines.iter().map(|line| line.text.as_str()).collect();
-        let function = origin.function.or_else(|| causes::frame_of_faulthandler(&lines)).or(origin.address);
+        let outer = origin.function.or_else(|| causes::frame_of_faulthandler(&lines)).or(origin.address);
+        // `Failure::has_signature` derives the signature without the inner place, which users may have stored.
+        let function = match (origin.inner, outer) {
+            (Some(inner), Some(outer)) if inner != outer => Some(format!("{inner} from {outer}")),
+            (inner, outer) => outer.or(inner),
+        };
         // The last line before a fault is mostly about something else, and would split one bug into many.
         let message = self.last_message().filter(|_| origin.is_deliberate || function.is_none());
         let message = message.map_or(String::new(), |message| format!(", after {message}"));

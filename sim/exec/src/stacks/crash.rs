@@ -20,6 +20,8 @@ const FATAL_WORDS: [&str; 5] = ["assert", "assertion", "panic", "fatal", "die"];
 const CLONES: [&str; 7] = [" [clone", ".cold", ".part.", ".isra.", ".constprop.", ".lto_priv.", ".llvm."];
 /// All inlined lambdas of C++ have this name.
 const LAMBDA: &str = "operator()";
+/// Cython gives this to the functions of the user's extension, although it is reserved for the runtime.
+const OF_CYTHON: &str = "__pyx_";
 const NODE: &str = "/bin/node";
 
 /// Where a crash began.
@@ -28,6 +30,9 @@ pub(crate) struct Origin {
     pub(crate) function: Option<String>,
     /// The same as an address in its file, for a stripped program. Another build may have another one.
     pub(crate) address: Option<String>,
+    /// A place that `function` has called, and that tells its crashes apart: an address in a stripped library or
+    /// extension, or a function of Cython.
+    pub(crate) inner: Option<String>,
     /// The stack pointer at a fault or an abort, if the thread was in the handler of that.
     pub(crate) handled_at: Option<u64>,
     /// True if the program has ended itself on purpose, so that its last line probably says why.
@@ -42,8 +47,9 @@ pub(crate) fn origin(thread: &Snapshot) -> Origin {
     let frames: Vec<_> = frames[start..].iter().collect();
     modules.look_up(&frames);
     let functions = frames.iter().flat_map(|frame| modules.functions(frame).iter().map(|one| (frame.module, one)));
-    let mut inner = functions.clone().take_while(|(module, one)| is_runtime(module, one));
-    let has_signalled = inner.any(|(_, one)| ["abort", "raise", "kill"].contains(&one.name.as_str()));
+    let innermost = functions.clone().take_while(|(module, one)| is_runtime(module, one));
+    let has_called = |names: &[&str]| innermost.clone().any(|(_, one)| names.contains(&one.name.as_str()));
+    let (has_signalled, has_asserted) = (has_called(&["abort", "raise", "kill"]), has_called(&["__assert_fail"]));
     let own = functions.filter(|(module, one)| !is_runtime(module, one));
     let own: Vec<&str> = own.map(|(_, one)| without_clone(&one.name)).collect();
     // A stack may overflow in any function of a recursion, or in one that it calls.
@@ -58,13 +64,37 @@ pub(crate) fn origin(thread: &Snapshot) -> Origin {
         }
         (recursive, first, caller) => recursive.or(caller).or(first).map(|name| (*name).to_owned()),
     };
-    let is_nameless = |frame: &&&Frame<'_>| modules.functions(frame).iter().all(|one| one.name == "?");
-    let is_own = |module: &str| !module.is_empty() && !module.ends_with(NODE) && !is_runtime_file(module);
-    let nameless = frames.iter().filter(is_nameless).filter(|frame| is_own(frame.module));
-    let addresses: Vec<String> = nameless.map(ToString::to_string).collect();
-    let address = recursive(&addresses).filter(|_| overflows).or(addresses.first()).cloned();
+    let choose = |places: Vec<String>| recursive(&places).filter(|_| overflows).or(places.first()).cloned();
+    let address = choose(frames.iter().filter_map(|frame| address_of(frame, &modules)).collect());
+    // A named recursion and the text of an assertion tell crashes apart, and stay the same in another build.
+    let is_told_apart = has_asserted || overflows && recursive(&own).is_some();
+    let inner = choose(inner_places(&frames, &modules, has_signalled)).filter(|_| !is_told_apart);
     let handled_at = frames.first().and_then(|frame| frame.stack_at_fault).filter(|_| start > 0);
-    Origin { function, address, handled_at, is_deliberate }
+    Origin { function, address, inner, handled_at, is_deliberate }
+}
+
+/// `None` unless `frame` is in the user's code, and has no name.
+fn address_of(frame: &Frame<'_>, modules: &Modules) -> Option<String> {
+    let is_own = !frame.module.is_empty() && !frame.module.ends_with(NODE) && !is_runtime_file(frame.module);
+    (is_own && modules.functions(frame).iter().all(|one| one.name == "?")).then(|| frame.to_string())
+}
+
+/// The candidates for [`Origin::inner`], the innermost first. If the thread `has_signalled` itself, helpers such as
+/// `log_fatal` are skipped, with all that they have called.
+fn inner_places(frames: &[&Frame<'_>], modules: &Modules, has_signalled: bool) -> Vec<String> {
+    let mut places = Vec::new();
+    for frame in frames {
+        places.extend(address_of(frame, modules));
+        for function in modules.functions(frame) {
+            match without_clone(&function.name) {
+                name if name.starts_with(OF_CYTHON) => places.push(name.to_owned()),
+                _ if is_runtime(frame.module, function) => {}
+                name if has_signalled && is_fatal(name) => places.clear(),
+                _ => return places,
+            }
+        }
+    }
+    places
 }
 
 /// The least of the `frames` that occur more than once.
