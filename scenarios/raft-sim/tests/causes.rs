@@ -4,6 +4,8 @@ use std::fs;
 
 use crate::project::{Project, assert_has};
 
+const DISK_ERROR: &str = "faults.planned = [{ class = 'io_error', at = '100ms', for = '200ms' }]";
+
 fn project() -> Option<Project> {
     Project::new("cc -g", "ailing.c")
 }
@@ -63,4 +65,23 @@ fn crashes_in_a_stripped_library_or_an_extension_have_different_signatures() {
         fs::write(project.folder.join("known"), entry).expect("the folder is writable");
         assert_has(&fuzz(&project, "--known known", 0), "is an old signature");
     }
+}
+
+#[test]
+fn a_stall_quotes_the_last_error_whole_and_before_the_stacks() {
+    let Some(project) = project() else { return };
+    project.describe(1, "stall", &format!("{DISK_ERROR}\nfaults.recovery = '4s'"));
+    let error = "7|ERROR|not accepting writes 000…0 until 0…0 a restart";
+    assert_has(&fuzz(&project, "", 3), &format!("last errors and warnings of the server: …{error} thread 2 of server"));
+    assert_has(&unwrapped(&project.replay("", 3)), &format!("failure summary…n1: {error}…✗"));
+}
+
+#[test]
+fn a_contradiction_shows_the_faults_near_both_of_its_lines() {
+    let Some(project) = project() else { return };
+    let fault = |class, ms| format!("{{ class = '{class}', at = '{ms}ms', for = '10ms', nodes = [2] }},");
+    let pauses: String = (0..8).map(|step| fault("pause", 200 + 20 * step)).collect();
+    project.describe(2, "forget", &format!("faults.planned = [{}{pauses}]", fault("crash", 50)));
+    let summary = "failure summary…n2: raft-fact: committed…FAULT power failure…FAULT pause…n1: raft-fact: leader…✗";
+    assert_has(&unwrapped(&project.replay("", 1)), summary);
 }

@@ -60,7 +60,8 @@ impl Failure {
         let is_own = |line: &&str| line.starts_with("| ") || ["its last lines:", NO_LINES].contains(line);
         let end = match self.detail.lines().skip(1).take_while(is_own).last()? {
             NO_LINES => ", and has printed nothing".to_owned(),
-            last => format!(": {}", without_numbers(last.strip_prefix("| ")?)),
+            // Signatures have only the beginning of a long line.
+            last => format!(": {}", without_numbers(&format!("{:.300}", last.strip_prefix("| ")?))),
         };
         let head = old.trim_end().strip_suffix((end + self.remark()).trim_end())?;
         let rest = self.signature.strip_prefix(head)?;

@@ -11,3 +11,4 @@ pub(crate) mod page;
 pub(crate) mod second_run;
 pub(crate) mod stages;
 pub(crate) mod story;
+mod timestamps;

@@ -10,9 +10,11 @@ use std::fmt::Write;
 use litemap::LiteMap;
 use serde::Serialize;
 
+use super::timestamps::without_time;
 use crate::base::logs::{Line, MachineFact};
 use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use crate::findings::{Code, Failed};
+use crate::raft_facts::{Place, Quote};
 use crate::run::AnyWorld;
 use crate::schedule::{Effect, WriteError};
 use crate::subject::{Role, ShownClient};
@@ -27,8 +29,9 @@ const MOST_LINES: usize = 7;
 const MOST_RARE_LINES: usize = 5;
 const MOST_DAMAGES: usize = 2;
 const MOST_OPERATIONS: usize = 2;
-/// Of a longer line of a server, so many characters are shown at its beginning and at its end, which often has the error.
-const LINE_PARTS: (usize, usize) = (110, 70);
+/// A longer line of a server is data rather than a message. So many characters are shown at its beginning and at its
+/// end, which often has the error.
+const LINE_PARTS: (usize, usize) = (700, 300);
 /// So many messages between servers decide which one sends most.
 const MESSAGES: usize = 300;
 /// The level of lines that are warnings.
@@ -77,10 +80,12 @@ impl Story {
         let suspect = suspect(world, requests.first(), servers);
         // The cause of a lost write mostly comes soon after its acknowledgement, which may be long before the failure.
         let answers = requests.iter().skip(1).filter_map(|request| request.answered);
-        let centres: Vec<u64> = match requests.first() {
+        let mut centres: Vec<u64> = match requests.first() {
             Some(ShownRequest { is_final: true, .. }) if answers.clone().next().is_some() => answers.take(1).collect(),
             _ => [last.event].into_iter().chain(answers).collect(),
         };
+        let stated = contradicting_lines(records);
+        centres.extend(stated.iter().map(|row| row.event).filter(|event| *event != last.event));
         let faults = faults(records, &centres);
         let mut rows =
             if has_raft_facts(records) { elections(records, &centres) } else { leaders(records, &faults, servers) };
@@ -97,12 +102,17 @@ impl Story {
                 rows.push(row);
             }
         }
+        for row in stated {
+            if rows.iter().all(|shown| (shown.at_ns, &shown.text) != (row.at_ns, &row.text)) {
+                rows.push(row);
+            }
+        }
         for (place, call) in requests.iter().enumerate() {
             rows.extend(call.rows(world.records(), place == 0));
         }
         if requests.is_empty() {
             let what = failure.detail.lines().next().unwrap_or_default();
-            rows.push(Row::at(last, Kind::Failure, format!("the run fails in {}: {what:.200}", failure.checker)));
+            rows.push(Row::at(last, Kind::Failure, format!("the run fails in {}: {what}", failure.checker)));
         }
         sort_by_key(&mut rows, |row| row.event);
         rows.insert(0, Row::at(&records[0], Kind::Request, setting(world, failure, records)));
@@ -141,6 +151,18 @@ fn suspect(world: &AnyWorld, at_fault: Option<&ShownRequest>, servers: u8) -> Op
         Some(Record { what: What::Request(request), details, .. }) => details.asked_server.or(Some(request.to)),
         _ => concerns_of(world.records(), world.failure()?).hosts.into_iter().find(|host| host.0 < servers),
     }
+}
+
+/// The lines whose facts contradict each other, if the run has failed for that.
+fn contradicting_lines(records: &[Record]) -> Vec<Row> {
+    let row = |quote: &Quote| {
+        let (Place::Time(at_ns), Some(node)) = (&quote.place, quote.speaker.host()) else { return None };
+        let mut then = records.iter().skip_while(|record| record.at_ns < *at_ns);
+        let own = then.clone().take_while(|record| record.at_ns == *at_ns).find(|record| record.node == Some(node));
+        let record = own.or_else(|| then.next())?;
+        Some(Row::at(record, Kind::Machine, format!("{node}: {}", without_time(&quote.text))))
+    };
+    records[0].details.finding.quotes.iter().filter_map(|quote| row(quote)).collect()
 }
 
 /// The last damage to files, with its faults. A lost unsynced write counts only on the `suspect`. Other damage counts
@@ -187,10 +209,17 @@ fn is_lull(record: &Record) -> bool {
     record.details.fault.as_ref().is_some_and(|shown| shown.fault.effect == Effect::Lull)
 }
 
-/// The `most` rows that are nearest to any of `events`, in the order of time.
-fn nearest(mut rows: Vec<Row>, events: &[u64], most: usize) -> Vec<Row> {
-    sort_by_key(&mut rows, |row| events.iter().map(|event| row.event.abs_diff(*event)).min());
-    rows.truncate(most);
+/// The `most` rows that are nearest to `events`, in the order of time. The events take turns, so each gets its share.
+fn nearest(rows: Vec<Row>, events: &[u64], most: usize) -> Vec<Row> {
+    let mut is_taken = vec![false; rows.len()];
+    for event in events.iter().cycle().take(most) {
+        let left = (0..rows.len()).filter(|place| !is_taken[*place]);
+        if let Some(place) = left.min_by_key(|place| rows[*place].event.abs_diff(*event)) {
+            is_taken[place] = true;
+        }
+    }
+    let mut rows: Vec<Row> =
+        rows.into_iter().zip(is_taken).filter_map(|(row, is_taken)| is_taken.then_some(row)).collect();
     sort_by_key(&mut rows, |row| row.event);
     rows
 }
@@ -273,21 +302,6 @@ fn operations(records: &[Record], event: u64) -> Vec<Row> {
         lines(records).filter(|(record, line)| record.event <= event && line.fact == Some(MachineFact::Operation));
     let starts = starts.map(|(record, line)| Row::at(record, Kind::Request, words_of(line)));
     nearest(starts.collect(), &[event], MOST_OPERATIONS)
-}
-
-/// What follows the time of day, if `line` begins with one. A line with fields, as in JSON, stays whole.
-fn without_time(line: &str) -> &str {
-    const LONGEST_START: usize = 40;
-    let is_time = |bytes: &[u8]| {
-        bytes
-            .iter()
-            .zip(b"00:00:00")
-            .all(|(byte, form)| if *form == b':' { byte == form } else { byte.is_ascii_digit() })
-    };
-    let place = line.as_bytes().windows(8).take(LONGEST_START).position(is_time);
-    let rest =
-        place.filter(|place| !line[..*place].contains(['"', '='])).and_then(|place| line[place..].split_once(' '));
-    rest.map_or(line, |(_, rest)| rest.trim_start_matches("UTC").trim_start())
 }
 
 /// The line with its node, and without its level, its target and its time.
@@ -391,7 +405,7 @@ fn note_on<'a>(arrival: &Record, records: &'a [Record]) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Kind, Row, nearest, without_time};
+    use super::{Kind, Row, nearest};
 
     #[test]
     fn faults_near_an_acknowledgement_are_shown_although_the_failure_comes_much_later() {
@@ -401,11 +415,9 @@ mod tests {
     }
 
     #[test]
-    fn a_line_loses_only_a_time_at_its_beginning() {
-        assert_eq!(without_time("2027-01-15 08:01:03.125 UTC [5] LOG:  redo"), "[5] LOG:  redo");
-        assert_eq!(without_time("2:M 15 Jan 2027 08:00:00.410 * DB loaded"), "* DB loaded");
-        for line in [r#"{"level":"warn","ts":"08:00:00","msg":"no leader"}"#, "é 08:00:00", "no time", ""] {
-            assert_eq!(without_time(line), line);
-        }
+    fn many_faults_near_one_event_do_not_displace_those_near_another() {
+        let row = |event| Row { event, at_ns: 0, kind: Kind::Fault, text: String::new() };
+        let shown = nearest([100, 990, 992, 994, 996].map(row).into(), &[1000, 5], 3);
+        assert_eq!(shown.iter().map(|row| row.event).collect::<Vec<_>>(), [100, 994, 996]);
     }
 }

@@ -164,7 +164,15 @@ impl Trace {
     /// Keeps the finding of the failure with this `signature`, for its [slice](Slice).
     pub(crate) fn note_finding(&mut self, signature: &str, finding: Finding) {
         if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
-            start.details.finding = Found(Some(Box::new((signature.to_owned(), finding))));
+            start.details.finding =
+                Found { signed: Some(Box::new((signature.to_owned(), finding))), ..Found::default() };
+        }
+    }
+
+    /// Called after [`note_finding`](Self::note_finding), with the lines of a contradiction.
+    pub(crate) fn note_quotes(&mut self, quotes: &[std::sync::Arc<crate::raft_facts::Quote>]) {
+        if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
+            start.details.finding.quotes = quotes.into();
         }
     }
 

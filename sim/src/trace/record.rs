@@ -1,12 +1,14 @@
 //! The record of one event: what happened, on which node, why, and what it changed.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
 
 use crate::base::logs::Lines;
 use crate::base::{HostSet, Names, NodeId};
 use crate::findings::Finding;
+use crate::raft_facts::Quote;
 use crate::schedule::Injection;
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
 
@@ -99,8 +101,14 @@ pub(crate) struct Details {
 }
 
 /// Any two values are equal, so that two runs differ in the event where they part, and not in their start.
-#[derive(Clone, Eq, Debug, Default)]
-pub(crate) struct Found(pub(crate) Option<Box<(String, Finding)>>);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Found {
+    pub(crate) signed: Option<Box<(String, Finding)>>,
+    /// The lines of the finding, if it is a contradiction of facts.
+    pub(crate) quotes: Box<[Arc<Quote>]>,
+}
+
+impl Eq for Found {}
 
 impl PartialEq for Found {
     fn eq(&self, _: &Self) -> bool {

@@ -373,7 +373,7 @@ pub(crate) fn concerns_of(records: &[Record], failure: &Failure) -> Concerns {
 /// The finding behind `failure`. If the run has none with that signature, as after a failure of its set-up, all that is
 /// known is the text.
 fn finding_of(records: &[Record], failure: &Failure) -> Finding {
-    match records.first().and_then(|start| start.details.finding.0.as_deref()) {
+    match records.first().and_then(|start| start.details.finding.signed.as_deref()) {
         Some((signature, finding)) if *signature == failure.signature => finding.clone(),
         _ => Finding::BrokenInvariant { problem: failure.detail.clone() },
     }

@@ -1,6 +1,7 @@
 //! Whether a cluster works. It must before the faults, if its file waits for that, and again after them.
 
 use super::host::{Host, Phase};
+use super::output::whole;
 use super::reports::Reports;
 use super::service::Service;
 use crate::kernel::Crash;
@@ -26,15 +27,11 @@ pub(super) fn check<'a>(hosts: impl Iterator<Item = &'a Host> + Clone) -> Result
         Some((host, probe)) if !probes.any(|(_, probe)| probe.has_served) => Err(format!(
             "no server carries out a read\nthe last try on {}: {}{}",
             host.place.name(),
-            shown(&probe.last),
+            whole(&probe.last),
             host.last_lines()
         )),
         _ => Ok(()),
     }
-}
-
-fn shown(error: &str) -> String {
-    format!("{:.300}", error.replace(char::is_control, " "))
 }
 
 impl Host {
@@ -72,7 +69,7 @@ impl Host {
         Err(format!(
             "the server of {name} does not answer a read\nthe last try, of k{}: {}{servers}",
             probe.key,
-            shown(&probe.last)
+            whole(&probe.last)
         ))
     }
 
@@ -90,13 +87,15 @@ impl Host {
         lines.collect()
     }
 
-    /// Further lines with the panics and the threads of all servers. A server that is down may have crashed.
+    /// Further lines with the last errors of all servers, and then their panics and threads. A server that is down may
+    /// have crashed.
     pub(super) fn stacks(&self) -> String {
+        let errors = self.services.iter().map(|service| service.output.errors.text(&service.role.name));
         let of_services = self.services.iter().map(|service| match service.job {
             Some(job) => service.output.earlier_panic(&service.role.name) + &self.kernel.stacks_of(job),
             None => stacks::describe(service.crash.as_ref().and_then(Crash::shown).as_slice()),
         });
-        of_services.collect()
+        errors.chain(of_services).collect()
     }
 
     /// For the report of a cluster that is not ready or serves no requests: what has happened to them and to each
@@ -112,7 +111,7 @@ impl Host {
         }
         let requests = match self.clients.last_error.as_str() {
             "" => "no request has failed".to_owned(),
-            error => format!("a request has failed ({})", shown(error)),
+            error => format!("a request has failed ({})", whole(error)),
         };
         let processes = self.services.iter().map(|service| {
             let state = format!("{} {}", service.role.name, if service.job.is_some() { "runs" } else { "is down" });

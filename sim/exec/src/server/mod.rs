@@ -3,7 +3,7 @@
 //! | Concern | Files |
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
-//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs`, `raft_lines.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `last_errors.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs`, `raft_lines.rs` |
 //! | Requests | `clients.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
@@ -18,6 +18,7 @@ mod drive;
 mod equal_values;
 mod health;
 mod host;
+mod last_errors;
 mod leader;
 mod milestones;
 mod operations;

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use sim::subject::servers::in_crash_site;
 
 use super::causes::{self, Trace};
+use super::last_errors::LastErrors;
 use super::reports::{Reports, without_colours};
 use crate::kernel::{Crash, Ending};
 
@@ -16,6 +17,10 @@ const SHOWN_OF_CAUSE: usize = 24;
 const KEPT: usize = 10_000;
 /// A process that goes on printing for longer than this after it has logged a trace has survived that error.
 const TIME_TO_GIVE_UP_NS: u64 = 1_000_000_000;
+/// Signatures and the search for causes use so many characters of a line.
+const LONGEST_IN_SIGNATURE: usize = 300;
+/// A longer line is data rather than a message, and is quoted only in part.
+const LONGEST_QUOTED: usize = 2_000;
 /// It takes the place of the last lines.
 const NO_LINES: &str = "its standard output and error are empty";
 
@@ -24,6 +29,7 @@ pub(super) struct Output {
     lines: VecDeque<Line>,
     refusals: VecDeque<String>,
     pub(super) reports: Reports,
+    pub(super) errors: LastErrors,
     /// What [`note_end`](Self::note_end) has found.
     cause: Option<Cause>,
 }
@@ -32,8 +38,16 @@ struct Line {
     text: String,
     /// The text without its colours, if it has some.
     plain: Option<String>,
+    /// The line for quotations, if `text` is only its beginning.
+    long: Option<String>,
     is_error: bool,
     at_ns: u64,
+}
+
+impl Line {
+    fn whole(&self) -> &str {
+        self.long.as_deref().unwrap_or(&self.text)
+    }
 }
 
 /// A [`Trace`] with its lines.
@@ -57,8 +71,10 @@ impl Cause {
 impl Output {
     pub(super) fn add_line(&mut self, line: &str, is_error: bool, at_ns: u64) {
         if !line.is_empty() {
-            let plain = line.contains('\x1b').then(|| shown(&without_colours(line)));
-            self.lines.push_back(Line { text: shown(line), plain, is_error, at_ns });
+            let plain = line.contains('\x1b').then(|| without_colours(line));
+            self.errors.add(plain.as_deref().unwrap_or(line));
+            let long = (line.len() > LONGEST_IN_SIGNATURE).then(|| whole(line));
+            self.lines.push_back(Line { text: shown(line), plain: plain.as_deref().map(shown), long, is_error, at_ns });
             self.lines.drain(..self.lines.len().saturating_sub(KEPT));
         }
     }
@@ -100,7 +116,8 @@ impl Output {
         let lines: Vec<&Line> = self.lines.iter().filter(|line| line.is_error == is_error).collect();
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
         let trace = find(&texts)?;
-        Some(Cause::of(&trace, &texts, lines[trace.lines.clone()].last()?.at_ns))
+        let whole: Vec<&str> = lines.iter().map(|line| line.whole()).collect();
+        Some(Cause::of(&trace, &whole, lines[trace.lines.clone()].last()?.at_ns))
     }
 
     /// Further lines with the last panic of a process that has not ended of it. `name` stands for the process.
@@ -137,7 +154,7 @@ impl Output {
                 _ => self.below(&format!("{text}, after {name}{quoted}")),
             },
             (_, None) => self.below(text),
-            (_, Some(last)) if self.lines.len() == 1 => format!("{text}: {last}"),
+            (_, Some(last)) if self.lines.len() == 1 && self.lines[0].long.is_none() => format!("{text}: {last}"),
             (_, Some(last)) => self.below(&format!("{text}: {last}")),
         }
     }
@@ -180,7 +197,7 @@ impl Output {
     }
 
     fn last_lines(&self) -> String {
-        quoted(self.lines.range(self.lines.len().saturating_sub(SHOWN)..).map(|line| line.text.as_str()))
+        quoted(self.lines.range(self.lines.len().saturating_sub(SHOWN)..).map(Line::whole))
     }
 
     /// A further line with the refusals, if there were any. It is for a process that has never worked.
@@ -192,11 +209,19 @@ impl Output {
     }
 }
 
-/// The part of a line that reports show.
+/// The part of a line that a signature may have.
 pub(super) fn shown(line: &str) -> String {
-    line.chars().take(300).map(|one| if one.is_control() { ' ' } else { one }).collect()
+    line.chars().take(LONGEST_IN_SIGNATURE).map(|one| if one.is_control() { ' ' } else { one }).collect()
 }
 
-fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
-    lines.fold(String::new(), |text, line| text + "\n| " + &shown(line))
+/// A line as reports quote it.
+pub(super) fn whole(line: &str) -> String {
+    let mut all = line.chars().map(|one| if one.is_control() { ' ' } else { one });
+    let text: String = all.by_ref().take(LONGEST_QUOTED).collect();
+    if all.next().is_some() { text + " ..." } else { text }
+}
+
+/// Further lines for a report.
+pub(super) fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    lines.fold(String::new(), |text, line| text + "\n| " + &whole(line))
 }

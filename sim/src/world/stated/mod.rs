@@ -234,6 +234,7 @@ impl<O: Observer> Simulator<O> {
             if !self.has_violation() && !self.observer.ignores(contradiction.finding.checker()) {
                 let lines = format!("\n| {}", contradiction.lines().join("\n| "));
                 self.fail_with_lines(*contradiction.finding, &lines);
+                self.trace.note_quotes(&contradiction.quotes);
             }
         }
     }

@@ -39,7 +39,7 @@ impl Trace {
 }
 
 /// `message` with `#` in the place of each number, id and absolute path, and of each list of those.
-pub(super) fn without_varying_parts(message: &str) -> String {
+pub(super) fn kind_of(message: &str) -> String {
     let (mut plain, mut rest) = (String::new(), message.trim());
     while let Some(first) = rest.chars().next() {
         let is_path = first == '/' && (plain.is_empty() || plain.ends_with([' ', '"', '\'', '=', '(']));
@@ -59,7 +59,12 @@ pub(super) fn without_varying_parts(message: &str) -> String {
             plain = plain.replace(list, "#");
         }
     }
-    format!("{plain:.LONGEST_MESSAGE$}")
+    plain
+}
+
+/// The beginning of the [kind](kind_of) of `message`, for a signature.
+pub(super) fn without_varying_parts(message: &str) -> String {
+    format!("{:.LONGEST_MESSAGE$}", kind_of(message))
 }
 
 /// The name of the file in a place such as `src/log.c:12:5`. Its folder may differ between checkouts.
