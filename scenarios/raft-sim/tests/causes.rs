@@ -85,3 +85,29 @@ fn a_contradiction_shows_the_faults_near_both_of_its_lines() {
     let summary = "failure summary…n2: raft-fact: committed…FAULT power failure…FAULT pause…n1: raft-fact: leader…✗";
     assert_has(&unwrapped(&project.replay("", 1)), summary);
 }
+
+#[test]
+fn a_summary_quotes_the_assertion_or_panic_that_a_disk_error_has_excused() {
+    let Some(project) = project() else { return };
+    for (ailment, cause, warns) in [
+        ("assert", "by SIGABRT on a disk error: server: …Assertion `next_index <= last_index' failed.", true),
+        ("panic", "on a disk error, after panic: no log", true),
+        ("exit", "with exit code 1 on a disk error: the disk has failed", false),
+    ] {
+        project.describe(1, ailment, DISK_ERROR);
+        let text = fuzz(&project, "", 0);
+        assert_has(&text, &format!("exits…{cause}"));
+        assert_eq!(text.contains("write `excuse_aborts = false`"), warns, "{text}");
+    }
+}
+
+#[test]
+fn one_key_fails_an_abort_after_a_disk_error_but_no_exit() {
+    let Some(project) = project() else { return };
+    for (ailment, more, code) in
+        [("assert", "", 4), ("panic", "", 4), ("assert", "may_exit = true", 4), ("exit", "", 0)]
+    {
+        project.describe(1, ailment, &format!("excuse_aborts = false\n{more}\n{DISK_ERROR}"));
+        assert_eq!(fuzz(&project, "", code).contains("This end is not excused"), code == 4);
+    }
+}

@@ -128,6 +128,9 @@ pub(crate) struct Description {
     /// True if a server that ends by itself is started again.
     #[serde(default)]
     pub(crate) may_exit: bool,
+    /// False if an abort, an uncaught panic or a crash always fails the run, even after a disk error.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    excuse_aborts: Option<bool>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     choices: Alternatives,
     pub(crate) workload: Workload,
@@ -270,6 +273,10 @@ impl OwnCheck {
 impl Description {
     pub(crate) fn storm_after(&self) -> u64 {
         self.storm_after.map_or(STORM_AFTER, u64::from)
+    }
+
+    pub(crate) fn excuses_aborts(&self) -> bool {
+        self.excuse_aborts.unwrap_or(true)
     }
 
     pub(crate) fn cpus(&self) -> u8 {

@@ -19,6 +19,7 @@ pub(super) const CAS_TRIED: &str = "cas_tried";
 pub(super) const CAS_DONE: &str = "cas_done";
 pub(super) const DELETE_TRIED: &str = "delete_tried";
 pub(super) const DELETE_DONE: &str = "delete_done";
+pub(super) const EXCUSED_ABORT: &str = "abort_on_disk_error";
 pub(super) const EMPTY_WITHOUT_LENGTH: &str = "empty_reply_without_length";
 
 pub(super) const DEFINITIONS: &[(&str, &str)] = &[
@@ -30,6 +31,7 @@ pub(super) const DEFINITIONS: &[(&str, &str)] = &[
     (CAS_DONE, "a compare-and-set changes a value"),
     (DELETE_TRIED, "a delete of a client ends, with any result"),
     (DELETE_DONE, "a delete succeeds"),
+    (EXCUSED_ABORT, "a server aborts or panics after a disk error, and the run goes on"),
     (EMPTY_WITHOUT_LENGTH, "a get in HTTP has the status 200, but neither a body nor a length"),
 ];
 
@@ -47,6 +49,12 @@ const EXPECTED: &[(&str, Option<&str>, &str)] = &[
     ),
     (CAS_DONE, Some(CAS_TRIED), "no compare-and-set changed a value. To see the replies, replay with --trace full"),
     (DELETE_DONE, Some(DELETE_TRIED), "no delete succeeded. To see the replies, replay with --trace full"),
+    (
+        NO_FEATURE,
+        Some(EXCUSED_ABORT),
+        "a server aborted or panicked after a disk error, and that was excused. The row `exits` quotes each cause. If \
+         one is a bug, such as a failed assertion, write `excuse_aborts = false` to make such runs fail",
+    ),
     (
         NO_FEATURE,
         Some(EMPTY_WITHOUT_LENGTH),

@@ -530,7 +530,7 @@ impl Host {
             service.ended(
                 end,
                 crash,
-                (self.kernel.now_ns(), timeout_ns),
+                (self.kernel.now_ns(), &self.place.cluster.0),
                 kept.harmless_refusals(&service.role.name),
             )?;
             if self.clients.probe.as_ref().is_some_and(|probe| probe.is_good(self.place.machine())) {

@@ -238,6 +238,7 @@ impl Subject for Server {
         coverage::DELETE_TRIED,
         coverage::DELETE_DONE,
         coverage::EMPTY_WITHOUT_LENGTH,
+        coverage::EXCUSED_ABORT,
     ];
     const OPTIONS: Options = Options::new().defining(coverage::DEFINITIONS);
 

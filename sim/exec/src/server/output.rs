@@ -133,6 +133,15 @@ impl Output {
         Some(causes::without_varying_parts(causes::error_before_dump(&self.recent_lines()).unwrap_or(last)))
     }
 
+    /// The kind of the last failed assertion, unless the cause has it. A crash handler or a shell may print more lines.
+    pub(super) fn failed_assertion(&self) -> Option<String> {
+        let last_ns = self.lines.back()?.at_ns;
+        let recent = self.lines.iter().rev().take_while(|line| last_ns <= line.at_ns + TIME_TO_GIVE_UP_NS);
+        let line = recent.map(Line::whole).find(|line| causes::is_failed_assertion(line))?;
+        let is_in_cause = self.cause().is_some_and(|cause| cause.is_fatal || cause.quoted.contains(line));
+        (!is_in_cause).then(|| causes::kind_of(line))
+    }
+
     pub(super) fn add_refusal(&mut self, what: String) {
         if !self.refusals.contains(&what) {
             log::debug!(target: "machine", "the simulator lacks {what}");

@@ -4,10 +4,11 @@ use nix::sys::signal::Signal;
 use sim::faults::Fault;
 use sim::subject::count_exit;
 
+use super::coverage::EXCUSED_ABORT;
 use super::host::Stop;
 use super::output::Output;
 use super::reports::TIME_AFTER_REPORT_NS;
-use crate::cluster::{Machine, Role};
+use crate::cluster::{Description, Machine, Role};
 use crate::kernel::{Crash, Ending, Id, JobEnd, Kernel, Limit};
 
 /// A disk error excuses the end of a process for so many timeouts.
@@ -167,6 +168,18 @@ impl Service {
         self.output.reports.text(&self.role.name)
     }
 
+    /// True if it has not chosen its `ending` as an exit, but has crashed, failed an assertion, or panicked.
+    fn has_aborted(&self, ending: Ending) -> bool {
+        use libc::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
+        let signal = match ending {
+            Ending::Signal(signal) => signal,
+            // A shell reports the signal of its child in this way.
+            Ending::Code(code) => i32::from(code) - 128,
+        };
+        matches!(signal, SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV | SIGTRAP)
+            || self.output.cause().is_some_and(|cause| cause.is_fatal)
+    }
+
     /// What tells this end of the process from others, in the summary of a campaign.
     fn circumstances(&self, ending: Ending, has_met_bad_disk: bool) -> String {
         let occasion = match self.stopping_since_ns {
@@ -175,10 +188,16 @@ impl Service {
             None if has_met_bad_disk => " on a disk error".to_owned(),
             None => String::new(),
         };
-        let has_given_up = occasion.is_empty() && matches!(ending, Ending::Code(1..) | Ending::Signal(libc::SIGABRT));
-        match (self.output.cause(), self.output.last_message()) {
-            (Some(cause), _) => format!("{occasion}, after {}", cause.name),
-            (None, Some(last)) if has_given_up => format!(": {last}"),
+        let has_given_up = match ending {
+            Ending::Code(0) => false,
+            Ending::Code(_) => !self.is_stopping() || self.has_aborted(ending),
+            Ending::Signal(signal) => matches!(signal, libc::SIGABRT | libc::SIGTRAP),
+        };
+        let assertion = (has_given_up || self.has_aborted(ending)).then(|| self.output.failed_assertion()).flatten();
+        match (assertion, self.output.cause(), self.output.last_message()) {
+            (Some(assertion), ..) => format!("{occasion}: {assertion}"),
+            (None, Some(cause), _) => format!("{occasion}, after {}", cause.name),
+            (None, None, Some(last)) if has_given_up => format!("{occasion}: {last}"),
             _ => occasion,
         }
     }
@@ -190,10 +209,11 @@ impl Service {
         &mut self,
         end: JobEnd,
         crash: Option<&Crash>,
-        (now_ns, timeout_ns): (u64, u64),
+        (now_ns, cluster): (u64, &Description),
         harmless: Option<&[String]>,
     ) -> Result<(), Stop> {
         let JobEnd { ending, refusal, since_bad_disk_ns, has_left_processes } = end;
+        let timeout_ns = cluster.timeout.0;
         let has_met_bad_disk = since_bad_disk_ns.is_some_and(|ns| ns <= EXCUSE_IN_TIMEOUTS * timeout_ns);
         let (name, text) = (&self.role.name, format!("{} has ended {ending}", self.role.name));
         log::warn!(target: "machine", "{text}");
@@ -204,7 +224,14 @@ impl Service {
             return Err(Stop::Failure(self.output.after(&text)));
         }
         let is_crash = matches!(ending, Ending::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE));
-        let is_excused = self.role.may_exit == Some(true) || has_met_bad_disk && !is_crash;
+        let (has_aborted, may_exit) = (self.has_aborted(ending), self.role.may_exit == Some(true));
+        if has_aborted && !cluster.excuses_aborts() && (may_exit || has_met_bad_disk) {
+            let text = self.output.after_end(&text, ending, crash);
+            return Err(Stop::Failure(text + "\nThis end is not excused, since the file has excuse_aborts = false."));
+        }
+        let is_excused = may_exit || has_met_bad_disk && !is_crash;
+        // A user who has set `may_exit` needs no warning.
+        sim::count_feature(has_aborted && is_excused && !may_exit, EXCUSED_ABORT);
         // A server may abort if its disk fails, but not because it is asked to shut down.
         if let Some(since_ns) = self.stopping_since_ns.take()
             && !is_crash

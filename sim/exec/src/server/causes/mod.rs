@@ -67,6 +67,13 @@ pub(super) fn without_varying_parts(message: &str) -> String {
     format!("{:.LONGEST_MESSAGE$}", kind_of(message))
 }
 
+/// True for the line of a failed assertion, in the forms of C, glog, Redis and their like.
+pub(super) fn is_failed_assertion(line: &str) -> bool {
+    let lower = line.to_lowercase();
+    let is_of_c = lower.contains("assert") && lower.contains("fail");
+    !is_indented(line) && (is_of_c || line.contains("] Check failed: ") || line.ends_with("' is not true"))
+}
+
 /// The name of the file in a place such as `src/log.c:12:5`. Its folder may differ between checkouts.
 fn file_of(place: &str) -> &str {
     let name = place.rsplit('/').next().unwrap_or(place);

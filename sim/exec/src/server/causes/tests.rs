@@ -184,3 +184,14 @@ fn a_report_is_not_named_by_the_runtime_that_clang_links_into_a_program() {
         "UndefinedBehaviorSanitizer: add-overflow, in <unknown>"
     );
 }
+
+#[test]
+fn a_failed_assertion_is_told_from_other_failures() {
+    let assertions = [
+        "server: log.c:7: append: Assertion `index > 0' failed.",
+        "F0115 08:00:00.1 2 log.cc:7] Check failed: index > 0",
+        "2:M 15 Jan 2027 08:00:00.410 # ==> aof.c:7 'index > 0' is not true",
+    ];
+    assert_eq!(assertions.map(super::is_failed_assertion), [true; 3]);
+    assert_eq!(["health check failed: EOF", "  #3 __assert_fail"].map(super::is_failed_assertion), [false; 2]);
+}
