@@ -25,6 +25,7 @@ WORK = HERE.parent.parent / "target" / "published"
 SUITES = "../../examples/real-servers"
 DEBIAN = ["etcd-server", "nats-server", "python3-psycopg2", "python3-pymysql"]
 DEBIAN += ["golang-go", "golang-github-hashicorp-raft-dev", "golang-github-hashicorp-raft-boltdb-dev"]
+DEBIAN += ["gcc", "libraft-dev", "libuv1-dev"]
 # Progress is saved after each such time.
 SLICE_SECONDS = 300
 SEEDS = 1_000_000
@@ -58,6 +59,12 @@ def build_hashicorp() -> None:
     command = [need("go"), "build", "-o", str(WORK / "bin" / "hashicorp-kv")]
     environment = {**os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode"}
     subprocess.run(command, cwd=HERE / SUITES / "hashicorp", env=environment, stdout=sys.stderr, check=True)
+
+
+def build_libraft() -> None:
+    sources = sorted(str(source) for source in (HERE / SUITES / "libraft").glob("*.c"))
+    command = [need("cc"), "-g", "-o", str(WORK / "bin" / "libraft-kv"), *sources, "-lraft", "-luv"]
+    subprocess.run(command, stdout=sys.stderr, check=True)
 
 
 def path_with(package: str) -> str:
@@ -171,8 +178,9 @@ def main() -> int:
     for name in set(arguments.names) - set(findings):
         parser.error(f"there is no finding {name}; these are known: {', '.join(findings)}")
     install_from_debian()
-    WORK.mkdir(parents=True, exist_ok=True)
+    (WORK / "bin").mkdir(parents=True, exist_ok=True)
     build_hashicorp()
+    build_libraft()
 
     first_seed, shrink_seconds, are_all_found = arguments.first_seed, arguments.shrink_seconds, True
     wanted = {name: findings[name] for name in arguments.names or findings}
@@ -183,7 +191,10 @@ def main() -> int:
             campaign = search(write_file(source, label, []), sought, first_seed, limit, shrink_seconds)
             row = f"| {name} | {source.name} | {in_words(campaign, name)} |"
             if hit := campaign.hits.get(name):
-                control = finding["control"]
+                control = finding.get("control")
+                if control is None:
+                    print(f"{row} {faults_left(hit['report'])} | none |", flush=True)
+                    break
                 file = write_file(source, f"{name}-control-{source.stem}", control.get("replace", []))
                 checked = search(file, {name: {**finding, **control}}, first_seed, hit["seconds"], shrink_seconds)
                 print(f"{row} {faults_left(hit['report'])} | {in_words(checked, name)} |", flush=True)
