@@ -65,7 +65,8 @@ fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced
             });
         }
         // A choice may have any name. One that is misplaced is refused, since nothing uses it.
-        if name.is_empty() && key == "choices" {
+        // So is a pattern of an unknown kind.
+        if matches!((name, key), ("", "choices") | ("raft", "patterns")) {
             continue;
         }
         let inner = if name.is_empty() { key.to_owned() } else { format!("{name}.{key}") };
