@@ -17,7 +17,7 @@ use crate::host::{Limit, Sandbox};
 pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
     let file = file.as_ref();
     let suite = Suite::read(file).map_err(|problem| format!("{}: {problem}", file.display()))?;
-    Sandbox::new().map_err(|Limit(problem)| problem)?;
+    Sandbox::new(0).map_err(|Limit(problem)| problem)?;
     let (mut classes, recovery) = (Vec::new(), suite.0[0].0.faults.recovery());
     for class in suite.0.iter().flat_map(|cluster| cluster.0.expected_classes()) {
         classes.extend(Some(class).filter(|class| !classes.contains(class)));
@@ -45,7 +45,7 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
 #[must_use]
 pub fn is_available() -> bool {
     use std::io::Write;
-    let Err(Limit(problem)) = Sandbox::new() else { return true };
+    let Err(Limit(problem)) = Sandbox::new(0) else { return true };
     // Nothing else can be done about a standard error that is closed.
     let _ = writeln!(std::io::stderr(), "skipped {}: {problem}", std::thread::current().name().unwrap_or("a test"));
     false

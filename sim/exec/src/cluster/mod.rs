@@ -46,7 +46,7 @@ use self::template::short_command;
 use crate::kernel::Moved;
 
 /// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
-const MODEL: u32 = 5;
+const MODEL: u32 = 6;
 /// The default of `storm_after`.
 const STORM_AFTER: u64 = 10_000;
 
@@ -166,6 +166,9 @@ pub(crate) struct Description {
     /// While the faults last, a server's thread needs this time for each read from its disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) read_time: Option<Span>,
+    /// So much later than usual the run begins, on the wall clocks of all machines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) begins_after: Option<Span>,
     /// Early tapes lack it.
     #[serde(default)]
     origin: Origin,
@@ -286,6 +289,11 @@ impl Description {
     /// True unless this is an early tape, whose runs depend on the user's `PATH` and folder.
     pub(crate) fn is_portable(&self) -> bool {
         self.model >= 5
+    }
+
+    /// True unless this is an early tape, whose machines boot alike, and whose threads are held after no wake-up.
+    pub(crate) fn have_machines_own_timing(&self) -> bool {
+        self.model >= 6
     }
 
     /// A real scheduler may keep a thread waiting for 10 ms too.

@@ -19,8 +19,8 @@ const CHOICES: [&str; 9] = [
 ];
 
 /// The fields of [`Description`] that a tape has, and a file has not.
-pub(super) const DERIVED: [&str; 9] =
-    ["chosen", "timer_slack", "read_time", "dir", "origin", "programs", "path", "model", "start"];
+pub(super) const DERIVED: [&str; 10] =
+    ["chosen", "timer_slack", "read_time", "begins_after", "dir", "origin", "programs", "path", "model", "start"];
 
 const MOST_WORKLOADS: usize = 32;
 
@@ -106,6 +106,7 @@ mod tests {
         let tables = "files.setup = ''\nenv = { port = '1' }\n[[check]]\ncommand = 'a'\nnodes = [1]\n\
             [[faults.planned]]\nclass = 'crash'\nat = '1s'\nfor = '1s'\nnodes = [1]\nrole = 'a'";
         assert_eq!(warnings(tables), [""; 0]);
+        assert_eq!(warnings("[raft.patterns]\nleader = 'leads'"), [""; 0]);
         assert_eq!(warnings("[env]\n\"timeout\" = '5'\n'port' = '1'\nPORT = '1'\nmodel = 'a'"), [""; 0]);
     }
 

@@ -95,7 +95,8 @@ impl Cluster {
         });
         servers.changed(|cluster| {
             cluster.chosen.retain(|name, _| servers.0.uses_choice(name));
-            (cluster.workload, cluster.timer_slack, cluster.read_time) = (workload, None, None);
+            (cluster.workload, cluster.timer_slack, cluster.read_time, cluster.begins_after) =
+                (workload, None, None, None);
         })
     }
 

@@ -64,7 +64,7 @@ pub(crate) fn cpuid() -> Probe {
 fn with_program(action: fn(Tracee) -> Result<(), Limit>) -> Probe {
     let attempt = || {
         let program = std::env::current_exe().map_err(Limit::of("find this program in /proc"))?;
-        let mut sandbox = Sandbox::new()?;
+        let mut sandbox = Sandbox::new(0)?;
         let (tracee, _, registers) = sandbox.spawn(&[program.to_string_lossy().into_owned()], &[])?;
         let result = Caller::at_trap(tracee, &registers)
             .execute(arguments(&registers))

@@ -1,6 +1,6 @@
 //! The real processes of one machine.
 //!
-//! They have user, PID and IPC namespaces of their own, so their ids are the same in every run. The first process
+//! They have user, PID and IPC namespaces of their own, so the seed alone decides their ids. The first process
 //! there does nothing but start others. When it ends, the kernel ends all others, and it ends with the tracer's thread.
 //!
 //! That process shares the tracer's memory, and so do its children until their `execve`. After a real `fork`, the tracer would
@@ -58,12 +58,18 @@ pub(crate) struct Sandbox {
 }
 
 impl Sandbox {
-    pub(crate) fn new() -> Result<Self, Limit> {
+    /// The ids of its processes begin after so many `skipped_ids`.
+    pub(crate) fn new(skipped_ids: u32) -> Result<Self, Limit> {
         trapping::check_cpuid();
         let (tracer, pages, lender) = (Tracer::current()?, SharedPages::new()?, Lender::new()?);
         let filters = filters::BOTH.as_ref().map_err(Limit::of("make the seccomp filter"))?;
-        let mut given =
-            Given { pages: pages.descriptor(), lending: lender.descriptor(), parent: *OWN_PROCESS, filters };
+        let mut given = Given {
+            pages: pages.descriptor(),
+            lending: lender.descriptor(),
+            parent: *OWN_PROCESS,
+            skipped_ids,
+            filters,
+        };
         let mut stack = vec![0_u8; FIRST_STACK_BYTES];
         let flags = libc::CLONE_VM | libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWIPC | libc::SIGCHLD;
         // SAFETY: the child uses `stack` and `given` only until its first trap. Before this function returns, it has got there,
@@ -141,6 +147,7 @@ struct Given {
     lending: c_int,
     /// See [`OWN_PROCESS`].
     parent: c_int,
+    skipped_ids: u32,
     filters: &'static [BpfProgram; 2],
 }
 
@@ -150,7 +157,7 @@ extern "C" fn be_first_process(given: *mut c_void) -> c_int {
     #[allow(clippy::enum_glob_use, reason = "it is a list of these calls")]
     use Sysno::*;
     // SAFETY: `Sandbox::new` passes a `Given`, and keeps it.
-    let Given { pages, lending, parent, filters } = *unsafe { &*given.cast::<Given>() };
+    let Given { pages, lending, parent, skipped_ids, filters } = *unsafe { &*given.cast::<Given>() };
     let [first, second] = filters
         .each_ref()
         .map(|code| libc::sock_fprog { len: code.len() as u16, filter: code.as_ptr().cast_mut().cast() });
@@ -181,6 +188,18 @@ extern "C" fn be_first_process(given: *mut c_void) -> c_int {
         }
         _ = syscall!(rt_sigaction, libc::SIGCHLD, no_zombies.as_ptr(), 0, 8);
         _ = syscall!(rt_sigprocmask, libc::SIG_SETMASK, &raw const blocked, 0, 8);
+        // Containers forbid writing to `ns_last_pid`, so children use up the ids. Each exits without touching memory.
+        for _ in 0..skipped_ids {
+            std::arch::asm!(
+                "syscall; test eax, eax; jnz 2f; mov eax, {exit}; syscall; 2:",
+                exit = const libc::SYS_exit,
+                inout("rax") libc::SYS_clone => _,
+                in("rdi") libc::CLONE_VM | libc::CLONE_VFORK | libc::CLONE_FILES | libc::SIGCHLD,
+                in("rsi") 0_u64,
+                out("rcx") _,
+                out("r11") _,
+            );
+        }
         _ = syscall!(getrlimit, libc::RLIMIT_STACK, stack_limit.as_mut_ptr());
         stack_limit = [STACK_BYTES, stack_limit[1].min(MOST_STACK_BYTES)];
         _ = syscall!(setrlimit, libc::RLIMIT_STACK, stack_limit.as_ptr());

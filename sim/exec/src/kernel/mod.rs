@@ -89,6 +89,10 @@ pub(crate) struct Hardware {
     /// How often the machine has started in this run, with this time.
     #[cfg_attr(not(feature = "tools"), expect(dead_code))]
     pub(crate) boots: u32,
+    /// The number of process ids before that of its first process.
+    pub(crate) skipped_ids: u32,
+    /// False for an early tape, whose threads are [held](Holds) only after calls on files and sockets.
+    pub(crate) holds_after_waits: bool,
     pub(crate) address: Ipv4Addr,
     /// The number of machines with servers. Their addresses end with 1 and the following numbers.
     pub(crate) servers: u8,
@@ -155,6 +159,8 @@ pub(crate) struct Kernel {
     hosts: (String, u64),
     /// The monotonic clock. It may be a little ahead of the simulator's, because calls take time.
     now_ns: u64,
+    /// What it showed at the start.
+    pub(crate) booted_ns: u64,
     /// What the wall clock adds to it.
     wall_offset_ns: u64,
     /// When the current event of the simulator began, on the monotonic clock.
@@ -214,7 +220,7 @@ impl Kernel {
         seed: u64,
     ) -> Result<Self, Limit> {
         let mut choice = Choices::new(seed).plan();
-        let mut sandbox = Sandbox::new()?;
+        let mut sandbox = Sandbox::new(hardware.skipped_ids)?;
         if !hardware.moved.real.is_empty() {
             sandbox.enter(&hardware.moved.real)?;
         }
@@ -229,6 +235,7 @@ impl Kernel {
             wall_offset_ns: wall_ns.wrapping_sub(now_ns),
             turn_length: 1 << choice.below(6),
             event_ns: now_ns,
+            booted_ns: now_ns,
             seed,
             choice,
             activity: 0,

@@ -48,6 +48,8 @@ pub(super) struct Thread {
     pub(super) has_spun: bool,
     /// The number of its short sleeps since it has last read or written.
     pub(super) naps: u8,
+    /// True if its current call has had to wait.
+    pub(super) has_waited: bool,
     /// A fault keeps it from running before this time.
     pub(super) held_until_ns: u64,
     /// The futex that is woken when it ends.
@@ -127,6 +129,7 @@ impl Thread {
             spins: 0,
             has_spun: false,
             naps: 0,
+            has_waited: false,
             held_until_ns: 0,
             exit_futex: 0,
             signals,
@@ -347,7 +350,7 @@ impl Kernel {
                 if matches!(wait.on, On::Sync { .. }) {
                     self.note_call(&call);
                 }
-                self.thread(id).state = State::Waiting(wait);
+                (self.thread(id).state, self.thread(id).has_waited) = (State::Waiting(wait), true);
                 self.show(id, Sight::Waits);
                 self.interrupt_if_signalled(id)?;
             }
@@ -402,6 +405,9 @@ impl Kernel {
         let counted = if number == Sysno::getdents64.id() as u64 { result.min(0) } else { result };
         for word in [self.now_ns, (id as u64) << 32 | number, counted as u64] {
             self.fold(word);
+        }
+        if std::mem::take(&mut self.thread(id).has_waited) {
+            self.note_wake_up(id);
         }
     }
 }

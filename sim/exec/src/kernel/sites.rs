@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::calls::Call;
 use super::descriptors::{FileId, Object};
 use super::paths::read_path;
-use super::scheduler::NEVER;
+use super::scheduler::{NEVER, Thread};
 use super::{Id, Kernel};
 
 /// The smallest stack of Go. Stacks of all sizes begin at a multiple of it, so the rest is the same in all threads.
@@ -158,7 +158,7 @@ impl Kernel {
         if let (Some(read_ns), READS, About::File(_)) = (self.sites.read_ns, verb, &about) {
             self.thread(call.thread).held_until_ns = self.now_ns + read_ns;
         }
-        self.maybe_hold(call, site, &|kernel| kernel.in_words(verb, &about));
+        self.maybe_hold(call.thread, site, &|kernel| kernel.in_words(verb, &about));
         let Some((calls, left)) = &mut self.sites.awaited else { return };
         let is_counted = match *calls {
             Calls::Rare(most) => seen <= most,
@@ -197,15 +197,31 @@ impl Kernel {
         {
             let registers = &self.thread(call.thread).registers;
             let site = hash([call.number.id() as u64, registers.rip, registers.rsp % STACK_UNIT]);
-            self.maybe_hold(call, site, &|_| format!("calls {}", call.number.name()));
+            self.maybe_hold(call.thread, site, &|_| format!("calls {}", call.number.name()));
         }
     }
 
-    fn maybe_hold(&mut self, call: &Call, site: u64, words: &dyn Fn(&Self) -> String) {
+    /// Called when a call ends for which the thread has waited. On a busy machine, it may not get a processor at once.
+    pub(super) fn note_wake_up(&mut self, id: Id) {
+        let &mut Thread { process, registers, .. } = self.thread(id);
+        if self.sites.holds.is_some()
+            && self.hardware.holds_after_waits
+            && self.job_of(process).is_some_and(|job| job.role.is_some())
+        {
+            // The threads of a pool wait in the same place, and one of them may seldom wake up.
+            let site = hash([registers.orig_rax, registers.rip, registers.rsp % STACK_UNIT, id as u64]);
+            let name = Sysno::new(registers.orig_rax as usize).map_or("a call", |number| number.name());
+            self.maybe_hold(id, site, &|_| format!("wakes up from {name}"));
+        }
+    }
+
+    fn maybe_hold(&mut self, id: Id, site: u64, words: &dyn Fn(&Self) -> String) {
         let Some(ns) = self.sites.holds.as_mut().and_then(|holds| holds.draw_ns(site)) else { return };
-        self.thread(call.thread).held_until_ns = self.now_ns + ns;
+        let (until_ns, thread) = (self.now_ns + ns, self.thread(id));
+        // The hold of a caller lasts until its own fault ends.
+        thread.held_until_ns = if thread.held_until_ns == NEVER { NEVER } else { until_ns };
         let (ms, us) = (ns / 1_000_000, ns / 1_000 % 1_000);
-        log::warn!(target: "machine", "thread {} is held for {ms}.{us:03} ms after it {}", call.thread, words(self));
+        log::warn!(target: "machine", "thread {id} is held for {ms}.{us:03} ms after it {}", words(self));
     }
 
     /// `None` for a call that is about nothing of interest, such as a pipe or a library.

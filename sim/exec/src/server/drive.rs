@@ -32,6 +32,8 @@ pub(super) struct Kept {
     pub(super) boots: u32,
     /// How far its wall clock is ahead of the run's: the time of the set-up, and all steps of the clock.
     pub(super) clock_error_ns: i64,
+    /// Those of its [first boot](super::boot::Boot::skipped_ids).
+    pub(super) skipped_ids: u32,
     pub(super) is_upgraded: bool,
     /// True once a fault has damaged a file. Its servers need not work any more.
     pub(super) is_damaged: bool,

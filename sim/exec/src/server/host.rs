@@ -24,7 +24,7 @@ use super::reports::Reports;
 use super::service::{Change, Service};
 use super::storms::{Storms, add_demand};
 use super::tasks::Tasks;
-use super::{BOOT_NS, Feature, Message, Server};
+use super::{Feature, Message, Server};
 use crate::cluster::{Cluster, Machine, Protocol, Role, Start};
 use crate::kernel::{Holds, Id, JobEnd, Kernel, Limit, Notice};
 use crate::workload::{Maelstrom, Printed};
@@ -437,7 +437,8 @@ impl Host {
             self.services.iter().filter_map(Service::report_due_ns).min(),
             self.other_reports_due_ns(),
             // The simulator asks whether the cluster is ready only after an event.
-            (self.is_in_first_start() && self.kernel.now_ns() == BOOT_NS).then_some(BOOT_NS + 1),
+            (self.is_in_first_start() && self.kernel.now_ns() == self.kernel.booted_ns)
+                .then_some(self.kernel.booted_ns + 1),
         ];
         self.services.iter().map(Service::deadline_ns).chain(own).flatten().min()
     }

@@ -2,7 +2,7 @@
 //!
 //! | Concern | Files |
 //! |---|---|
-//! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
+//! | A machine that is up, and what it keeps when it is down | `host.rs`, `boot.rs`, `drive.rs` |
 //! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `last_errors.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs`, `raft_lines.rs` |
 //! | Requests | `clients.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
@@ -10,6 +10,7 @@
 //! | What a campaign has tested, and what it has cost | `coverage.rs`, `profile.rs`, `storms.rs` |
 
 mod assertions;
+mod boot;
 mod causes;
 mod clients;
 mod commands;
@@ -44,16 +45,15 @@ use sim::subject::{Condition, Machine, MachineEvent};
 use sim::workload::Workload;
 use sim::{Choice, Input, NodeId, Options, Outputs, Setup, Subject};
 
+use self::boot::Boot;
 use self::drive::Drive;
 use self::host::{Host, Phase, Place, Stop};
 use crate::cluster::{Cluster, FileSystemKind};
 use crate::kernel::{Hardware, Kernel, Limit};
 use crate::workload::{Answer, Asked, Command};
 
-/// What wall clocks show at the start of a run: 2027-01-15, 08:00 UTC.
+/// What wall clocks show at the earliest start of a run: 2027-01-15, 08:00 UTC.
 const EPOCH_NS: u64 = 1_800_000_000 * 1_000_000_000;
-/// What a monotonic clock shows when its machine starts.
-const BOOT_NS: u64 = 100 * 1_000_000_000;
 /// The default of `longest_computation`.
 const LONGEST_COMPUTATION_NS: u64 = 60 * 1_000_000_000;
 
@@ -99,6 +99,7 @@ pub struct Server {
     drive: Drive,
     /// When it has started, on the simulator's clock for this node.
     started_ns: u64,
+    boot: Boot,
     events: Vec<MachineEvent>,
     /// True from when the cluster is ready until the next step.
     begins: bool,
@@ -123,8 +124,14 @@ impl Server {
         if let Some(report) = kept.report.take() {
             return Err(Stop::Failure(report));
         }
-        let wall_ns = (EPOCH_NS + self.started_ns).saturating_add_signed(kept.clock_error_ns);
         let cluster = place.cluster.0.clone();
+        self.boot = Boot::draw(&cluster, place.node, &mut choice);
+        // With other ids after a reboot, the id in an old lock file could belong to a client.
+        if kept.boots == 0 {
+            kept.skipped_ids = self.boot.skipped_ids;
+        }
+        let begins_ns = EPOCH_NS + cluster.begins_after.map_or(0, |time| time.0);
+        let wall_ns = (begins_ns + self.started_ns + self.boot.delay_ns).saturating_add_signed(kept.clock_error_ns);
         if cluster.moves {
             place.addresses[usize::from(place.node.0)] = address(place.node, kept.boots.min(255) as u8);
         }
@@ -137,6 +144,8 @@ impl Server {
         let hardware = Hardware {
             name: place.name(),
             boots: self.drive.0.borrow().boots,
+            skipped_ids: self.drive.0.borrow().skipped_ids,
+            holds_after_waits: cluster.have_machines_own_timing(),
             address: place.machine().address_of(place.node),
             servers: cluster.nodes,
             cpus: cluster.cpus(),
@@ -149,7 +158,7 @@ impl Server {
             longest_computation_ns: cluster.longest_computation.map_or(LONGEST_COMPUTATION_NS, |time| time.0),
             has_write_back: cluster.file_system == FileSystemKind::Ext4,
         };
-        let mut kernel = Kernel::boot(hardware, disk, (BOOT_NS, wall_ns), choice.below(u64::MAX))?;
+        let mut kernel = Kernel::boot(hardware, disk, (self.boot.uptime_ns, wall_ns), choice.below(u64::MAX))?;
         kernel.sites.counts = site_counts;
         Ok(Host::new(place, kernel, Drive(Rc::clone(&self.drive.0)), (choice, seed.wrapping_add(1))))
     }
@@ -160,7 +169,7 @@ impl Server {
             self.host = Some(self.boot(place, seed)?);
         }
         let Some(host) = &mut self.host else { return Ok(()) };
-        let now_ns = BOOT_NS + now_ns.saturating_sub(self.started_ns);
+        let now_ns = self.boot.origin_ns() + now_ns.saturating_sub(self.started_ns);
         host.kernel.advance_to(now_ns);
         host.kernel.event_ns = now_ns;
         self.events.drain(..).try_for_each(|event| host.take_event(event))?;
@@ -279,6 +288,7 @@ impl Subject for Server {
             host: None,
             drive,
             started_ns: setup.now_ns,
+            boot: Boot::USUAL,
             events: Vec::new(),
             begins: false,
             limit: None,
@@ -317,7 +327,7 @@ impl Subject for Server {
     }
 
     fn deadline_ns(&self) -> Option<u64> {
-        Some(self.host.as_ref()?.deadline_ns()?.saturating_sub(BOOT_NS).saturating_add(self.started_ns))
+        Some(self.host.as_ref()?.deadline_ns()?.saturating_sub(self.boot.origin_ns()).saturating_add(self.started_ns))
     }
 
     fn message_kind(message: &Message) -> u8 {
