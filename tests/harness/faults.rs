@@ -213,6 +213,25 @@ fn a_fault_that_waits_strikes_who_does_what_it_waits_for() {
     }
 }
 
+#[test]
+fn faults_that_take_turns_wait_for_the_one_before_them_and_no_longer_than_they_may() {
+    let step = |moment: &str, longest_wait_ns: u64| {
+        let trigger = serde_json::json!({"moment": moment, "nth": 1, "after_ns": 0, "aim": "there"});
+        let step = serde_json::json!({"effect": "crash", "for_ns": 9_000 * MS, "longest_wait_ns": longest_wait_ns});
+        let timed = serde_json::json!({"at_ns": 1_000 * MS, "trigger": trigger, "fault": {"step": step}});
+        serde_json::from_value::<TimedFault>(timed).expect("a fault")
+    };
+    let down_at = |steps: &[(&str, u64)], ms: u64| {
+        let faults = steps.iter().map(|(moment, longest_wait_ns)| step(moment, *longest_wait_ns)).collect();
+        down(&at(&Plan { faults, ..plan(Fault::Lull { for_ns: 0 }) }, ms)).len()
+    };
+    // The commit that triggers the first fault is not that of the second, which hits the next leader.
+    let commits = [("leader_commits", 2_000 * MS); 2];
+    assert_eq!([down_at(&commits, 1_050), down_at(&commits, 2_900)], [1, 2]);
+    let restart = [("restarted", 500 * MS)];
+    assert_eq!([down_at(&restart, 1_450), down_at(&restart, 1_550)], [0, 1]);
+}
+
 /// A killed process leaves writes in the page cache. Where the disk has none, it is a crash like any other.
 #[test]
 fn a_process_that_is_killed_while_it_writes_leaves_the_write_in_the_page_cache() {

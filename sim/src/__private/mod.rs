@@ -5,7 +5,7 @@ pub use crate::base::outputs::{Reason, named_file, new_folder};
 use crate::base::{Choice, NodeId, RequestId};
 use crate::context::{RunContext, buggify};
 use crate::plan::Plan;
-pub use crate::plan::nemesis::failovers::Failovers;
+pub use crate::plan::nemesis::short_plans::ShortPlans;
 use crate::run::Scenario;
 use crate::subject::Subject;
 

@@ -261,8 +261,17 @@ impl Fault {
 
     /// Adds what a plan leaves to the variant of the fault, and to the sizes of its sets.
     fn lower_trigger(&self, Trigger { moment, nth, after_ns, aim }: Trigger, cluster: Cluster) -> MomentTrigger {
-        let (needs_compound_write, aims_at_receivers, spared) = (false, false, self.spared());
-        let mut trigger = MomentTrigger { moment, nth, after_ns, aim, needs_compound_write, spared, aims_at_receivers };
+        let (needs_compound_write, aims_at_receivers, spared, longest_wait_ns) = (false, false, self.spared(), None);
+        let mut trigger = MomentTrigger {
+            moment,
+            nth,
+            after_ns,
+            aim,
+            needs_compound_write,
+            spared,
+            aims_at_receivers,
+            longest_wait_ns,
+        };
         let has_groups = matches!(self, Self::OnGroups(_)) || usize::from(cluster.nodes) > MAX_NODES;
         match if let Self::OnGroups(outer) = self { outer.inner() } else { *self } {
             Self::CrashInCompoundWrite { .. } => trigger.needs_compound_write = true,
@@ -272,8 +281,8 @@ impl Fault {
             }
             Self::Cut { shape: Shape::Link, .. } if has_groups => trigger.aim = Aim::Named,
             Self::Step(step) => {
-                (trigger.needs_compound_write, trigger.aims_at_receivers) =
-                    (step.needs_compound_write, step.aims_at_receivers);
+                (trigger.needs_compound_write, trigger.aims_at_receivers, trigger.longest_wait_ns) =
+                    (step.needs_compound_write, step.aims_at_receivers, step.longest_wait_ns);
             }
             _ => {}
         }

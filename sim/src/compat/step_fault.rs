@@ -20,13 +20,15 @@ pub struct StepFault {
     effect: Effect,
     #[serde(default)]
     for_ns: u64,
-    // The next three are the fields of `MomentTrigger` that `Trigger` lacks.
+    // The next four are the fields of `MomentTrigger` that `Trigger` lacks.
     #[serde(default, skip_serializing_if = "has_none")]
     pub(super) spared: HostSet,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) needs_compound_write: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) aims_at_receivers: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) longest_wait_ns: Option<u64>,
     /// True if it does not wait for the call of a [`Fault::AtCall`] before it, although it has the same time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) at_once: bool,
@@ -36,8 +38,18 @@ impl StepFault {
     pub(super) fn new(Injection { hosts, role, effect, for_ns }: Injection, trigger: Option<&MomentTrigger>) -> Self {
         let (spared, needs_compound_write, aims_at_receivers) =
             trigger.map_or_else(Default::default, |it| (it.spared, it.needs_compound_write, it.aims_at_receivers));
-        let hosts = effect.has_hosts().then_some(hosts);
-        Self { hosts, role, effect, for_ns, spared, needs_compound_write, aims_at_receivers, at_once: false }
+        let (hosts, longest_wait_ns) = (effect.has_hosts().then_some(hosts), trigger.and_then(|it| it.longest_wait_ns));
+        Self {
+            hosts,
+            role,
+            effect,
+            for_ns,
+            spared,
+            needs_compound_write,
+            aims_at_receivers,
+            longest_wait_ns,
+            at_once: false,
+        }
     }
 
     pub(super) fn injection(&self) -> Injection {
@@ -55,6 +67,11 @@ impl StepFault {
 }
 
 impl Fault {
+    /// True for a fault of a short plan.
+    pub(crate) fn needs_format_4(&self) -> bool {
+        matches!(self, Self::Step(StepFault { longest_wait_ns: Some(_), .. }))
+    }
+
     /// Nothing breaks. If real servers reach the milestone `at` within `for_ns`, the plan skips the rest of that time:
     /// later faults and bursts, and the ends of those in force, come earlier. It replaces any earlier fast-forward.
     #[must_use]

@@ -12,7 +12,7 @@ pub(crate) mod text;
 
 // What the files of this layer and of higher ones import.
 pub(crate) use self::faults::{Fault, TimedFault, Trigger};
-pub(crate) use self::nemesis::failovers::Failovers;
+pub(crate) use self::nemesis::short_plans::ShortPlans;
 pub(crate) use self::nemesis::{
     AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, add_busy_operator, add_compound_crashes,
     add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies,

@@ -7,7 +7,7 @@ use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
-    AimedErrors, BUSY_ONE_IN, Failovers, HostRole, LostSnapshot, Nemesis, Pace, Plan, TimedFault, add_busy_operator,
+    AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, Plan, ShortPlans, TimedFault, add_busy_operator,
     add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes,
     fit_latencies, hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
 };
@@ -266,7 +266,7 @@ impl RunSource {
         let mut plan = self.usual_plan(&mut choice);
         // Long runs are rare and costly. So chance does not decide how many a campaign has.
         let is_long = self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1;
-        let has_failovers = !is_long && self.add_failovers(&mut plan, &mut choice);
+        let has_short_plans = !is_long && self.add_short_plans(&mut plan, &mut choice);
         if is_long {
             plan = self.long_plan(plan, &mut choice);
         } else if let (Some((_, timeout_ns)), Engine::Time) = (self.timeout_ns, self.engine) {
@@ -279,12 +279,12 @@ impl RunSource {
             let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
             let client_groups = plan.client_groups(self.subject.client_hosts);
             let has_vanishing_peer = self.subject.uses_tcp
-                && !has_failovers
+                && !has_short_plans
                 && self.faults.contains(&FaultClass::Crash)
                 && services::add_vanishing_peer(&mut plan, client_groups, timeout_ns, &mut choice);
             may_have_errors = !is_long && !has_vanishing_peer;
             if !is_long {
-                self.add_process_faults(&mut plan, !has_vanishing_peer && !has_failovers, &mut choice);
+                self.add_process_faults(&mut plan, !has_vanishing_peer && !has_short_plans, &mut choice);
             }
         }
         let layout = plan.settings.layout().cloned();
@@ -344,13 +344,13 @@ impl RunSource {
     }
 
     /// Returns false if the plan stays as it is, as do all that no nemesis has drawn.
-    fn add_failovers(&self, plan: &mut AnyPlan, choice: &mut Choice) -> bool {
+    fn add_short_plans(&self, plan: &mut AnyPlan, choice: &mut Choice) -> bool {
         let is_wanted = self.subject.options.has_raft_facts && self.engine == Engine::Time;
         let Some((shortest_ns, timeout_ns)) = self.timeout_ns.filter(|_| is_wanted) else { return false };
         let servers = plan.nodes.saturating_sub(self.subject.client_hosts);
-        let Some(failovers) = Failovers::draw(&self.faults, servers, choice) else { return false };
+        let Some(short_plans) = ShortPlans::draw(&self.faults, servers, choice) else { return false };
         let may_hold = self.has_fault_points == Some(true) && self.holds_tasks(plan);
-        failovers.of_service(may_hold, shortest_ns, choice).add_to(plan, timeout_ns, choice);
+        short_plans.of_service(may_hold, shortest_ns, choice).add_to(plan, timeout_ns, choice);
         true
     }
 

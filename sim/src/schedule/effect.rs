@@ -251,6 +251,8 @@ pub(crate) struct Direction {
 pub(crate) struct CutLinks([Direction; MAX_NODES]);
 
 impl CutLinks {
+    pub(crate) const NONE: Self = Self([Direction { from: HostSet::NONE, to: HostSet::NONE }; MAX_NODES]);
+
     /// Leaves out the directions without a link, and keeps the first seven of the others.
     pub(crate) fn new(directions: &mut dyn Iterator<Item = Direction>) -> Self {
         let mut directions = directions.filter(|it| !it.from.is_empty() && !it.to.is_empty());

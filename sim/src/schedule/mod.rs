@@ -4,7 +4,7 @@
 //!
 //! | What | Files |
 //! |---|---|
-//! | When faults are injected | `step.rs`, `triggers.rs` |
+//! | When faults are injected | `step.rs`, `triggers.rs`, and `short_plan.rs` for faults that take turns |
 //! | What they do, to whom, and for how long | `effect.rs`, `injection.rs`, and `words.rs` for their text |
 //! | What lasts for the whole run | `surroundings.rs`, `latency.rs`, `order.rs` |
 //! | Operators, and the time after the faults | `operation.rs`, `recovery.rs` |
@@ -20,6 +20,7 @@ mod limits;
 mod operation;
 mod order;
 mod recovery;
+pub(crate) mod short_plan;
 mod step;
 mod surroundings;
 mod triggers;

@@ -19,6 +19,9 @@ pub(crate) struct MomentTrigger {
     pub(crate) spared: HostSet,
     /// In a fault of one direction, the aim chooses the receivers instead of the senders.
     pub(crate) aims_at_receivers: bool,
+    /// Faults with this time take turns: each begins to wait when the one before it has struck. If its moment does not
+    /// come within this time, it fires as if the leader had caused it. With 0, it fires with the one before it.
+    pub(crate) longest_wait_ns: Option<u64>,
 }
 
 /// Waits for a system call. Unless the first fault of the step hits the caller anyway, the caller trades places with

@@ -127,7 +127,7 @@ impl Step {
             Action::OnMoment(MomentTrigger { moment: Moment::Sent { kind }, .. }, _) if kind >= MOST_KINDS => {
                 return Err(format!("a trigger can wait for message types 0 to {}, not for {kind}", MOST_KINDS - 1));
             }
-            Action::OnMoment(trigger, _) => check_times([trigger.after_ns])?,
+            Action::OnMoment(trigger, _) => check_times([trigger.after_ns, trigger.longest_wait_ns.unwrap_or(0)])?,
             Action::Now(_) | Action::OnCall(..) => {}
         }
         self.faults().iter().try_for_each(|fault| fault.validate(nodes))

@@ -318,7 +318,8 @@ impl MomentTrigger {
         };
         let after = if self.after_ns == 0 { "when".to_owned() } else { format!("{} after", ms(self.after_ns)) };
         let nth = if self.nth == 1 { String::new() } else { format!(" (time {} of that)", self.nth) };
-        format!("{after} {moment}{nth}{target}")
+        let limit = self.longest_wait_ns.map_or(String::new(), |ns| format!(", or else in {}", ms(ns)));
+        format!("{after} {moment}{nth}{target}{limit}")
     }
 }
 
@@ -341,8 +342,17 @@ mod tests {
     }
 
     fn trigger(moment: Moment, aim: Aim) -> MomentTrigger {
-        let (needs_compound_write, spared, aims_at_receivers) = Default::default();
-        MomentTrigger { moment, nth: 1, after_ns: 0, aim, needs_compound_write, spared, aims_at_receivers }
+        let (needs_compound_write, spared, aims_at_receivers, longest_wait_ns) = Default::default();
+        MomentTrigger {
+            moment,
+            nth: 1,
+            after_ns: 0,
+            aim,
+            needs_compound_write,
+            spared,
+            aims_at_receivers,
+            longest_wait_ns,
+        }
     }
 
     #[test]

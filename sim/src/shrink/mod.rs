@@ -24,6 +24,7 @@ mod plans;
 mod recording;
 mod rounds;
 mod search;
+mod short_plans;
 mod starts;
 mod steps;
 mod streams;

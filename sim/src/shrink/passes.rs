@@ -4,7 +4,7 @@ use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::Turn;
-use super::{Others, coarse, first_faults, plans, rounds, search, streams, times};
+use super::{Others, coarse, first_faults, plans, rounds, search, short_plans, streams, times};
 use crate::base::FailureKind;
 use crate::findings::Code;
 use crate::schedule::{Background, Decision, Effect, Jitter, Otherwise, Schedule};
@@ -32,6 +32,9 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun, others: Option<
     let failing = match failing.failure.code.is_failure_to_recover() || failing.failure.code == Code::NoBackoff {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = coarse::end_at_violation(tries, failing);
+            if let Some(found) = short_plans::find(tries, &failing) {
+                return found.made_reliable(tries);
+            }
             let failing = first_faults::shrink(tries, failing);
             // A few rounds alone, or a failed sync with its power failure, cost less than the run without one class.
             let has_rounds = failing.schedule.has(Effect::is_fast_forward) || !failing.schedule.bursts.is_empty();
@@ -54,6 +57,9 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun, others: Option<
 fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun, others: Option<Others<'_>>) -> FailingRun {
     let is_checked_later = coarse::until_violation(&failing).is_some_and(|cut| cut.duration_ns < failing.ends_ns());
     let failing = if is_checked_later { coarse::end_at_violation(tries, failing) } else { failing };
+    let short = others.and_then(|_| short_plans::find(tries, &failing)).map(|found| found.failing);
+    let failing = short.filter(|short| short.before_heal() < failing.before_heal()).unwrap_or(failing);
+    tries.go_on_with(&failing, None);
     match others {
         Some(others) => remove_and_search(tries, failing, others),
         None => {

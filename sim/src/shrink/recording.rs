@@ -49,7 +49,8 @@ impl Recording {
         if self.until_healed.is_some() && schedule.recovery.is_some() {
             until_healed = until_healed.or(Some(steps.len()));
         }
-        let recording = Self { steps, until_healed, skips: self.skips.clone(), struck: Vec::new(), ..*self };
+        let recording =
+            Self { reigns: Vec::new(), steps, until_healed, skips: self.skips.clone(), struck: Vec::new(), ..*self };
         (recording.planned(schedule), recording)
     }
 

@@ -394,9 +394,11 @@ impl AnyTape {
         let (scenario, off) = split_label(&self.scenario);
         let (variations, test) = (evidence.map(|it| it.counts), evidence.and_then(|it| it.test.clone()));
         let has_steps = variations.is_some() || self.plan.faults.iter().any(|timed| timed.fault.needs_format_2());
+        let of_test = test.iter().flat_map(|test| &test.plan).flat_map(|plan| &plan.faults);
+        let has_turns = self.plan.faults.iter().chain(of_test).any(|timed| timed.fault.needs_format_4());
         Ok(Written {
             version: match (&test, has_steps) {
-                _ if origin.is_some() => NEWEST_VERSION,
+                _ if origin.is_some() || has_turns => NEWEST_VERSION,
                 (Some(_), _) => WITH_TEST,
                 (None, true) => WITH_STEPS,
                 (None, false) => VERSION,

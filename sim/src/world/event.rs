@@ -34,6 +34,8 @@ pub(crate) enum Event {
     RequestTimesOut { id: RequestId, attempt: u32 },
     /// A fault of the plan strikes, or begins to wait for its trigger.
     FaultStarts { fault: usize },
+    /// A fault has waited as long for its trigger as it may.
+    FaultStopsWaiting { fault: usize },
     /// A fault strikes that has waited for its trigger.
     FaultStrikes { fault: usize },
     /// A fault is over.
@@ -99,6 +101,7 @@ impl Event {
                 10 << 32 | u64::from(from.0) << 16 | u64::from(to.0) << 8 | u64::from(*kind)
             }
             Self::NodeRestarts { fault, node } => 12 << 32 | u64::from(node.0) << 24 | *fault as u64,
+            Self::FaultStopsWaiting { fault } => 13 << 32 | *fault as u64,
             Self::FaultStrikes { fault } => 11 << 32 | *fault as u64,
         }
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::__private::Failovers;
+use sim::__private::ShortPlans;
 use sim::choices::Choices;
 use sim::faults::{Fault, Moment, TimedFault, WriteError};
 use sim::plan::{Clients, DiskPlan, Heal, Network, Outside, Plan};
@@ -23,6 +23,8 @@ const FEW_CLASSES: usize = 4;
 const SHORTEST_SYNC_NS: (u64, u64) = (1, 500_000);
 /// The latencies of the network and the disks in the set-up.
 const SET_UP_LATENCY_NS: (u64, u64) = (100_000, 500_000);
+/// Seeds begin at other times of one minute, so that servers which draw their timeouts from the clock draw other ones.
+const LATEST_BEGINNING_NS: u64 = 60_000_000_000;
 const US: u64 = 1_000;
 
 /// What Maelstrom's nodes are written for. They keep nothing on disk, and get no message twice.
@@ -274,9 +276,9 @@ impl Description {
     }
 
     /// Such runs are light, and would leave out most upgrades.
-    fn draw_failovers(&self, choice: &mut Choice) -> Option<Failovers> {
+    fn draw_short_plans(&self, choice: &mut Choice) -> Option<ShortPlans> {
         let is_wanted = self.raft.is_some() && self.faults.runs() != Runs::Dense && !self.has_upgrade();
-        is_wanted.then(|| Failovers::draw(&self.fault_classes(), self.nodes, choice)).flatten()
+        is_wanted.then(|| ShortPlans::draw(&self.fault_classes(), self.nodes, choice)).flatten()
     }
 
     fn has_upgrade(&self) -> bool {
@@ -301,8 +303,8 @@ impl Cluster {
         let Description { faults, workload, timeout: Span(timeout_ns), .. } = &*self.0;
         // A light run is the same whether others are dense or not.
         let own = &mut Choices::new(choice.clone().below(u64::MAX)).plan();
-        let failovers = self.0.draw_failovers(choice);
-        let is_dense = faults.runs().is_dense(own) && failovers.is_none();
+        let short_plans = self.0.draw_short_plans(choice);
+        let is_dense = faults.runs().is_dense(own) && short_plans.is_none();
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
         let (mut classes, clients) = (self.0.fault_classes(), u64::from(workload.clients()));
         let is_upgrade = |class: &FaultClass| *class == FaultClass::RollingUpgrade && self.0.has_upgrade();
@@ -313,8 +315,6 @@ impl Cluster {
         }
         let usual = if is_dense && settings.0.start != Start::First {
             rounds::DURATION_IN_TIMEOUTS
-        } else if failovers.is_some() {
-            2 * DURATION_IN_TIMEOUTS
         } else {
             DURATION_IN_TIMEOUTS
         };
@@ -331,8 +331,8 @@ impl Cluster {
         };
         let timeouts_ns = (timeout_ns / 2, *timeout_ns);
         let mut plan = nemesis.draw(choice, machines, settings, timeouts_ns);
-        if let Some(failovers) = failovers {
-            failovers.add_to(&mut plan, *timeout_ns, choice);
+        if let Some(short_plans) = short_plans {
+            short_plans.add_to(&mut plan, *timeout_ns, choice);
         }
 
         // Only facts show who leads.
@@ -378,6 +378,8 @@ impl Cluster {
         if !self.0.role.is_empty() {
             self.0.choose_roles(&mut plan.faults);
         }
+        plan.settings =
+            plan.settings.changed(|cluster| cluster.begins_after = Some(Span(own.below(LATEST_BEGINNING_NS))));
         let outside = vec![Outside::Recovered];
         plan.heal = Some(Heal { election_timeout_ns: timeouts_ns, catch_up_ns: 0, outside, then: None });
         plan

@@ -53,6 +53,7 @@ impl AimedErrors<'_> {
             aim: Aim::There,
             needs_compound_write: false,
             spared: HostSet::NONE,
+            longest_wait_ns: None,
             aims_at_receivers: false,
         };
         let fault = match class {

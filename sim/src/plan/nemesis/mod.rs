@@ -7,7 +7,6 @@ mod aimed_errors;
 mod busy_operator;
 mod compound_writes;
 mod cuts;
-pub(crate) mod failovers;
 mod fault_points;
 mod faults;
 mod held_tasks;
@@ -20,6 +19,7 @@ mod race_runs;
 mod ready_made;
 mod roles;
 pub(crate) mod services;
+pub(crate) mod short_plans;
 mod stragglers;
 mod surroundings;
 

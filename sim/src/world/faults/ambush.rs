@@ -4,7 +4,7 @@
 use crate::base::{HostSet, NodeId};
 use crate::schedule::{Aim, Entry, Moment, MomentTrigger};
 use crate::subject::{AnyAdapter, Handle, Role};
-use crate::trace::Source;
+use crate::trace::{Source, What};
 use crate::world::{Event, Observer, Simulator};
 
 /// All faults that wait for their moment.
@@ -19,6 +19,9 @@ pub(crate) struct Ambushes {
     is_compound: bool,
     /// Something waits for the start of any write.
     awaits_any_write: bool,
+    /// The faults that [take turns](MomentTrigger::longest_wait_ns), have not struck, and whose time has come. It is
+    /// the turn of the first.
+    in_line: Vec<(usize, MomentTrigger)>,
 }
 
 /// A fault that waits for its moment.
@@ -35,7 +38,7 @@ struct WaitingFault {
 
 impl Ambushes {
     /// Lets the fault with this number wait for its trigger.
-    pub(crate) fn add(&mut self, number: usize, trigger: MomentTrigger) {
+    fn add(&mut self, number: usize, trigger: MomentTrigger) {
         let needs_compound = trigger.needs_compound_write && trigger.moment == Moment::WriteStarts;
         self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth, needs_compound });
         self.update_awaited();
@@ -89,6 +92,46 @@ impl Ambushes {
 }
 
 impl<O: Observer> Simulator<O> {
+    /// The time of the fault with this `number` has come.
+    pub(super) fn await_moment(&mut self, number: usize, trigger: MomentTrigger) {
+        self.ambushes.in_line.extend(trigger.longest_wait_ns.map(|_| (number, trigger)));
+        if trigger.longest_wait_ns.is_none() || self.ambushes.in_line.len() == 1 {
+            self.begin_wait_for_moment(number, trigger);
+        }
+    }
+
+    fn begin_wait_for_moment(&mut self, number: usize, trigger: MomentTrigger) {
+        let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
+        self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
+        self.ambushes.add(number, trigger);
+        if let Some(ns) = trigger.longest_wait_ns {
+            self.queue.push(self.cluster.now_ns.saturating_add(ns), Event::FaultStopsWaiting { fault: number });
+        }
+    }
+
+    /// Called when the fault with this `number` has struck.
+    pub(super) fn pass_turn(&mut self, number: usize) {
+        if self.ambushes.in_line.first().is_some_and(|(first, _)| *first == number) {
+            self.ambushes.in_line.remove(0);
+            self.ambushes
+                .in_line
+                .first()
+                .copied()
+                .inspect(|(next, trigger)| self.begin_wait_for_moment(*next, *trigger));
+        }
+    }
+
+    /// Lets the fault with this `number` strike, if it still waits.
+    #[cold]
+    pub(crate) fn end_wait_for_moment(&mut self, number: usize) {
+        let Some(place) = self.ambushes.waiting.iter().position(|fault| fault.number == number) else { return };
+        let WaitingFault { trigger, .. } = self.ambushes.waiting.remove(place);
+        self.ambushes.update_awaited();
+        let stated = self.latest_stated_leadership().map(|(leader, _)| leader);
+        let leader = stated.or_else(|| self.latest_leader()).unwrap_or(NodeId(0));
+        self.fire(number, trigger, leader, leader);
+    }
+
     /// Lets the faults strike that wait for `moment`, which has come at `node`. `peer` is the other node that the
     /// moment is about, such as the receiver of a message. Where there is none, it is `node` too.
     #[inline]
@@ -115,25 +158,33 @@ impl<O: Observer> Simulator<O> {
         if self.ambushes.releasing & moment.bit() != 0 {
             self.release_from_holds(moment, node, peer);
         }
-        let all = HostSet::all(self.cluster.schedule.nodes);
         for WaitingFault { number, trigger, .. } in self.ambushes.take_triggered(moment) {
-            let only = |node| HostSet::default().with(node);
-            let leader = self.stated_leader().or_else(|| self.latest_leader()).unwrap_or(node);
-            let targets = match trigger.aim {
-                Aim::Named => None,
-                Aim::There => Some(only(node)),
-                Aim::Peer => Some(only(peer)),
-                Aim::Leader => Some(only(leader)),
-                Aim::Followers => Some(all.without(leader)),
-            };
-            if let Some(targets) = targets.filter(|targets| !targets.is_empty())
-                && let Entry::OnMoment(_, fault) = &mut self.entries[number]
-            {
-                fault.aim_at(targets, all, &trigger);
-            }
-            self.trace.leads_to(Source::Fault(number));
-            self.queue
-                .push(self.cluster.now_ns.saturating_add(trigger.after_ns), Event::FaultStrikes { fault: number });
+            self.fire(number, trigger, node, peer);
+        }
+    }
+
+    fn fire(&mut self, number: usize, trigger: MomentTrigger, node: NodeId, peer: NodeId) {
+        let (all, only) = (HostSet::all(self.cluster.schedule.nodes), HostSet::only);
+        let leader = self.stated_leader().or_else(|| self.latest_leader()).unwrap_or(node);
+        let targets = match trigger.aim {
+            Aim::Named => None,
+            Aim::There => Some(only(node)),
+            Aim::Peer => Some(only(peer)),
+            Aim::Leader => Some(only(leader)),
+            Aim::Followers => Some(all.without(leader)),
+        };
+        if let Some(targets) = targets.filter(|targets| !targets.is_empty())
+            && let Entry::OnMoment(_, fault) = &mut self.entries[number]
+        {
+            fault.aim_at(targets, all, &trigger);
+        }
+        self.trace.leads_to(Source::Fault(number));
+        self.queue.push(self.cluster.now_ns.saturating_add(trigger.after_ns), Event::FaultStrikes { fault: number });
+        if trigger.longest_wait_ns.is_some()
+            && let [_, (next, along @ MomentTrigger { longest_wait_ns: Some(0), .. }), ..] = self.ambushes.in_line[..]
+        {
+            self.ambushes.in_line.remove(1);
+            self.fire(next, along, node, peer);
         }
     }
 

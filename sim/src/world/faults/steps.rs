@@ -16,11 +16,7 @@ impl<O: Observer> Simulator<O> {
             Entry::Wait(trigger, _) if counts_calls => return self.begin_wait_for_call(adapter, number, trigger),
             Entry::OnCall(_) if counts_calls => {}
             Entry::Now(_) | Entry::OnCall(_) => return self.inject_entry(adapter, number),
-            Entry::OnMoment(trigger, _) => {
-                let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
-                self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
-                self.ambushes.add(number, trigger);
-            }
+            Entry::OnMoment(trigger, _) => self.await_moment(number, trigger),
             // Clients read bursts from the schedule.
             Entry::Wait(..) | Entry::Burst(_) => {}
         }
@@ -34,7 +30,9 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         self.counts[FaultClass::Ambush] += 1;
-        self.inject_entry(adapter, number)
+        self.inject_entry(adapter, number)?;
+        self.pass_turn(number);
+        Ok(())
     }
 
     /// Injects a fault, and schedules its end.

@@ -37,6 +37,7 @@ impl ByPriority {
     fn add(&mut self, at_ns: u64, event: Event, now_ns: u64, duration_ns: u64) {
         match event {
             Event::FaultStarts { .. }
+            | Event::FaultStopsWaiting { .. }
             | Event::FaultStrikes { .. }
             | Event::FaultEnds { .. }
             | Event::NodeRestarts { .. }

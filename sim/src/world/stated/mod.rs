@@ -171,6 +171,7 @@ impl<O: Observer> Simulator<O> {
             self.growth.work.note_advance();
         }
         if leads.is_some() && (leads != led || commits) {
+            self.taped.iter_mut().for_each(|taped| taped.leads(self.cluster.now_ns, node, leads != led, commits));
             self.notice(if commits { Moment::LeaderCommits } else { Moment::LeaderElected }, node, node);
         }
     }

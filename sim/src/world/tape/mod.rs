@@ -226,6 +226,11 @@ impl TapedRun {
         self.recorder.fault(at_ns, number, fault);
     }
 
+    /// Called when a leader has stated its election or a commit.
+    pub(super) fn leads(&mut self, at_ns: u64, leader: NodeId, is_elected: bool, commits: bool) {
+        self.recorder.leads(at_ns, leader, is_elected, commits);
+    }
+
     pub(super) fn set_length(&mut self, number: usize, lasts_ns: u64) {
         self.recorder.set_length(number, lasts_ns);
     }

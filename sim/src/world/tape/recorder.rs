@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use litemap::LiteMap;
 
 use super::player::request;
-use super::recording::{Cause, Recording, Step};
+use super::recording::{Cause, Recording, Reign, Step};
 use crate::base::{HostSet, MAX_HOSTS, NodeId};
 use crate::schedule::decisions::Request;
 use crate::schedule::{Effect, Injection, Jitter};
@@ -189,6 +189,14 @@ impl Recorder {
     }
 
     // ---- Faults ----
+
+    pub(super) fn leads(&mut self, at_ns: u64, leader: NodeId, is_elected: bool, commits: bool) {
+        let reigns = &mut self.recording.reigns;
+        reigns.extend(is_elected.then_some(Reign { leader, elected_ns: at_ns, commits_ns: None }));
+        if let Some(reign) = reigns.last_mut().filter(|reign| commits && reign.leader == leader) {
+            reign.commits_ns.get_or_insert(at_ns);
+        }
+    }
 
     pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
         self.begin(at_ns, NodeId(0), Cause::Fault(Box::new(fault)));

@@ -22,8 +22,18 @@ pub(crate) struct Recording {
     pub(crate) struck: Vec<(usize, u64)>,
     /// Of the steps that wait for a call, the place of the last whose call has come. Also the kind of that call.
     pub(crate) last_call: Option<(usize, u32)>,
+    /// The leaders that the facts of Raft have named, in the order of their elections.
+    pub(crate) reigns: Vec<Reign>,
     /// True if a power failure of a machine has lost a write whose sync had failed.
     pub(crate) has_lost_failed_sync: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Reign {
+    pub(crate) leader: NodeId,
+    pub(crate) elected_ns: u64,
+    /// When it first committed an entry.
+    pub(crate) commits_ns: Option<u64>,
 }
 
 /// One thing that happened, in most cases to a node.
@@ -98,6 +108,13 @@ impl Step {
 }
 
 impl Recording {
+    /// Each fault that has struck, with its time.
+    pub(crate) fn faults(&self) -> impl Iterator<Item = (u64, &Injection)> {
+        self.steps
+            .iter()
+            .filter_map(|step| if let Cause::Fault(fault) = &step.cause { Some((step.at_ns, &**fault)) } else { None })
+    }
+
     /// The time of the plan at the end of this millisecond of the run.
     pub(crate) fn plan_ns_after(&self, virtual_ms: u64) -> u64 {
         let at_ns = (virtual_ms + 1) * 1_000_000;
