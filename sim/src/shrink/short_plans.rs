@@ -23,14 +23,14 @@ const MOST_CHANGES: u64 = 256;
 
 /// A short plan, and the rest of its schedule.
 #[derive(Clone, PartialEq)]
-struct Plan {
+struct ShortPlan {
     rest: AnySchedule,
     outages: Vec<Outage>,
 }
 
 pub(super) struct Found {
     source: Source,
-    plan: Plan,
+    plan: ShortPlan,
     pub(super) failing: FailingRun,
 }
 
@@ -52,7 +52,8 @@ fn as_outage(fault: &Injection) -> Option<Effect> {
         Effect::CrashTogether { .. } => Some(Effect::Crash),
         Effect::ReorderingPause { .. } => Some(Effect::Pause),
         effect @ (Effect::Crash | Effect::Kill | Effect::Pause) => Some(effect).filter(|_| fault.role.is_none()),
-        effect => effect.closes_links().then_some(ISOLATION),
+        Effect::Cut { .. } => Some(ISOLATION),
+        _ => None,
     }
 }
 
@@ -65,8 +66,12 @@ impl Source {
             timeout_ns,
         );
         let ends_ns = (failure.virtual_ms + 1) * 1_000_000;
+        // The next leader could be a host that the test spares, though not its links.
+        let mut roles = schedule.settings.layout().into_iter().flat_map(|layout| &layout.roles);
+        let spares = roles.any(|role| role.hosts.is_within(scale.servers) && role.most_struck < role.hosts.len());
+        let may_repeat = |fault: &Injection| as_outage(fault).is_some() && (!spares || fault.effect.closes_links());
         let faults: Vec<_> =
-            recording.faults().filter(|(at_ns, fault)| *at_ns < ends_ns && as_outage(fault).is_some()).collect();
+            recording.faults().filter(|(at_ns, fault)| *at_ns < ends_ns && may_repeat(fault)).collect();
         let mut effects = Vec::new();
         // Any partition may leave the clients on either side.
         for effect in faults
@@ -134,7 +139,7 @@ impl Source {
         }
     }
 
-    fn candidate(&self, Plan { rest, outages }: &Plan, failing: &FailingRun, seed: u64) -> Candidate {
+    fn candidate(&self, ShortPlan { rest, outages }: &ShortPlan, failing: &FailingRun, seed: u64) -> Candidate {
         let timeout_ns = self.scale.timeout_ns;
         // The first fault finds the leader that there is.
         let first = Outage {
@@ -166,7 +171,7 @@ pub(super) fn find(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<Found>
             break;
         }
         let choice = &mut Choices::new(failing.seed).rerolled(number).guidance();
-        let plan = Plan { rest: rest.clone(), outages: source.draw(number, choice) };
+        let plan = ShortPlan { rest: rest.clone(), outages: source.draw(number, choice) };
         if let Some(found) = tries.first(vec![source.candidate(&plan, failing, choice.below(u64::MAX))]) {
             return Some(Found { source, plan, failing: end_at_violation(tries, found) });
         }
@@ -176,7 +181,7 @@ pub(super) fn find(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<Found>
 
 /// A plan, and how its seeds have ended.
 struct Entrant {
-    plan: Plan,
+    plan: ShortPlan,
     runs: u64,
     failures: u64,
     failing: FailingRun,
@@ -200,7 +205,7 @@ impl Entrant {
     }
 }
 
-impl Plan {
+impl ShortPlan {
     /// The plan without each of its faults, and without those that last for the whole run. The best guess is the last.
     fn simpler(&self) -> Vec<Self> {
         let mut all = vec![self.clone(); self.outages.len() + 1];
@@ -217,7 +222,7 @@ impl Plan {
 
 impl Source {
     /// A plan that may fail more often than that of `best`.
-    fn rival_of(&self, best: &Entrant, choice: &mut Choice) -> Plan {
+    fn rival_of(&self, best: &Entrant, choice: &mut Choice) -> ShortPlan {
         let mut plan = best.plan.clone();
         match (choice.below(16), &mut plan.rest.clients) {
             (0, Clients::Closed { think_ns, .. }) => *think_ns = (think_ns.0 / 2, think_ns.1 / 2),
