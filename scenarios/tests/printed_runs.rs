@@ -103,7 +103,7 @@ impl<S: Subject> Subject for Printing<S> {
         let claim = S::claim(from, to, message)?;
         match claim {
             Claim::Promises(Promise::Vote { term, candidate }) => {
-                state(from, &format!("voted term={term} for={candidate}"))
+                state(from, &format!("voted term={term} for={candidate}"));
             }
             Claim::Promises(Promise::Log { term, .. }) => state(from, &format!("follower term={term} leader={to}")),
             _ => {}

@@ -37,13 +37,14 @@ fn machines_and_seeds_start_with_other_clocks_and_process_ids() {
 /// The timeline of a run in which threads are held, with this model of machines.
 fn with_holds(program: &CProgram, how: &str, model: u32) -> String {
     program.world(how, "", 0);
-    let mut plan = sim_exec::scenario(program.folder.join("cluster.toml")).unwrap().plan(0);
-    let mut settings = serde_json::to_value(&plan.settings).unwrap();
+    let mut plan = sim_exec::scenario(program.folder.join("cluster.toml")).expect("the file is valid").plan(0);
+    let mut settings = serde_json::to_value(&plan.settings).expect("plain data");
     settings["model"] = model.into();
     let holds = Fault::HoldThreads { nodes: NodeSet::all(1), one_in: 1, longest_ns: 40 * MS, for_ns: 900 * MS };
-    (plan.settings, plan.faults) = (serde_json::from_value(settings).unwrap(), vec![TimedFault::at(100 * MS, holds)]);
+    (plan.settings, plan.faults) =
+        (serde_json::from_value(settings).expect("settings"), vec![TimedFault::at(100 * MS, holds)]);
     (plan.duration_ns, plan.heal) = (1_000 * MS, None);
-    let mut world = World::<Server>::recording(plan, 0).unwrap();
+    let mut world = World::<Server>::recording(plan, 0).expect("the plan is valid");
     finish(&mut world);
     timeline(1, world.records(), &Slice::default(), Length::Full)
 }
