@@ -32,9 +32,11 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun, others: Option<
     let failing = match failing.failure.code.is_failure_to_recover() || failing.failure.code == Code::NoBackoff {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = coarse::end_at_violation(tries, failing);
-            if let Some(found) = short_plans::find(tries, &failing) {
-                return found.made_reliable(tries);
-            }
+            let failing = match short_plans::find(tries, &failing).map(|found| found.made_reliable(tries)) {
+                // The other passes would take away its triggers. But a last fault may be needless too.
+                Some(short) if short.schedule.fault_count() > 1 => return short,
+                short => short.unwrap_or(failing),
+            };
             let failing = first_faults::shrink(tries, failing);
             // A few rounds alone, or a failed sync with its power failure, cost less than the run without one class.
             let has_rounds = failing.schedule.has(Effect::is_fast_forward) || !failing.schedule.bursts.is_empty();

@@ -21,8 +21,10 @@ const HELD_PPM: u32 = 500_000;
 const HOLDS: u32 = 16;
 /// In a longer run, the usual faults go on after so many timeouts.
 const MOST_TIMEOUTS: u64 = 200;
-/// A run has one short plan for so many timeouts.
+/// A run has one short plan for so many timeouts: a usual run of real servers has one. The races of a service need many
+/// tries, and its steps can be shrunk one by one, so its plans follow each other without a pause.
 const PLAN_IN_TIMEOUTS: usize = 16;
+const PLAN_OF_SERVICE_IN_TIMEOUTS: usize = 4;
 
 const EFFECTS: [(FaultClass, Effect); 6] = [
     (FaultClass::Partition, Effect::Partition { peers: None }),
@@ -42,6 +44,7 @@ pub struct ShortPlans {
     /// The longest hold of a task, if this run holds any.
     hold_ns: Option<u64>,
     has_impatient_clients: bool,
+    every_timeouts: usize,
 }
 
 impl ShortPlans {
@@ -51,14 +54,20 @@ impl ShortPlans {
         let is_on = |class| classes.contains(&class) && fixed.as_ref().is_none_or(|fixed| fixed.contains(&class));
         let effects: Vec<Effect> = EFFECTS.iter().filter(|(class, _)| is_on(*class)).map(|(_, it)| *it).collect();
         let is_possible = servers >= 3 && is_on(FaultClass::Ambush) && !effects.is_empty();
-        let plans = Self { effects, servers, hold_ns: None, has_impatient_clients: false };
+        let plans =
+            Self { effects, servers, hold_ns: None, has_impatient_clients: false, every_timeouts: PLAN_IN_TIMEOUTS };
         (is_possible && choice.chance_ppm(RUN_PPM)).then_some(plans)
     }
 
     /// Varies the clients, and the tasks if it `may_hold` them. Real servers have dense runs for that.
     pub(crate) fn of_service(self, may_hold: bool, shortest_timeout_ns: u64, choice: &mut Choice) -> Self {
         let hold_ns = (choice.chance_ppm(HELD_PPM) && may_hold).then(|| longest_hold_ns(shortest_timeout_ns));
-        Self { hold_ns, has_impatient_clients: choice.chance_ppm(IMPATIENT_PPM), ..self }
+        Self {
+            hold_ns,
+            has_impatient_clients: choice.chance_ppm(IMPATIENT_PPM),
+            every_timeouts: PLAN_OF_SERVICE_IN_TIMEOUTS,
+            ..self
+        }
     }
 
     /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout.
@@ -77,7 +86,7 @@ impl ShortPlans {
         {
             *patience_ns = (timeout_ns / 8).max(2 * scale.commit_ns).min(*patience_ns);
         }
-        for at_ns in (0..timeouts.max(1)).step_by(PLAN_IN_TIMEOUTS).map(|timeout| timeout * timeout_ns) {
+        for at_ns in (0..timeouts.max(1)).step_by(self.every_timeouts).map(|timeout| timeout * timeout_ns) {
             for outage in scale.draw_plan(&self.effects, choice) {
                 let (trigger, fault) = scale.parts(&outage);
                 plan.faults.push(TimedFault::of(at_ns, Entry::OnMoment(trigger, fault)));
