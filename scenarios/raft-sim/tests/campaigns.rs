@@ -216,7 +216,7 @@ fn much_work_fails_a_run_early_only_if_a_fact_repeats() {
 fn a_loop_without_facts_fails_at_the_deadline_with_its_lines_and_matches_an_old_livelock() {
     let Some(project) = project() else { return };
     let faults = "faults = { runs = 'light', classes = [], duration = '100ms', recovery = '1s' }";
-    describe(&project, "toil-endless-repeat-refuse", faults);
+    describe(&project, "toil-late-endless-repeat-refuse", faults);
     let text = fuzz(&project, "--count 1 --out out", 3);
     assert_has(&text, "the service is stalled after the faults…times like n1: …sends snapshot 7");
     let old = "liveness: after the faults, servers repeat the same work without progress";

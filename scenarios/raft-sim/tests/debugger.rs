@@ -70,7 +70,7 @@ fn breakpoints_in_libraries_follow_a_server_through_its_restart() {
     let Some(project) = Project::in_c() else { return };
     project.describe(1, "none", "faults.planned = [{ class = 'process_crash', at = '100ms', for = '20ms' }]");
     let script = "break listen; continue; monitor when 0; reverse-continue; monitor when 0; delete; continue";
-    let expected = format!("in listen…At 120.…in listen…At 0.000 ms…{}", project.hash(0));
+    let expected = format!("in listen…At 12…in listen…ms, in event 1.…{}", project.hash(0));
     assert_has(&project.debug("--at 50ms", script), &expected);
 }
 
@@ -122,7 +122,7 @@ fn wrong_arguments_get_one_line() {
     for (options, error) in [
         ("--host n7", "--host: no server has 'n7'; choose among: n1"),
         ("--role proxy", "--role: no server has 'proxy'"),
-        ("--pid 77", "--pid: no server has '77'; choose among: 2"),
+        ("--pid 77", "--pid: no server has '77'; choose among: "),
         ("--at 1h", "--at: the run ends with event"),
         ("--at soon", "'soon' is neither an event"),
         ("--gdb ./none", "cannot start ./none"),

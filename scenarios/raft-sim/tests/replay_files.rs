@@ -13,7 +13,7 @@ fn gdb_opens_the_core_of_a_crash() {
     let Some(project) = Project::in_c() else { return };
     project.describe(3, "segfault", "");
     let text = project.replay("--cores cores", 4);
-    assert_has(&text, "of a crash…cores/n1-server-2-…cores/n2-server-2-…cores/n3-server-2-");
+    assert_has(&text, "of a crash…cores/n1-server-…cores/n2-server-…cores/n3-server-");
     let shown = project.run_gdb(gdb_command(&text), "print writes; print mistake; thread 3; backtrace", 0);
     let (crash, idle) = (project.line("segfault"), project.line("idle"));
     assert_has(&shown, &format!("signal SIGSEGV…{crash}…$1 = 3\n…\"segfault\"…usleep…{idle}"));
@@ -42,7 +42,8 @@ fn the_log_of_calls_has_times_arguments_and_results() {
     assert_has(&log, calls);
     let crash: Vec<_> =
         log.lines().find(|line| line.ends_with("--- SIGSEGV ---")).unwrap().split_whitespace().collect();
-    assert_eq!(crash[2..4], ["n1", "2"]);
+    assert_eq!(crash[2], "n1");
+    assert_has(&report, &format!("thread {} of server has got SIGSEGV", crash[3]));
     // Calls take time, so the next millisecond may have begun.
     let ms: u64 = crash[0].split_once('.').unwrap().0.parse().unwrap();
     assert!(

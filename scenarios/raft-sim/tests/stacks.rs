@@ -10,7 +10,7 @@ fn a_crash_a_deadlock_and_an_endless_loop_name_their_lines() {
     {
         project.describe(1, mistake, "");
         let (inner, outer) = (project.line(mistake), project.line("store"));
-        let stack = format!("thread 2 of server {activity}…compact ({inner})…store ({outer})…main (");
+        let stack = format!("thread … of server {activity}…compact ({inner})…store ({outer})…main (");
         assert_has(&project.replay("--json", code), &stack);
     }
 }
@@ -43,7 +43,7 @@ fn a_refusal_to_stop_shows_all_threads_and_groups_equal_ones() {
     let Some(project) = Project::in_c() else { return };
     project.describe(1, "deaf", "faults.planned = [{ class = 'rolling_upgrade', at = '50ms', for = '10ms' }]");
     let (accept, idle) = (project.line("accept"), project.line("idle"));
-    let idlers = format!("thread 3 (idler) of server sleeps in clock_nanosleep, like 1 more:…idle ({idle})");
+    let idlers = format!("thread … (idler) of server sleeps in clock_nanosleep, like 1 more:…idle ({idle})");
     assert_has(&project.replay("--json", 3), &format!("does not end after SIGTERM…waits in accept…{accept}…{idlers}"));
 }
 

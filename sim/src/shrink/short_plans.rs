@@ -5,7 +5,7 @@
 
 use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::{Choice, Choices, HostSet};
+use crate::base::{Choice, Choices, FailureKind, HostSet};
 use crate::schedule::short_plan::{FAULTS, ISOLATION, Outage, Scale};
 use crate::schedule::{Background, Clients, Effect, Injection, Moment, Schedule};
 use crate::subject::AnySchedule;
@@ -157,6 +157,10 @@ impl Source {
 pub(super) fn find(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<Found> {
     // A lost write needs its disk error, and decisions name the messages of one run.
     if failing.recording.has_lost_failed_sync || !failing.decisions.values.is_empty() {
+        return None;
+    }
+    // A script may rely on the length of its faults.
+    if !failing.schedule.subject().platform.has_kernel && failing.failure.kind != FailureKind::Safety {
         return None;
     }
     let source = Source::of(failing, tries.heal()?.election_timeout_ns.1)?;

@@ -53,7 +53,7 @@ static void work_between_polls(void) {
 static void *chat(void *is_first) {
     int peer = socket(AF_INET, SOCK_DGRAM, 0);
     if (is_first) {
-        usleep(20000);
+        usleep(has("late") ? 200000 : 20000);
         while (has("storm")) ask(peer, 6), usleep(20);
         for (int i = 0; has("transfer") && i < 1000; i++) ask(peer, 2000), usleep(20);
         for (int i = 0; has("heartbeat") && i < 1000; i++) ask(peer, 6), usleep(300);

@@ -6,6 +6,12 @@ use crate::base::{HostSet, NodeId};
 use crate::subject::{AnyAdapter, AnyNode};
 use crate::world::{NEVER, Observer, Simulator};
 
+/// The lines of `tasks`, without the ids of threads. Those differ between machines.
+fn without_ids(tasks: &[String]) -> impl Iterator<Item = &str> {
+    let lines = tasks.iter().flat_map(|task| task.lines());
+    lines.map(|line| line.strip_prefix("thread ").map_or(line, |rest| rest.trim_start_matches(char::is_numeric)))
+}
+
 impl<O: Observer> Simulator<O> {
     pub(super) fn bound_in_words(&self) -> String {
         format!("{} ms", self.bound_ns() / 1_000_000)
@@ -29,11 +35,11 @@ impl<O: Observer> Simulator<O> {
     /// Further lines with the tasks of `nodes`, the `silent` ones first.
     pub(crate) fn waiting_tasks(&self, adapter: &dyn AnyAdapter, nodes: HostSet, silent: HostSet) -> String {
         let mut detail = String::new();
-        // Nodes with the same tasks share a line.
+        // Nodes with the same tasks share a line, which has the ids of the first.
         let mut lines: Vec<(HostSet, Vec<String>)> = Vec::new();
         for node in self.cluster.members(silent).chain(self.cluster.members(nodes.difference(silent))) {
             let tasks = self.cluster.node(adapter, node).map(AnyNode::waiting_tasks).unwrap_or_default();
-            match lines.iter_mut().find(|(_, known)| *known == tasks) {
+            match lines.iter_mut().find(|(_, known)| without_ids(known).eq(without_ids(&tasks))) {
                 Some((nodes, _)) => *nodes = nodes.with(node),
                 None if tasks.is_empty() => {}
                 None => lines.push((HostSet::default().with(node), tasks)),
