@@ -175,7 +175,11 @@ pub(super) fn find(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<Found>
             break;
         }
         let choice = &mut Choices::new(failing.seed).rerolled(number).guidance();
-        let plan = ShortPlan { rest: rest.clone(), outages: source.draw(number, choice) };
+        let mut plan = ShortPlan { rest: rest.clone(), outages: source.draw(number, choice) };
+        // Lost messages mostly spoil the elections that a plan counts on.
+        if choice.below(4) > 0 {
+            Background::FAULTS.into_iter().for_each(|fault| plan.rest.remove(fault));
+        }
         if let Some(found) = tries.first(vec![source.candidate(&plan, failing, choice.below(u64::MAX))]) {
             return Some(Found { source, plan, failing: end_at_violation(tries, found) });
         }
@@ -227,10 +231,14 @@ impl ShortPlan {
 impl Source {
     /// A plan that may fail more often than that of `best`.
     fn rival_of(&self, best: &Entrant, choice: &mut Choice) -> ShortPlan {
-        let mut plan = best.plan.clone();
+        let (mut plan, latency_ns) = (best.plan.clone(), best.plan.rest.network.latency_ns);
         match (choice.below(16), &mut plan.rest.clients) {
             (0, Clients::Closed { think_ns, .. }) => *think_ns = (think_ns.0 / 2, think_ns.1 / 2),
-            (1..8, _) if !best.fails_in(ENOUGH_PER_MILLE / 2) => plan.outages = self.draw(0, choice),
+            (1, Clients::Closed { think_ns, .. }) => *think_ns = (2 * think_ns.0, 2 * think_ns.1),
+            // A client that waits for the old leader gives the next one no entry.
+            (2, Clients::Closed { timeout_ns, .. }) => *timeout_ns = (*timeout_ns / 2).max(self.scale.timeout_ns / 4),
+            (3, _) => plan.rest.network.latency_ns = (latency_ns.0.div_ceil(4), latency_ns.1.div_ceil(4)),
+            (4..10, _) if !best.fails_in(ENOUGH_PER_MILLE / 2) => plan.outages = self.draw(0, choice),
             _ => (0..=choice.below(2)).for_each(|_| self.change_outages(&mut plan.outages, choice)),
         }
         plan
