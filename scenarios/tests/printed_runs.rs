@@ -1,5 +1,5 @@
 //! Runs of state machines become log files, whose lines are lost, late, repeated, cut, joined and merged. `check` must
-//! pass those of `raft-core`, and find the bugs of the Go program. `RAFT_SIM_SEEDS` sets the number of runs of the first.
+//! pass those of `raft-core`, and find the bugs of the Go program. `RAFT_SIM_SEEDS` sets the number of correct runs.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! The parts of short plans, which depose one leader of a Raft after the other. Seeds and the shrinker both draw them.
 //!
 //! Each fault waits for the one before it, and then for an election or a commit. No fault has a time or names a host,
-//! so such a plan does the same under other timing.
+//! so such a plan depends little on timing.
 
 use super::{Action, Aim, CutLinks, DiskPlan, Effect, Injection, Moment, MomentTrigger, Network, Shape, Step};
 use crate::base::{Choice, HostSet};

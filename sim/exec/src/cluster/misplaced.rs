@@ -65,7 +65,7 @@ fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced
             });
         }
         // A choice may have any name. One that is misplaced is refused, since nothing uses it.
-        // So is a pattern of an unknown kind.
+        // A pattern of an unknown kind is refused too.
         if matches!((name, key), ("", "choices") | ("raft", "patterns")) {
             continue;
         }

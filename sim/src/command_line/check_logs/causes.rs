@@ -5,8 +5,8 @@ use crate::raft_facts::logs::{Cluster, Statement, first_fall};
 use crate::raft_facts::{Doubt, Place};
 
 /// No input can rule these out.
-pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft groups or servers, or of a cluster that was \
-    restored from a backup, tell them apart with the fields or patterns `cluster`, `group` and `server`.";
+pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft groups or servers, or of a cluster that \
+    was restored from a backup, tell them apart with the fields or patterns `cluster`, `group` and `server`.";
 
 /// Without final full stops.
 pub(super) fn of(doubt: Option<Doubt>, lines: [&Statement; 2], cluster: &Cluster) -> Vec<String> {
@@ -62,8 +62,8 @@ fn other_runs(lines: [&Statement; 2], cluster: &Cluster) -> Option<String> {
 fn falling_term(lines: [&Statement; 2], cluster: &Cluster) -> Option<String> {
     let (quote, before, after) = lines.into_iter().find_map(|line| first_fall(cluster, line))?;
     Some(format!(
-        "the term of {} falls from {before} to {after} at {}. If another test or a restored cluster begins there, print \
-         `raft-fact: new-cluster :end` before it, or find such a line with --pattern new-cluster=REGEX",
+        "the term of {} falls from {before} to {after} at {}. If another test or a restored cluster begins there, \
+         print `raft-fact: new-cluster :end` before it, or find such a line with --pattern new-cluster=REGEX",
         quote.speaker.shown(),
         quote.shown_place()
     ))

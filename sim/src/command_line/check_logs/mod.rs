@@ -27,8 +27,8 @@ use crate::report::conclusion::{Cause, Conclusion, Verdict};
 
 const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
     faults is checked only in the simulator.";
-const ONE_SERVER: &str = "all facts of each cluster are of one server. If a file has the lines of several, name the server in each \
-    fact with server=ID, or with a pattern of the kind `server`";
+const ONE_SERVER: &str = "all facts of each cluster are of one server. If a file has the lines of several, name the \
+    server in each fact with server=ID, or with a pattern of the kind `server`";
 
 /// The arguments of `check` that are about log files.
 pub(super) struct Request<'a> {

@@ -1,4 +1,4 @@
-//! Runs with [short plans](crate::schedule::short_plan), for a Raft that [states facts](crate::Options::with_raft_facts).
+//! Runs with [short plans](crate::schedule::short_plan), for a Raft with [facts](crate::Options::with_raft_facts).
 //!
 //! Most rules of Raft matter only when logs differ. For that, a leader must go before it has repaired the log of its
 //! predecessor, which then returns for the next election. Faults that are drawn one by one seldom fit together so, and

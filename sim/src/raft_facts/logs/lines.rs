@@ -116,7 +116,8 @@ impl Lines {
             match self.all.len() <= most {
                 true => Ok(()),
                 false => Err(io::Error::other(format!(
-                    "there are too many facts at line {}; the limit is {most} in all. Check fewer files or tests at once",
+                    "there are too many facts at line {}; the limit is {most} in all. \
+                     Check fewer files or tests at once",
                     record.number
                 ))),
             }
