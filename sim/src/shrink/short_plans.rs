@@ -213,22 +213,25 @@ impl Entrant {
     }
 }
 
-impl ShortPlan {
-    /// The plan without each of its faults, and without those that last for the whole run. The best guess is the last.
-    fn simpler(&self) -> Vec<Self> {
-        let mut all = vec![self.clone(); self.outages.len() + 1];
-        for (place, plan) in all.iter_mut().enumerate() {
-            match place < self.outages.len() {
-                true => _ = plan.outages.remove(place),
-                false => Background::FAULTS.into_iter().for_each(|fault| plan.rest.remove(fault)),
-            }
+impl Source {
+    /// `plan` without each of its faults, with fewer requests, and without the faults that last for the whole run. The
+    /// best guess is the last.
+    fn simpler(&self, plan: &ShortPlan) -> Vec<ShortPlan> {
+        let mut all = vec![plan.clone(); plan.outages.len()];
+        all.iter_mut().enumerate().for_each(|(place, fewer)| _ = fewer.outages.remove(place));
+        let (mut idler, mut calm) = (plan.clone(), plan.clone());
+        // Under load, a new leader soon has an entry of its own term, which repairs all logs.
+        if let Clients::Closed { think_ns, .. } = &mut idler.rest.clients
+            && think_ns.1 < self.scale.timeout_ns
+        {
+            *think_ns = (3 * think_ns.0, 3 * think_ns.1);
         }
-        all.retain(|plan| plan != self && !plan.outages.is_empty());
+        Background::FAULTS.into_iter().for_each(|fault| calm.rest.remove(fault));
+        all.extend([idler, calm]);
+        all.retain(|other| other != plan && !other.outages.is_empty());
         all
     }
-}
 
-impl Source {
     /// A plan that may fail more often than that of `best`.
     fn rival_of(&self, best: &Entrant, choice: &mut Choice) -> ShortPlan {
         let (mut plan, latency_ns) = (best.plan.clone(), best.plan.rest.network.latency_ns);
@@ -249,7 +252,7 @@ impl Found {
     /// Changes the plan so that it has fewer faults, and fails with more seeds, as a regression test needs.
     pub(super) fn made_reliable(self, tries: &mut Tries<'_>) -> FailingRun {
         let Self { source, plan, failing } = self;
-        let (choice, mut simpler) = (&mut Choices::new(failing.seed).guidance(), plan.simpler());
+        let (choice, mut simpler) = (&mut Choices::new(failing.seed).guidance(), source.simpler(&plan));
         let mut best = Entrant { plan, runs: 0, failures: 0, failing };
         for _ in 0..MOST_CHANGES {
             // The winner of each contest has had luck, which further seeds correct.
@@ -266,7 +269,7 @@ impl Found {
                 other.run(tries, &source, choice);
             }
             if other.runs == SEEDS && other.score(0) >= best.score(0) && !tries.are_over() {
-                (simpler, best) = (other.plan.simpler(), other);
+                (simpler, best) = (source.simpler(&other.plan), other);
             }
         }
         tries.go_on_with(&best.failing, None);

@@ -124,13 +124,16 @@ impl Search<'_> {
         let own = self.run(tape, None, Results { are_evidence: true, ..Results::default() }, &is_first);
         let is_cheap_test = |needed: u64| is_cheap(tape, needed - 1, own.events / own.runs * (needed - 1));
         let has_better = own.runs > 0 && !own.counts.needed().is_some_and(is_cheap_test) && (self.may_go_on)();
-        if let Some(test) = has_better.then(|| test_plan::choose(self, tape, offered, &own)).flatten() {
+        let counted = |test| {
             let counts = self.run(tape, Some(&test), Results::default(), &wants_more).counts;
-            if is_enough(counts) || counts.failed > own.counts.failed {
-                return Evidence { counts, test: Some(test) };
-            }
-        }
-        Evidence { counts: self.run(tape, None, own, &wants_more).counts, test: None }
+            Evidence { counts, test: Some(test) }
+        };
+        let best = (has_better.then(|| test_plan::choose(self, tape, offered, &own)).flatten().map(counted))
+            .filter(|chosen| is_enough(chosen.counts) || chosen.counts.failed > own.counts.failed)
+            .unwrap_or_else(|| Evidence { counts: self.run(tape, None, own, &wants_more).counts, test: None });
+        let is_measured = |it: &Evidence| it.counts.failed >= ENOUGH_FAILURES;
+        let longer = is_measured(&best).then(|| test_plan::repeated_more(tape, &best)).flatten().map(counted);
+        longer.filter(|longer| is_measured(longer) && longer.counts.tried < best.counts.tried).unwrap_or(best)
     }
 
     /// Looks for the failure that `tape` expects, in as many variations as the `recorded` counts call for. Cheap runs

@@ -9,7 +9,7 @@ use crate::compat::checker_in;
 use crate::findings::Code;
 use crate::plan::{Fault, Plan};
 use crate::schedule::{Calls, Effect};
-use crate::tape::{AnyTape, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
+use crate::tape::{AnyTape, Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan, Variations};
 
 /// The first plan with so many failures wins.
 const FAILURES: u64 = 4;
@@ -42,8 +42,7 @@ pub(super) fn choose(
     offered: Option<&Plan<()>>,
     own: &Results,
 ) -> Option<TestPlan> {
-    // Growth needs a run of its own length.
-    if checker_in(&tape.expects) == Code::Grows.checker() {
+    if needs_own_length(tape) {
         return None;
     }
     let offered = offered.filter(|plan| **plan != tape.plan.with_settings(()));
@@ -77,6 +76,29 @@ pub(super) fn choose(
     is_better.then(|| TestPlan { repeats: best.repeats(), ..best.test })
 }
 
+/// The test of `counted` with so many repeats that about three runs in four fail. The contest has had too few runs to
+/// know that number. `None` if two in three fail already, or if runs do not pay for the start of real servers.
+pub(super) fn repeated_more(tape: &AnyTape, counted: &Evidence) -> Option<TestPlan> {
+    let Variations { tried, failed } = counted.counts;
+    let test = counted.test.clone().unwrap_or(TestPlan { repeats: 1, plan: None });
+    let wanted = (3 * tried * u64::from(test.repeats)).div_ceil(2 * failed);
+    let repeats = wanted.min(most_repeats(tape, test.plan.as_ref().map(|plan| plan.with_settings(()))).into()) as u32;
+    let is_worth_it = tape.subject().platform.has_kernel && 3 * failed < 2 * tried && repeats > test.repeats;
+    (is_worth_it && !needs_own_length(tape)).then_some(TestPlan { repeats, ..test })
+}
+
+/// Growth shows only in a run of the length in which it was measured.
+fn needs_own_length(tape: &AnyTape) -> bool {
+    checker_in(&tape.expects) == Code::Grows.checker()
+}
+
+/// How often `plan`, or else that of `tape`, may be repeated.
+fn most_repeats(tape: &AnyTape, plan: Option<Plan<()>>) -> u32 {
+    // A cluster need not survive more of these than its scenario has drawn.
+    let lasts = |effect: &Effect| effect.loses_durable_data() || effect.breaks_clocks() || *effect == Effect::Upgrade;
+    if plan.unwrap_or_else(|| tape.plan.with_settings(())).lower(0).has(lasts) { 1 } else { MOST_REPEATS }
+}
+
 /// A rare call is rare only once, so the repeats of a fault that waits for one strike late and anywhere. In this plan,
 /// such faults hit the server that sends most. `None` if there are none.
 fn aimed_at_leader(mut plan: Plan<()>) -> Option<Plan<()>> {
@@ -91,14 +113,10 @@ fn aimed_at_leader(mut plan: Plan<()>) -> Option<Plan<()>> {
 
 impl Entrant {
     fn new(tape: &AnyTape, plan: Option<&Plan<()>>) -> Self {
-        // A cluster need not survive more of these than its scenario has drawn.
-        let lasts =
-            |effect: &Effect| effect.loses_durable_data() || effect.breaks_clocks() || *effect == Effect::Upgrade;
-        let may_repeat = !plan.map_or_else(|| tape.plan.with_settings(()), Plan::clone).lower(0).has(lasts);
         let test = TestPlan { repeats: 1, plan: plan.map(|plan| plan.with_settings(None)) };
         Self {
             test,
-            most_repeats: if may_repeat { MOST_REPEATS } else { 1 },
+            most_repeats: most_repeats(tape, plan.cloned()),
             work: 0,
             failures: 0,
             ended: 0,
