@@ -1,7 +1,7 @@
 //! Tests [openraft](https://docs.rs/openraft) applications in simulated clusters.
 //!
 //! The application keeps its types and its state machine. The simulator brings the network, the disks, the clocks and the
-//! faults, as for every protocol that the crate `sim` tests. One seed is one run, and the same on every machine.
+//! faults, as for every protocol that the crate `sim` tests. One seed is one run.
 //!
 //! This crate is for openraft 0.10.0-alpha.37. `sim-openraft-09` is the same for openraft 0.9.
 //!

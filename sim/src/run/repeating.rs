@@ -6,7 +6,7 @@ use crate::findings::{Class, Code, Failed, Finding};
 use crate::run::Judged;
 use crate::schedule::PlanError;
 use crate::trace::Divergence;
-use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, USUAL_CAUSES};
+use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, usual_causes};
 
 /// Returns the run before its first event.
 type NewWorld<'a> = &'a dyn Fn() -> Result<AnyWorld, PlanError>;
@@ -80,10 +80,10 @@ fn divergence(run: Again<'_>) -> Result<(Failed, Option<Divergence>), PlanError>
     let finding = if first.subject().platform.promises_determinism {
         Finding::Uncontrolled { report: report + "\na process has read something that the simulator does not control" }
     } else if first.schedule().settings.layout().is_some() {
-        let report = format!("{}\n{CAPTURED_STATE}\nother {USUAL_CAUSES}", report.trim_end_matches(HASH_ORDER));
+        let report = format!("{}\n{CAPTURED_STATE}\nother {}", report.trim_end_matches(HASH_ORDER), usual_causes());
         Finding::Diverges { difference, report }
     } else {
-        Finding::Diverges { difference, report: format!("{report}\n{USUAL_CAUSES}") }
+        Finding::Diverges { difference, report: format!("{report}\n{}", usual_causes()) }
     };
     Ok((Failed::of(&finding, "", event, at_ns), divergence))
 }

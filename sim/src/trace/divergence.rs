@@ -85,15 +85,30 @@ pub(crate) const CAPTURED_STATE: &str = "a closure of the test may have captured
 pub(crate) const HASH_ORDER: &str = " (perhaps the order of a HashMap)";
 
 /// What makes a protocol behave differently in two runs of one seed.
-pub(crate) const USUAL_CAUSES: &str = if IS_HERMETIC {
-    "usual causes: a static that keeps its value between runs, such as a counter or the handle of a tokio runtime, the \
-     order of a HashMap that was made outside the run or whose hasher uses addresses (ahash, foldhash, hashbrown), \
-     fastrand, select! without biased"
-} else {
-    "usual causes: the order of a HashMap or HashSet, Instant::now or SystemTime::now, random numbers other than \
-     Setup::jitter and Node::random, select! without biased, threads, a static that keeps its value between runs. The \
-     feature `hermetic` of sim controls the first three"
-};
+pub(crate) fn usual_causes() -> String {
+    if IS_HERMETIC {
+        return "usual causes: a static that keeps its value between runs, such as a counter or the handle of a tokio \
+                runtime, the order of a HashMap that was made outside the run or whose hasher uses addresses (ahash, \
+                foldhash, hashbrown), fastrand, select! without biased"
+            .to_owned();
+    }
+    format!(
+        "usual causes: the order of a HashMap or HashSet, Instant::now or SystemTime::now, random numbers other than \
+         Setup::jitter and Node::random, select! without biased, threads, a static that keeps its value between runs. \
+         {}",
+        remedy(sim_system::CAN_BE_HERMETIC)
+    )
+}
+
+/// What to do about hash order, clocks and entropy.
+fn remedy(can_be_hermetic: bool) -> &'static str {
+    if can_be_hermetic {
+        return "The feature `hermetic` of sim controls the first three";
+    }
+    "The feature `hermetic` of sim has no effect on this platform: it needs Linux with a dynamically linked glibc. So \
+     use BTreeMap, read the clock of the node or of tokio, and take random numbers from the seed. See \"Without the \
+     feature\" in docs/hermetic.md"
+}
 
 impl Divergence {
     /// The first difference between the records of two runs. `None` where there is none.
@@ -186,5 +201,11 @@ mod tests {
         other.sent.swap(0, 1);
         let words = Divergence::between(&[record(0)], &[other]).expect("a difference").to_string();
         assert!(words.contains("sends hello to n2, hi to n3\" against") && words.contains("HashMap"), "{words}");
+    }
+
+    #[test]
+    fn the_feature_is_recommended_only_where_it_has_an_effect() {
+        assert!(remedy(true).contains("controls the first three"));
+        assert!(remedy(false).contains("has no effect on this platform") && remedy(false).contains("from the seed"));
     }
 }

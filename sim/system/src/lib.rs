@@ -41,6 +41,16 @@ mod hermetic;
 /// True if a [`Machine`] has an effect: the feature `hermetic` is on, and the platform supports it.
 pub const IS_HERMETIC: bool = hermetic::IS_ON;
 
+/// True if the feature `hermetic` has an effect on this platform, whether it is on or not.
+pub const CAN_BE_HERMETIC: bool = cfg!(all(
+    target_os = "linux",
+    target_env = "gnu",
+    target_pointer_width = "64",
+    any(target_arch = "x86_64", target_arch = "aarch64"),
+    not(target_feature = "crt-static")
+));
+const _: () = assert!(IS_HERMETIC == (CAN_BE_HERMETIC && cfg!(feature = "hermetic")), "the two lists above differ");
+
 pub use allocator::{CountingAllocator, Freed, count_freed};
 pub use endings::{Ending, watch_endings};
 pub use helper::Helper;

@@ -1,7 +1,7 @@
 //! Tests applications on [openraft 0.9](https://docs.rs/openraft/0.9) in simulated clusters.
 //!
 //! The application keeps its types, its state machine, and its tasks, timers and channels of tokio. The simulator brings
-//! the network, the disks, the clocks and the faults. One seed is one run, and the same on every machine.
+//! the network, the disks, the clocks and the faults. One seed is one run.
 //!
 //! # What you change
 //!
