@@ -1,4 +1,4 @@
-//! Tests that need several packages, in one executable. `seeds/` is a second one, which `cargo mutants` runs alone.
+//! Tests that need several packages, in one executable. `seeds/` is a second one, so that `--test seeds` selects it.
 
 mod docs;
 mod elections;
