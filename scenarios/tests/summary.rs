@@ -165,3 +165,12 @@ fn a_campaign_without_a_leader_is_incomplete_even_if_a_limit_leaves_one_run() {
     let json: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert!(output.status.code() == Some(6) && json["gaps"][0]["cause"] == "nothing_tested", "{json}");
 }
+
+#[test]
+fn the_first_summary_recommends_a_plain_election_with_all_its_events() {
+    let summary = printed("summary-intro", "raft-sim fuzz --count 2");
+    let (_, arguments) = summary.trim_end().rsplit_once(" replay ").expect(&summary);
+    let run = printed("summary-intro", &format!("raft-sim replay {arguments}"));
+    assert!(run.lines().count() <= 50 && run.contains("1 election, 1 commit,"), "{run}");
+    assert!(!run.contains("FAULT") && !run.contains(" ... "), "{run}");
+}

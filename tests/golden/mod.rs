@@ -82,7 +82,7 @@ fn hashes_of<S: CatalogueSubject>(seeds: u64) -> String {
     let mut table = String::new();
     // This checker is younger than the hashes, and ends runs of the Go program sooner.
     for scenario in catalogue::all::<S>(None).into_iter().map(|scenario| scenario.without(&["leader_hints"])) {
-        let seeds = if scenario.name == "bench" { 1 } else { seeds };
+        let seeds = if ["bench", "intro"].contains(&scenario.name) { 1 } else { seeds };
         for seed in 0..seeds {
             let report = sim::run_seed(&scenario, seed).expect("the plan makes sense");
             let failed = report.failure.map_or(String::new(), |failure| format!("  {}", failure.checker));

@@ -20,7 +20,7 @@ use kvstore::server::LogOutput;
 
 /// A replicated key-value store.
 #[derive(Parser, Debug)]
-#[command(name = "kvstore", version)]
+#[command(name = "kvstore", version = env!("FULL_VERSION"))]
 struct Args {
     #[command(subcommand)]
     verb: Verb,

@@ -17,6 +17,7 @@ fn main() -> ExitCode {
     // Without `-p`, cargo would start the program of `scenarios`, which has the same name.
     let cargo_options = if cfg!(feature = "openraft") { "-p raft-sim --features openraft" } else { "-p raft-sim" };
     let program = scenarios::cli::program().started_by(cargo_options);
+    let program = sim::__private::with_full_version(program, env!("FULL_VERSION"));
     #[cfg(feature = "openraft")]
     let program = program.with(subjects::openraft_subject::protocol());
     #[cfg(all(feature = "cluster", target_os = "linux", target_arch = "x86_64"))]

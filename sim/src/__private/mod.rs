@@ -100,3 +100,14 @@ pub fn note_sync() {
 pub fn note_step_of_command() {
     RunContext::with(|context| context.steps_of_commands += 1);
 }
+
+/// `--version` then prints `text` after the name of the program. Reports keep the plain version.
+#[cfg(feature = "command-line")]
+#[must_use]
+pub fn with_full_version(
+    mut program: crate::command_line::Program,
+    text: &'static str,
+) -> crate::command_line::Program {
+    program.full_version = text;
+    program
+}

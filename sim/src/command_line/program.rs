@@ -12,7 +12,7 @@ use super::again::command_of_this_process;
 use super::args::{self, Args, Target, Verb};
 use super::fuzz::Shards;
 use super::protocol::{AnyProtocol, Files, Found, Outcome, Protocol};
-use super::session::Session;
+use super::session::{INTRO, Session};
 use super::tape_file::{SeedOrTape, TapeFile};
 use super::{explain, fuzz, interrupts, list, output, regress, replay, shrink};
 use crate::base::{Environment, quoted};
@@ -31,6 +31,8 @@ const LATER_OPTIONS: [(&str, &str); 3] =
 pub struct Program {
     name: &'static str,
     version: &'static str,
+    /// What `--version` prints after the name.
+    pub(crate) full_version: &'static str,
     about: String,
     /// What `cargo run` needs to start this program, instead of `--bin NAME`.
     cargo_options: Option<&'static str>,
@@ -97,6 +99,7 @@ impl Program {
         Self {
             name,
             version,
+            full_version: version,
             about: "Tests a protocol in simulated clusters.".to_owned(),
             cargo_options: None,
             alias: None,
@@ -370,6 +373,7 @@ impl Program {
             files,
             named_subject: (!is_first && !is_chosen_by_file).then(|| protocol.name()),
             default_scenario: protocol.scenarios().first().map_or(protocol.name(), |scenario| scenario.name),
+            has_intro: protocol.scenarios().iter().any(|scenario| scenario.name == INTRO),
             default_count: protocol.subject.platform.seeds.unwrap_or(self.default_count),
             scenarios: scenarios.map(|scenario| scenario.name).collect(),
         }
@@ -379,7 +383,7 @@ impl Program {
 
     /// The parser of the command line, with the options and commands that only this program has.
     fn parser(&self) -> Command {
-        let mut parser = Args::command().name(self.name).version(self.version);
+        let mut parser = Args::command().name(self.name).version(self.full_version);
         parser = parser.about(self.about.lines().next().unwrap_or_default().trim_end_matches('.').to_owned());
         parser = parser.long_about(args::long_about(&self.about));
         if let Some(alias) = self.alias {

@@ -7,6 +7,9 @@ use super::protocol::Files;
 use crate::base::Environment;
 use crate::subject::SubjectInfo;
 
+/// The name of a scenario whose runs a newcomer can follow.
+pub(super) const INTRO: &str = "intro";
+
 /// The program as the user has started it.
 #[derive(Debug)]
 pub(super) struct Session {
@@ -25,6 +28,8 @@ pub(super) struct Session {
     pub(super) selectors: Vec<String>,
     /// The scenario that is taken if the user names none.
     pub(super) default_scenario: &'static str,
+    /// Whether the protocol has the scenario [`INTRO`].
+    pub(super) has_intro: bool,
     /// The number of seeds that `fuzz` runs if the user names none.
     pub(super) default_count: u64,
     /// The names of all scenarios of all protocols.
@@ -63,6 +68,14 @@ impl Session {
     /// The command that replays a seed. `options` are those of [`options`](Self::options).
     pub(super) fn replay(&self, seed: u64, options: &str) -> String {
         format!("{} replay {seed:#x}{options}", self.command)
+    }
+
+    /// The command that shows one run of a campaign. The campaign without `options` is the first that users see.
+    pub(super) fn first_replay(&self, seed: u64, options: &str) -> String {
+        match self.has_intro && options.is_empty() {
+            true => self.replay(0, &option("scenario", INTRO)),
+            false => self.replay(seed, options),
+        }
     }
 
     /// The command that checks whether the bug of the tape in this file is gone.

@@ -7,7 +7,7 @@ use crate::cluster_files::Timeouts;
 use crate::subjects::CatalogueSubject;
 
 /// The name of the scenario that runs the workload.
-pub(super) const NAME: &str = "bench";
+const NAME: &str = "bench";
 
 /// The workload as a scenario that users can choose by name. Each run lasts one virtual minute. `raft-sim bench` does
 /// not use it, but calls [`bench_plan`].

@@ -3,6 +3,7 @@
 mod bench;
 mod families;
 mod family;
+mod intro;
 
 use sim::Scenario;
 
@@ -21,7 +22,12 @@ pub const DEFAULT: &str = "swarm";
 #[must_use]
 pub fn all<S: CatalogueSubject>(files: Option<&ClusterFiles>) -> Vec<Scenario<S>> {
     let families = families(S::PACED).into_iter().filter(Family::includes::<S>);
-    families.map(|family| family.scenario(files)).chain([bench::scenario()]).collect()
+    families.map(|family| family.scenario(files)).chain(fixed()).collect()
+}
+
+/// The scenarios with a fixed cluster, in which every subject takes part.
+fn fixed<S: CatalogueSubject>() -> [Scenario<S>; 2] {
+    [intro::scenario(), bench::scenario()]
 }
 
 /// The scenario with this name. `files` are as in [`all`].
@@ -30,8 +36,8 @@ pub fn all<S: CatalogueSubject>(files: Option<&ClusterFiles>) -> Vec<Scenario<S>
 /// If there is no such scenario, or the subject takes no part in it. The message is one line, and names the scenarios
 /// in which the subject does take part.
 pub fn find<S: CatalogueSubject>(name: &str, files: Option<&ClusterFiles>) -> Result<Scenario<S>, String> {
-    if name == bench::NAME {
-        return Ok(bench::scenario());
+    if let Some(scenario) = fixed().into_iter().find(|scenario| scenario.name == name) {
+        return Ok(scenario);
     }
     let mut families = families(S::PACED);
     let position = families.iter().position(|family| family.name == name);
@@ -39,7 +45,7 @@ pub fn find<S: CatalogueSubject>(name: &str, files: Option<&ClusterFiles>) -> Re
         return Ok(families.swap_remove(position).scenario(files));
     }
     let known = families.iter().filter(|family| family.includes::<S>()).map(|family| family.name);
-    let known = known.chain([bench::NAME]).collect::<Vec<_>>().join(", ");
+    let known = known.chain(fixed::<S>().map(|scenario| scenario.name)).collect::<Vec<_>>().join(", ");
     Err(match position {
         Some(_) => format!("{} takes no part in '{name}'; it takes part in {known}", S::NAME),
         None => format!("unknown scenario '{name}'; {} takes part in {known}", S::NAME),

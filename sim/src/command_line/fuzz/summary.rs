@@ -159,7 +159,7 @@ fn verdict(
         },
         session.command,
         next.saturating_add(tally.seed_count().max(1)),
-        session.replay(tally.first_seed(), options)
+        session.first_replay(tally.first_seed(), options)
     );
 }
 
