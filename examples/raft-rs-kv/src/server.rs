@@ -56,6 +56,15 @@ impl Server {
         &self.node.raft
     }
 
+    /// Replaces the election timeout that the crate has drawn, until it draws the next one. Tests call this so that
+    /// their runs can be repeated. Production does not need it.
+    ///
+    /// # Panics
+    /// If `ticks` is not in `ELECTION_TICKS..2 * ELECTION_TICKS`.
+    pub fn set_election_timeout(&mut self, ticks: usize) {
+        self.node.raft.set_randomized_election_timeout(ticks);
+    }
+
     /// The local value of `key`, which may be stale. Clients use [`Input::Get`].
     pub fn value(&self, key: u64) -> Option<u64> {
         self.values.get(&key).copied()

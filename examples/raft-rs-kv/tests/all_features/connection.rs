@@ -43,6 +43,7 @@ impl Raft for Server {
     }
 
     fn step(&mut self, now: Duration, input: Input<Message>, out: &mut Outputs<Self>) {
+        self.set_election_timeout();
         let is_tick = matches!(input, Input::Deadline);
         match input {
             Input::Deadline => self.tick(now, out),

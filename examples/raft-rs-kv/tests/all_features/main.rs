@@ -11,6 +11,8 @@ mod reads;
 mod ready;
 mod server;
 mod storage;
+#[path = "../connection/timeout.rs"]
+mod timeout;
 
 use sim::raft::Node;
 

@@ -15,6 +15,7 @@ use crate::members::membership;
 use crate::reads::Reads;
 use crate::ready::Writes;
 use crate::storage::Cache;
+use crate::timeout::ElectionTimeout;
 
 /// A snapshot counts as delivered so many ticks after it was sent.
 const SNAPSHOT_TICKS: u64 = 3;
@@ -22,6 +23,7 @@ const SNAPSHOT_TICKS: u64 = 3;
 pub struct Server {
     pub node: RawNode<Cache>,
     pub writes: Writes,
+    timeout: ElectionTimeout,
     random: Choice,
 
     // The state machine.
@@ -90,8 +92,15 @@ impl Server {
             ticks: 0,
             next_tick: start.now + TICK,
             sent_snapshots: Vec::new(),
+            timeout: ElectionTimeout::default(),
             random: start.random,
         }
+    }
+
+    /// Replaces the crate's election timeout by one from the seed.
+    pub fn set_election_timeout(&mut self) {
+        let ticks = self.timeout.ticks(&self.node.raft, &mut self.random);
+        self.node.raft.set_randomized_election_timeout(ticks);
     }
 
     pub fn tick(&mut self, now: Duration, out: &mut Outputs<Self>) {

@@ -2,15 +2,19 @@
 
 mod log;
 mod messages;
+mod timeout;
 
 use std::time::Duration;
 
 use raft::StateRole;
 use raft::eraftpb::Message;
 use raft_rs_kv::{self as kv, ELECTION_TICKS, Effect, Server, TICK};
+use sim::Choice;
 use sim::raft::{
     ChangeOutcome, Input, Log, Meaning, Membership, NodeId, Outputs, Raft, Reply, RequestId, Role, Rules, Start,
 };
+
+use self::timeout::ElectionTimeout;
 
 const TIMEOUT: Duration = TICK.saturating_mul(ELECTION_TICKS);
 /// The request id of each change of members. No request of a client has it.
@@ -19,6 +23,8 @@ const CHANGE: u64 = u64::MAX;
 pub struct Kv {
     server: Server,
     next_tick: Duration,
+    timeout: ElectionTimeout,
+    random: Choice,
 }
 
 impl Raft for Kv {
@@ -46,10 +52,17 @@ impl Raft for Kv {
         let voters = start.voters.iter().map(server_id).collect();
         let snapshot_interval = sim::knob("snapshot interval", 10_000, 10);
         let server = Server::new(server_id(start.id), voters, snapshot_interval, disk.0.clone());
-        Self { server: server.expect("a valid configuration"), next_tick: start.now + TICK }
+        Self {
+            server: server.expect("a valid configuration"),
+            next_tick: start.now + TICK,
+            timeout: ElectionTimeout::default(),
+            random: start.random,
+        }
     }
 
     fn step(&mut self, now: Duration, input: Input<Message>, out: &mut Outputs<Self>) {
+        let ticks = self.timeout.ticks(self.server.raft(), &mut self.random);
+        self.server.set_election_timeout(ticks);
         let input = match input {
             Input::Deadline => {
                 self.next_tick = now + TICK;

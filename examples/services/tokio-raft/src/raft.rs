@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
 
+use crate::machine::random_range;
 use crate::messages::{AppendEntries, Command, Entry, Outcome, Reply, Request, RequestVote};
 use crate::network::{Event, Outbox};
 use crate::storage::{Record, Storage};
@@ -49,7 +50,7 @@ pub struct Raft {
 }
 
 fn election_deadline() -> Instant {
-    Instant::now() + Duration::from_millis(rand::random_range(ELECTION_TIMEOUT_MS))
+    Instant::now() + Duration::from_millis(random_range(ELECTION_TIMEOUT_MS))
 }
 
 impl Raft {
