@@ -76,15 +76,21 @@ pub(super) fn choose(
     is_better.then(|| TestPlan { repeats: best.repeats(), ..best.test })
 }
 
-/// The test of `counted` with so many repeats that about three runs in four fail. The contest has had too few runs to
-/// know that number. `None` if two in three fail already, or if runs do not pay for the start of real servers.
+/// The test of `counted` with more repeats, since the contest has had too few runs to find their number. `None` if it
+/// has enough, or if runs do not pay for the start of real servers.
 pub(super) fn repeated_more(tape: &AnyTape, counted: &Evidence) -> Option<TestPlan> {
-    let Variations { tried, failed } = counted.counts;
     let test = counted.test.clone().unwrap_or(TestPlan { repeats: 1, plan: None });
-    let wanted = (3 * tried * u64::from(test.repeats)).div_ceil(2 * failed);
-    let repeats = wanted.min(most_repeats(tape, test.plan.as_ref().map(|plan| plan.with_settings(()))).into()) as u32;
-    let is_worth_it = tape.subject().platform.has_kernel && 3 * failed < 2 * tried && repeats > test.repeats;
-    (is_worth_it && !needs_own_length(tape)).then_some(TestPlan { repeats, ..test })
+    let most = most_repeats(tape, test.plan.as_ref().map(|plan| plan.with_settings(())));
+    let repeats = wanted_repeats(test.repeats, counted.counts).min(most.into()) as u32;
+    let is_worth_it = repeats > test.repeats && tape.subject().platform.has_kernel && !needs_own_length(tape);
+    is_worth_it.then_some(TestPlan { repeats, ..test })
+}
+
+/// The repeats with which at least two runs in three fail, if `repeats` have given these counts.
+fn wanted_repeats(repeats: u32, Variations { tried, failed }: Variations) -> u64 {
+    let repeats = u64::from(repeats);
+    // A run that expects one and a half failures has at least one in about three cases of four.
+    if 3 * failed < 2 * tried { (3 * tried * repeats).div_ceil(2 * failed.max(1)) } else { repeats }
 }
 
 /// Growth shows only in a run of the length in which it was measured.
@@ -157,5 +163,17 @@ impl Entrant {
             RUNS => (2 * repeats).min(self.most_repeats).min(self.latest.map_or(u32::MAX, |latest| 4 * latest)),
             _ => repeats,
         };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_that_seldom_fails_gets_more_repeats() {
+        let wanted = |repeats, tried| wanted_repeats(repeats, Variations { tried, failed: 10 });
+        assert_eq!([wanted(1, 10), wanted(1, 15), wanted(4, 15)], [1, 1, 4]);
+        assert_eq!([wanted(1, 20), wanted(1, 37), wanted(4, 22)], [3, 6, 14]);
     }
 }
