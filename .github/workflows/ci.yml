@@ -1,9 +1,11 @@
-# Runs .ci/run for every change, .ci/soak each night, and .ci/semver and .ci/newest once a week.
+# Runs .ci/run and README's commands on macOS for every change, .ci/soak each night, .ci/semver and .ci/newest once a
+# week, and .ci/release once a week and for each tag. It publishes nothing.
 name: CI
 
 on:
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
   schedule:
     # The conditions of the jobs repeat these texts.
@@ -46,7 +48,46 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends python3-pip python3-venv
           rustup component add clippy rustfmt
+      # Cargo reuses the builds of dependencies. It builds our crates again, since the checkout has new times.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /usr/local/cargo/registry
+            target/debug/.fingerprint
+            target/debug/build
+            target/debug/deps/lib*
+          key: checks-1.95-${{ hashFiles('**/Cargo.lock', '**/Cargo.toml', '.ci/check', '.ci/rustc', '.ci/*.toml') }}
       - run: .ci/run
+
+  macos:
+    if: github.event.schedule != '43 1 * * *'
+    # Without a cache, as a new user has it.
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: cargo sim
+      - run: cargo test
+
+  release:
+    if: github.ref_type == 'tag' || github.event.schedule == '17 3 * * 1' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    # The programs need the glibc of this image, or a later one.
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update -q && apt-get install -y -q --no-install-recommends python3
+      - run: .ci/release release
+      - name: The tag names the version of the crates
+        if: github.ref_type == 'tag'
+        run: ls "release/raft-sim-${GITHUB_REF_NAME#v}.crate"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: release
 
   semver:
     if: github.event.schedule == '17 3 * * 1' || github.event_name == 'workflow_dispatch'
