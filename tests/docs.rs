@@ -131,11 +131,15 @@ fn the_page_of_features_has_every_feature_of_sim() {
     assert_has_rows("docs/features.md", &names);
 }
 
+/// CI runs the tutorial, and compares its output with that page.
 #[test]
-fn the_readme_counts_the_fault_classes_of_the_code() {
-    let readme = read(&root().join("README.md")).split_whitespace().collect::<Vec<_>>().join(" ");
-    let count = FaultClass::ALL.len();
-    assert!(readme.contains(&format!(" {count} [fault classes]")), "README.md must say: {count} [fault classes]");
+fn the_failure_in_the_readme_is_that_of_the_tutorial() {
+    let (readme, tutorial) = (read(&root().join("README.md")), read(&root().join("docs/tutorial.md")));
+    let failure = readme.split("```").find(|block| block.contains(" fails with seed ")).expect("a failure");
+    let mut printed = tutorial.lines();
+    for line in failure.lines().skip(1).filter(|line| *line != "...") {
+        assert!(printed.any(|printed| printed == line), "the tutorial lacks this line, or has it earlier: {line}");
+    }
 }
 
 #[test]

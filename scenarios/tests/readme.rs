@@ -1,16 +1,12 @@
-//! The failure on the first screen of the README.
+//! The bug that the README shows with a command.
 
-use std::process::Command;
+use crate::shell::{folder, shell, words};
 
 #[test]
-fn the_command_in_the_readme_prints_what_the_readme_shows() {
-    let readme = include_str!("../../README.md");
-    let (_, example) = readme.split_once("\n$ cargo sim ").expect("an example");
-    let mut lines = example.lines().take_while(|line| *line != "```");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
-    command.args(lines.next().expect("a command").split(' ')).env("RAFT_SIM_ARTIFACTS", env!("CARGO_TARGET_TMPDIR"));
-    let text = String::from_utf8(command.output().expect("it starts").stdout).expect("text");
-    for line in lines.filter(|line| line.trim() != "...") {
-        assert!(text.contains(line), "{line}\nis not in\n{text}");
-    }
+fn the_command_in_the_readme_shrinks_two_leaders_to_a_few_steps() {
+    let (_, rest) = include_str!("../../README.md").split_once("`cargo sim shrink ").expect("a command");
+    let (arguments, _) = rest.split_once('`').expect("its end");
+    let text = words(&shell(&folder("readme"), &format!("raft-sim shrink {arguments}")).stdout);
+    assert!(text.contains("two leaders in term 1") && text.contains("FAULT crash"), "{text}");
+    assert!(text.contains(" steps to 7 in "), "{text}");
 }
