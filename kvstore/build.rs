@@ -9,7 +9,7 @@ const LEAST_THREADS: usize = 6;
 
 fn main() {
     // Each commit rebuilds the library then. So tests and the simulator go without.
-    let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
+    let is_release = std::env::var_os("PROFILE").is_some_and(|profile| profile == "release");
     full_version::set(is_release && std::env::var_os("CARGO_FEATURE_SERVER").is_some());
     println!("cargo::rerun-if-env-changed=RUST_TEST_THREADS");
     let has_few_processors = std::thread::available_parallelism().is_ok_and(|count| count.get() < LEAST_THREADS);
