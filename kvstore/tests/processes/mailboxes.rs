@@ -2,10 +2,11 @@
 
 use std::fs;
 use std::sync::mpsc::Receiver;
+use std::time::Duration;
 
 use kvstore::go_api::{Committed, Delivered, LogEntry, Raft};
 
-use super::cluster::{Cluster, SOON, Timing, until};
+use super::cluster::{Cluster, SOON, Timing, is_within, until};
 
 /// The servers, and the place of their leader. The cluster only has their folder and their ports.
 fn start(cluster: &Cluster) -> (Vec<Raft>, usize) {
@@ -61,14 +62,23 @@ fn commands_take_effect_in_the_order_of_the_outbox_and_a_follower_receives_them_
 fn a_receiver_that_a_snapshot_overtakes_gets_the_map_and_then_the_later_commands() {
     let cluster = Cluster::without_proxies(&[1, 2, 3], Timing::STEADY, &[]);
     let (servers, leader) = start(&cluster);
-    let (leader, count) = (&servers[leader], 6_000);
+    let (leader, mut count) = (&servers[leader], 6_000);
     let committed = leader.committed().expect("it runs");
     // The queue holds the small commands. The large ones then push the rest out of the log.
-    let value = |key| format!("insert|{}", "v".repeat(if key < count - 40 { 1 } else { 100_000 }));
+    let first_large = count - 40;
+    let value = |key| format!("insert|{}", "v".repeat(if key < first_large { 1 } else { 100_000 }));
     replicate(leader, &(0..count).map(|key| entry(key, &value(key))).collect::<Vec<_>>());
-    until("the log is compacted", || {
+    let is_compacted = || {
         leader.discard_up_to(u64::MAX);
         leader.log().len() < 40
+    };
+    // A snapshot leaves the entries that a slow follower still needs, and the next snapshot needs a new entry.
+    until("the log is compacted", || {
+        is_within(Duration::from_secs(5), is_compacted) || {
+            replicate(leader, &[entry(count, &value(count))]);
+            count += 1;
+            false
+        }
     });
     let (mut keys, mut maps) = (0, 0);
     while keys < count {
