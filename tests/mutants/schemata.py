@@ -111,7 +111,11 @@ class Rewriter:
         if not (parent(node).type == "expression_statement" or is_arm) or "check_invariants" in text(node):
             return None
         number = self.add(node, f"delete `{short(node)}`")
-        if node.type == "assignment_expression" and field(node, "left").type != "tuple_expression":
+        if (
+            node.type == "assignment_expression"
+            and field(node, "left").type != "tuple_expression"
+            and text(field(node, "left")) != "_"
+        ):
             left, right = text(field(node, "left")), self.visit(field(node, "right"))
             is_hit = f"{M}armed({number}) && {M}hit({number}, (&{M}Pair(&{left}, &new_)).differs())"
             return f"{{ use {M}{{Assumed, Compared}}; let new_ = {right}; if !({is_hit}) {{ {left} = new_; }} }}"
