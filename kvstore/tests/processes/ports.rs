@@ -1,6 +1,5 @@
 //! Ports for servers.
 
-use std::net::TcpListener;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Where a server listens on 127.0.0.1: for clients 1000 ports above the one for peers, for operators 2000, as is the default.
@@ -25,9 +24,14 @@ impl Ports {
             let peers = u16::try_from(LOWEST + number / 1_000 * 3_000 + number % 1_000).expect("below 30,000");
             Self { peers, clients: peers + 1_000, admin: peers + 2_000 }
         };
-        let is_free = |ports: &Self| {
-            [ports.peers, ports.clients, ports.admin].iter().all(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
-        };
+        let is_free = |ports: &Self| [ports.peers, ports.clients, ports.admin].into_iter().all(can_bind);
         (0..COUNT).map(|_| candidate()).find(is_free).expect("free ports")
     }
+}
+
+/// It does not listen. A process that another test is starting holds a copy of the socket for a moment, and a listening
+/// one would then block the port.
+fn can_bind(port: u16) -> bool {
+    let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).is_ok()
 }
