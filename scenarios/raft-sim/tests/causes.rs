@@ -47,6 +47,7 @@ fn crashes_in_a_stripped_library_or_an_extension_have_different_signatures() {
     for (options, function, old) in [
         ("", "run", "SIGSEGV, in run"),
         ("", "check", "SIGABRT, after loads entry #, in check"),
+        ("", "verify", "SIGABRT, after loads entry #, in verify"),
         ("-X faulthandler", "method", "SIGSEGV, in load (loader.py)"),
         ("", "__pyx_pw_6engine_run", "SIGSEGV, after loads entry #"),
     ] {
@@ -92,7 +93,10 @@ fn a_summary_quotes_the_assertion_or_panic_that_a_disk_error_has_excused() {
     for (ailment, cause, warns) in [
         ("assert", "by SIGABRT on a disk error: server: …Assertion `next_index <= last_index' failed.", true),
         ("panic", "on a disk error, after panic: no log", true),
+        ("silent", "by SIGABRT on a disk error, in meet_disk_error", true),
+        ("python", "on a disk error, after AssertionError: no log", true),
         ("exit", "with exit code 1 on a disk error: the disk has failed", false),
+        ("long", "with exit code 1 on a disk error: the disk has failed for good", false),
     ] {
         project.describe(1, ailment, DISK_ERROR);
         let text = fuzz(&project, "", 0);
@@ -105,9 +109,22 @@ fn a_summary_quotes_the_assertion_or_panic_that_a_disk_error_has_excused() {
 fn one_key_fails_an_abort_after_a_disk_error_but_no_exit() {
     let Some(project) = project() else { return };
     for (ailment, more, code) in
-        [("assert", "", 4), ("panic", "", 4), ("assert", "may_exit = true", 4), ("exit", "", 0)]
+        [("assert", "", 4), ("panic", "", 4), ("python", "", 4), ("assert", "may_exit = true", 4), ("exit", "", 0)]
     {
         project.describe(1, ailment, &format!("excuse_aborts = false\n{more}\n{DISK_ERROR}"));
         assert_eq!(fuzz(&project, "", code).contains("This end is not excused"), code == 4);
+    }
+}
+
+#[test]
+fn a_script_that_starts_the_server_does_not_change_what_a_disk_error_excuses() {
+    let Some(project) = project() else { return };
+    fs::write(project.folder.join("start.sh"), "\"$@\"\nexit $?").expect("the folder is writable");
+    for (ailment, code) in [("segv", 4), ("assert", 0)] {
+        project.describe(1, ailment, DISK_ERROR);
+        let file = project.folder.join("cluster.toml");
+        let text = fs::read_to_string(&file).expect("it was just written");
+        fs::write(file, text.replace("./server", "sh {dir}/start.sh {dir}/server")).expect("the folder is writable");
+        assert_has(&fuzz(&project, "", code), "has ended with exit code 13");
     }
 }

@@ -21,6 +21,7 @@ impl Failure {
             || self.had_first_frame(signature).unwrap_or(false)
             || self.had_last_line(signature).unwrap_or(false)
             || self.had_cut_message(signature).unwrap_or(false)
+            || self.had_cut_assertion(signature).unwrap_or(false)
     }
 
     /// True if `old` is the signature of a livelock, and this is a stall. Earlier versions ended such runs before their
@@ -33,24 +34,36 @@ impl Failure {
             && STALLS.iter().any(|stall| text.starts_with(stall))
     }
 
-    /// For a crash in a stripped library or in an interpreter's extension: true if `old` lacks the place in there. It
-    /// had only the function that has called this place, or else the last message.
+    /// For a crash in a stripped library or in an interpreter's extension: true if `old` lacks the places in there. It
+    /// had only the function that has called them, or else the last message. A stripped program had the first address.
     fn had_no_inner_place(&self, old: &str) -> Option<bool> {
         const OF_CYTHON: &str = "__pyx_";
         let (head, site) = self.signature.strip_suffix(self.remark())?.rsplit_once(", in ")?;
         match site.split_once(" from ") {
             Some((inner, outer)) if inner.contains("+0x") || inner.starts_with(OF_CYTHON) => {
-                let signature = format!("{head}, in {outer}{}", self.remark());
-                Some(Self { signature, ..self.clone() }.has_signature(old))
+                let with = |site| Self { signature: format!("{head}, in {site}{}", self.remark()), ..self.clone() };
+                Some(with(outer).has_signature(old) || with(inner).has_signature(old))
             }
             None if site.starts_with(OF_CYTHON) => {
                 let rest = old.strip_suffix(self.remark())?.strip_prefix(head)?;
-                let mut quoted = self.detail.lines().filter_map(|line| line.strip_prefix("| "));
-                let is_quoted = |message: &str| quoted.any(|line| message.split('#').all(|words| line.contains(words)));
-                Some(rest.is_empty() || rest.strip_prefix(", after ").is_some_and(is_quoted))
+                Some(rest.is_empty() || rest.strip_prefix(", after ").is_some_and(|message| self.quotes(message)))
             }
             _ => None,
         }
+    }
+
+    /// For a failed `assert` of C or C++: true if `old` has only the beginning of its line.
+    fn had_cut_assertion(&self, old: &str) -> Option<bool> {
+        let (head, _) = self.signature.split_once(": Assertion `")?;
+        let (_, site) = self.signature.rsplit_once("' failed.")?;
+        let message = old.strip_prefix(head)?.strip_suffix(site)?;
+        Some(!message.ends_with("' failed.") && self.quotes(message))
+    }
+
+    /// True if a quoted line of the process has the words of `message`, which is a part of a signature.
+    fn quotes(&self, message: &str) -> bool {
+        let mut quoted = self.detail.lines().filter_map(|line| line.strip_prefix("| "));
+        quoted.any(|line| message.split('#').all(|words| line.contains(words)))
     }
 
     /// For a real process: true if `old` has its last line in the place of the cause and the function.
@@ -140,6 +153,8 @@ mod tests {
     fn a_crash_in_a_library_keeps_the_signature_without_the_place_in_there() {
         for (site, old) in [
             ("libraft.so+0x1f from raft_step", ", in raft_step"),
+            ("libraft.so+0x1f from libraft.so+0x3f from raft_step", ", in raft_step"),
+            ("server+0x1f from server+0x3f", ", in server+0x1f"),
             ("log.so+0x1f from load_v2 (a.py)", ", in load_v# (a.py)"),
             ("__pyx_f_3log_cut from main", ", in main"),
             ("__pyx_f_3log_cut", ", after entry # is cut"),
@@ -152,6 +167,17 @@ mod tests {
             assert!(matches(old), "{site}");
             assert_eq!([", in libraft.so+0x2f from raft_step", ", in vote", ", after up"].map(matches), [false; 3]);
         }
+    }
+
+    #[test]
+    fn a_long_assertion_keeps_the_signature_without_its_condition() {
+        let detail = "it ends, after s: a.cc:#: Assertion `a < b' failed., in cut\n\
+            | s: a.cc:7: void cut(u64 index): Assertion `a < b' failed.";
+        let failure = Failure::new(FailureKind::Crash, "crash", detail.to_owned(), 1, 0);
+        let matches = |end: &str| failure.has_signature(&format!("crash: it ends, after s: a.cc:#: {end}"));
+        assert!(matches("void cut(u# ind, in cut"));
+        let others = ["void add(u# ind, in cut", "void cut(u# ind, in add", "Assertion `b < a' failed., in cut"];
+        assert_eq!(others.map(matches), [false; 3]);
     }
 
     #[test]

@@ -13,6 +13,10 @@ static int is(const char *name) { return !strcmp(ailment, name); }
 static void meet_disk_error(void) {
     int next_index = 9, last_index = 7;
     if (is("assert")) assert(next_index <= last_index);
+    if (is("silent")) close(2), assert(next_index <= last_index);
+    if (is("segv")) *(volatile int *)0 = 1;
+    if (is("python")) puts("Traceback (most recent call last):\nAssertionError: no log\nin term 7"), exit(1);
+    if (is("long")) printf("the disk has failed%300s\n", "for good"), exit(1);
     if (is("panic")) puts("panic: no log\n\ngoroutine 1 [running]:\nmain.f()\n\t/f.go:1 +0x1"), exit(2);
     if (!is("stall")) puts("the disk has failed"), exit(1);
     printf("2027-01-15T08:00:01Z|7|ERROR|not accepting writes %0200d until %0200d a restart\n", 0, 0);

@@ -11,6 +11,11 @@ static void check_log(void) { log_fatal(); }
 static void check_votes(void) { log_fatal(); }
 void check(int which) { which ? check_votes() : check_log(); }
 
+static void die(void) { abort(); }
+static void verify_log(void) { die(); }
+static void verify_votes(void) { die(); }
+void verify(int which) { which ? verify_votes() : verify_log(); }
+
 /* The interpreter calls the functions of an extension through pointers, so no frame of it has a name. */
 static void method(int which) { which ? count_votes() : truncate_log(); }
 void (*table)(int) = method;

@@ -29,18 +29,21 @@ impl Crash {
         matches!(self.ending, Ending::Signal(_)).then_some(&self.thread)
     }
 
-    /// Where it has happened, if it explains this `ending` of its job. Only a failing run calls it.
+    /// The signal of this crash if the `ending` of its job reports it, as a shell does for its child. Or else `ending`.
+    pub(crate) fn behind(&self, ending: Ending) -> Ending {
+        match (self.ending, ending) {
+            (Ending::Signal(signal), Ending::Code(code)) if i32::from(code) == 128 + signal => self.ending,
+            _ => ending,
+        }
+    }
+
+    /// Where it has happened, if it explains this `ending` of its job. It is slow, since it reads symbols.
     pub(crate) fn origin(&self, ending: Ending) -> Option<Origin> {
         let mut origin = stacks::origin(&self.thread);
         // Some assertions end with a trap instruction.
         origin.is_deliberate |= matches!(self.ending, Ending::Signal(libc::SIGILL | libc::SIGTRAP));
-        let explains = match (self.ending, ending) {
-            // A shell reports the signal of its child in this way.
-            (Ending::Signal(signal), Ending::Code(code)) => i32::from(code) == 128 + signal,
-            (Ending::Signal(_), _) => self.ending == ending,
-            (Ending::Code(_), _) => self.ending == ending && origin.handled_at.is_some(),
-        };
-        explains.then_some(origin)
+        let has_crashed = matches!(self.ending, Ending::Signal(_)) || origin.handled_at.is_some();
+        (has_crashed && self.behind(ending) == self.ending).then_some(origin)
     }
 }
 

@@ -13,6 +13,17 @@ const WARNINGS: [&str; 3] = ["warn", "warning", "wrn"];
 const ROUTINE: [&str; 8] = ["info", "inf", "notice", "note", "debug", "dbg", "debg", "trace"];
 /// A line without a level counts as a warning if it has one of these.
 const TROUBLE: [&str; 6] = ["failed", "failure", "cannot", "unable", "exception", "corrupt"];
+/// What counts in a line in which no word names a level: the levels of Tarantool and of pino, and two common phrases.
+const MARKS: [(&str, Level); 8] = [
+    (" F> ", Level::Error),
+    (" E> ", Level::Error),
+    (" W> ", Level::Warning),
+    (r#""level":60"#, Level::Error),
+    (r#""level":50"#, Level::Error),
+    (r#""level":40"#, Level::Warning),
+    ("o space left", Level::Warning),
+    ("an't ", Level::Warning),
+];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Level {
@@ -80,7 +91,7 @@ fn level_of(line: &str) -> Option<Level> {
             _ => {}
         }
     }
-    level
+    MARKS.iter().find(|(mark, _)| line.contains(mark)).map(|(_, level)| *level).or(level)
 }
 
 #[cfg(test)]
@@ -96,6 +107,10 @@ mod tests {
             ("the write failed", Some(Level::Warning)),
             ("[INFO] a probe has failed with an error", None),
             ("error_count=0", None),
+            ("08:00:01.123 [12] main/103/x F> the write failed", Some(Level::Error)),
+            (r#"{"level":50,"msg":"not accepting writes"}"#, Some(Level::Error)),
+            ("write wal: no space left on device", Some(Level::Warning)),
+            ("INFO it can't be later", None),
         ] {
             assert_eq!(level_of(line), level, "{line}");
         }

@@ -8,6 +8,7 @@ use super::causes::{self, Trace};
 use super::last_errors::LastErrors;
 use super::reports::{Reports, without_colours};
 use crate::kernel::{Crash, Ending};
+use crate::stacks::Origin;
 
 /// So many of the last lines are shown, and so many refusals.
 const SHOWN: usize = 8;
@@ -53,9 +54,12 @@ impl Line {
 /// A [`Trace`] with its lines.
 pub(super) struct Cause {
     pub(super) name: String,
+    /// The name with the whole message, for the summary of a campaign.
+    pub(super) kind: String,
     /// Further lines for a report.
     pub(super) quoted: String,
     pub(super) is_fatal: bool,
+    pub(super) is_assertion: bool,
     /// When it was printed.
     pub(super) at_ns: u64,
 }
@@ -64,7 +68,8 @@ impl Cause {
     /// `lines` are those in which the trace was found.
     pub(super) fn of(trace: &Trace, lines: &[&str], at_ns: u64) -> Self {
         let quoted = quoted(lines[trace.lines.clone()].iter().copied().take(SHOWN_OF_CAUSE));
-        Self { name: trace.name(), quoted, is_fatal: trace.is_fatal, at_ns }
+        let (is_fatal, is_assertion) = (trace.is_fatal, trace.is_assertion());
+        Self { name: trace.name(), kind: trace.kind(), quoted, is_fatal, is_assertion, at_ns }
     }
 }
 
@@ -117,7 +122,8 @@ impl Output {
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
         let trace = find(&texts)?;
         let whole: Vec<&str> = lines.iter().map(|line| line.whole()).collect();
-        Some(Cause::of(&trace, &whole, lines[trace.lines.clone()].last()?.at_ns))
+        let cause = Cause::of(&trace, &whole, lines[trace.lines.clone()].last()?.at_ns);
+        Some(Cause { kind: find(&whole).unwrap_or(trace).kind(), ..cause })
     }
 
     /// Further lines with the last panic of a process that has not ended of it. `name` stands for the process.
@@ -127,10 +133,27 @@ impl Output {
         last.map_or(String::new(), |Cause { quoted, .. }| format!("\n{name} has printed this earlier:{quoted}"))
     }
 
-    /// The last line, or the one before a dump of the stack, without its varying parts.
+    /// The kind of the last line, or of the one before a dump of the stack.
     pub(super) fn last_message(&self) -> Option<String> {
-        let last = &self.lines.back()?.text;
-        Some(causes::without_varying_parts(causes::error_before_dump(&self.recent_lines()).unwrap_or(last)))
+        let last = self.lines.back()?.whole();
+        Some(causes::kind_of(causes::error_before_dump(&self.recent_lines()).unwrap_or(last)))
+    }
+
+    /// The part of the last message that a signature has.
+    fn name_of_last_message(&self) -> Option<String> {
+        let last = self.lines.back()?;
+        let message = causes::error_before_dump(&self.recent_lines()).unwrap_or(&last.text);
+        Some(causes::long_assertion(last.whole()).unwrap_or_else(|| causes::without_varying_parts(message)))
+    }
+
+    /// The function or the address that names a crash.
+    pub(super) fn site_of(&self, origin: Origin) -> Option<String> {
+        let lines: Vec<&str> = self.lines.iter().map(|line| line.text.as_str()).collect();
+        let outer = origin.function.or_else(|| causes::frame_of_faulthandler(&lines)).or(origin.address);
+        // `Failure::has_signature` derives the signature without the inner places, which users may have stored.
+        let mut places = origin.inner;
+        places.extend(outer.filter(|outer| !places.contains(outer)));
+        (!places.is_empty()).then(|| places.join(" from "))
     }
 
     /// The kind of the last failed assertion, unless the cause has it. A crash handler or a shell may print more lines.
@@ -174,18 +197,12 @@ impl Output {
         let Some(origin) = crash.filter(|_| self.cause().is_none()).and_then(|crash| crash.origin(ending)) else {
             return self.after(text);
         };
-        let lines: Vec<&str> = self.lines.iter().map(|line| line.text.as_str()).collect();
-        let outer = origin.function.or_else(|| causes::frame_of_faulthandler(&lines)).or(origin.address);
-        // `Failure::has_signature` derives the signature without the inner place, which users may have stored.
-        let function = match (origin.inner, outer) {
-            (Some(inner), Some(outer)) if inner != outer => Some(format!("{inner} from {outer}")),
-            (inner, outer) => outer.or(inner),
-        };
+        let (is_deliberate, function) = (origin.is_deliberate, self.site_of(origin));
         // The last line before a fault is mostly about something else, and would split one bug into many.
-        let message = self.last_message().filter(|_| origin.is_deliberate || function.is_none());
+        let message = self.name_of_last_message().filter(|_| is_deliberate || function.is_none());
         let message = message.map_or(String::new(), |message| format!(", after {message}"));
         match function.as_deref().map(in_crash_site) {
-            Some(site) if lines.is_empty() => format!("{text}{site}\n{NO_LINES}"),
+            Some(site) if self.lines.is_empty() => format!("{text}{site}\n{NO_LINES}"),
             Some(site) => self.below(&format!("{text}{message}{site}")),
             None => {
                 self.below(&format!("{text}{message}"))

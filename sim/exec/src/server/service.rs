@@ -171,17 +171,12 @@ impl Service {
     /// True if it has not chosen its `ending` as an exit, but has crashed, failed an assertion, or panicked.
     fn has_aborted(&self, ending: Ending) -> bool {
         use libc::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
-        let signal = match ending {
-            Ending::Signal(signal) => signal,
-            // A shell reports the signal of its child in this way.
-            Ending::Code(code) => i32::from(code) - 128,
-        };
-        matches!(signal, SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV | SIGTRAP)
-            || self.output.cause().is_some_and(|cause| cause.is_fatal)
+        matches!(ending, Ending::Signal(SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV | SIGTRAP))
+            || self.output.cause().is_some_and(|cause| cause.is_fatal || cause.is_assertion)
     }
 
     /// What tells this end of the process from others, in the summary of a campaign.
-    fn circumstances(&self, ending: Ending, has_met_bad_disk: bool) -> String {
+    fn circumstances(&self, ending: Ending, crash: Option<&Crash>, has_met_bad_disk: bool) -> String {
         let occasion = match self.stopping_since_ns {
             Some(_) if ending == Ending::Signal(self.signal() as i32) => String::new(),
             Some(_) => format!(" on {}", self.signal()),
@@ -194,11 +189,16 @@ impl Service {
             Ending::Signal(signal) => matches!(signal, libc::SIGABRT | libc::SIGTRAP),
         };
         let assertion = (has_given_up || self.has_aborted(ending)).then(|| self.output.failed_assertion()).flatten();
-        match (assertion, self.output.cause(), self.output.last_message()) {
-            (Some(assertion), ..) => format!("{occasion}: {assertion}"),
-            (None, Some(cause), _) => format!("{occasion}, after {}", cause.name),
-            (None, None, Some(last)) if has_given_up => format!("{occasion}: {last}"),
-            _ => occasion,
+        match (assertion, self.output.cause()) {
+            (Some(assertion), _) => format!("{occasion}: {assertion}"),
+            (None, Some(cause)) => format!("{occasion}, after {}", cause.kind),
+            (None, None) => {
+                // The text of an assertion may have gone to a log file.
+                let site = crash.and_then(|crash| self.output.site_of(crash.origin(ending)?));
+                let site = site.map_or(String::new(), |site| format!(", in {site}"));
+                let last = self.output.last_message().filter(|_| has_given_up);
+                occasion + &site + &last.map_or(String::new(), |last| format!(": {last}"))
+            }
         }
     }
 
@@ -219,7 +219,9 @@ impl Service {
         log::warn!(target: "machine", "{text}");
         self.job = None;
         self.output.note_end(ending);
-        count_exit(&(text.clone() + &self.circumstances(ending, has_met_bad_disk)));
+        // The command may be a script that starts the server.
+        let ending = crash.map_or(ending, |crash| crash.behind(ending));
+        count_exit(&(text.clone() + &self.circumstances(ending, crash, has_met_bad_disk)));
         if self.output.reports.found.is_some() {
             return Err(Stop::Failure(self.output.after(&text)));
         }

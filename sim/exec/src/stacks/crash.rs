@@ -30,9 +30,9 @@ pub(crate) struct Origin {
     pub(crate) function: Option<String>,
     /// The same as an address in its file, for a stripped program. Another build may have another one.
     pub(crate) address: Option<String>,
-    /// A place that `function` has called, and that tells its crashes apart: an address in a stripped library or
-    /// extension, or a function of Cython.
-    pub(crate) inner: Option<String>,
+    /// Places that `function` has called, and that tell its crashes apart: addresses in a stripped library or
+    /// extension, or functions of Cython. The innermost is first.
+    pub(crate) inner: Vec<String>,
     /// The stack pointer at a fault or an abort, if the thread was in the handler of that.
     pub(crate) handled_at: Option<u64>,
     /// True if the program has ended itself on purpose, so that its last line probably says why.
@@ -64,11 +64,16 @@ pub(crate) fn origin(thread: &Snapshot) -> Origin {
         }
         (recursive, first, caller) => recursive.or(caller).or(first).map(|name| (*name).to_owned()),
     };
-    let choose = |places: Vec<String>| recursive(&places).filter(|_| overflows).or(places.first()).cloned();
-    let address = choose(frames.iter().filter_map(|frame| address_of(frame, &modules)).collect());
+    let choose = |places: Vec<String>, count| match recursive(&places).filter(|_| overflows) {
+        Some(place) => vec![place.clone()],
+        None => places.into_iter().take(count).collect(),
+    };
+    let address = choose(frames.iter().filter_map(|frame| address_of(frame, &modules)).collect(), 1).pop();
     // A named recursion and the text of an assertion tell crashes apart, and stay the same in another build.
     let is_told_apart = has_asserted || overflows && recursive(&own).is_some();
-    let inner = choose(inner_places(&frames, &modules, has_signalled)).filter(|_| !is_told_apart);
+    // The place of an abort may be a helper such as `die`, whose name is stripped. So its caller counts too.
+    let count = if has_signalled { 2 } else { 1 };
+    let inner = if is_told_apart { Vec::new() } else { choose(inner_places(&frames, &modules, has_signalled), count) };
     let handled_at = frames.first().and_then(|frame| frame.stack_at_fault).filter(|_| start > 0);
     Origin { function, address, inner, handled_at, is_deliberate }
 }

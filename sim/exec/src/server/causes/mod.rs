@@ -33,8 +33,21 @@ pub(super) struct Trace {
 impl Trace {
     /// One line, which is the same whenever the same bug shows.
     pub(super) fn name(&self) -> String {
-        let frame = self.frame.as_deref().map_or(String::new(), in_crash_site);
-        without_varying_parts(&self.message) + &frame
+        without_varying_parts(&self.message) + &self.site()
+    }
+
+    /// Like the name, with the whole message.
+    pub(super) fn kind(&self) -> String {
+        kind_of(&self.message) + &self.site()
+    }
+
+    fn site(&self) -> String {
+        self.frame.as_deref().map_or(String::new(), in_crash_site)
+    }
+
+    /// True if it is the exception of a failed `assert` in Python, Java or Node.
+    pub(super) fn is_assertion(&self) -> bool {
+        matches!(self.message.split([':', ' ']).next(), Some("AssertionError" | "java.lang.AssertionError"))
     }
 }
 
@@ -65,6 +78,14 @@ pub(super) fn kind_of(message: &str) -> String {
 /// The beginning of the [kind](kind_of) of `message`, for a signature.
 pub(super) fn without_varying_parts(message: &str) -> String {
     format!("{:.LONGEST_MESSAGE$}", kind_of(message))
+}
+
+/// For a failed `assert` of C or C++ whose condition a signature would cut off: the kind of `line` without the
+/// function, whose name may have hundreds of characters.
+pub(super) fn long_assertion(line: &str) -> Option<String> {
+    let kind = Some(kind_of(line)).filter(|kind| kind.chars().count() > LONGEST_MESSAGE)?;
+    let ((place, _), (_, condition)) = (kind.split_once(":#: ")?, kind.split_once(": Assertion `")?);
+    Some(format!("{place}:#: Assertion `{condition}"))
 }
 
 /// True for the line of a failed assertion, in the forms of C, glog, Redis and their like.

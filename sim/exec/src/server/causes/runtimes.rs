@@ -17,6 +17,10 @@ const GO_LOGGERS: [&str; 6] = [".Panic", ".Fatal", "go.uber.org/zap", "/logrus."
 const OF_RUST: &str = "std:: core:: alloc:: __rust rust_";
 const OF_JAVA: &str = "java. javax. jdk. sun. com.sun. kotlin. scala.";
 
+/// The first lines of Python's traces: of one exception, and of a group, as `asyncio.TaskGroup` raises it.
+const TRACEBACK: &str = "Traceback (most recent call last):";
+const GROUP: &str = "  + Exception Group Traceback (most recent call last):";
+
 /// What Rust says of a panic that only follows from an earlier one.
 const FURTHER_PANICS: [&str; 5] =
     ["PoisonError", "JoinError::Panic", "Any { .. }", "function that cannot unwind", "destructor during cleanup"];
@@ -108,22 +112,37 @@ fn without_hashes(name: &str) -> String {
 }
 
 fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
-    let head = lines.iter().rposition(|line| *line == "Traceback (most recent call last):")?;
-    let last = end_of_indented(lines, head + 1);
-    let message = *lines.get(last)?;
-    let frames = lines[head..last].iter().filter_map(|line| {
-        let (file, rest) = line.strip_prefix("  File \"")?.split_once('"')?;
-        Some((file, rest.split_once(", in ")?.1))
-    });
-    let own = frames.clone().rfind(|(file, _)| !is_of_python(file));
+    let head = lines.iter().rposition(|line| [TRACEBACK, GROUP].contains(line))?;
+    let (own, end) = match (lines[head], end_of_indented(lines, head + 1)) {
+        (GROUP, end) => (lines[head..end].iter().map(|line| without_margin(line)).collect(), end),
+        (_, last) => (lines.get(head..=last)?.to_vec(), last + 1),
+    };
+    // The last exception of a group names it.
+    let first = own.iter().rposition(|line| *line == TRACEBACK).unwrap_or(0) + 1;
+    let last = end_of_indented(&own, first);
+    let message = *own.get(last)?;
+    let frame = own[first..last].iter().filter_map(|line| python_frame(line)).rfind(|(file, _)| !is_of_python(file));
     // A trace begins at the function that has caught the exception.
-    let is_from_top = matches!(frames.clone().next(), Some((_, "<module>" | "_run_module_as_main")));
+    let outermost = own.iter().find_map(|line| python_frame(line));
+    let is_from_top = matches!(outermost, Some((_, "<module>" | "_run_module_as_main")));
     Some(Trace {
         message: message.to_owned(),
-        frame: own.map(|(file, function)| format!("{function} ({})", file_of(file))),
-        lines: head.max(last.saturating_sub(MESSAGE_LINES))..last + 1,
-        is_fatal: ending == Ending::Code(1) && is_from_top && last + 1 == lines.len() && message != "KeyboardInterrupt",
+        frame: frame.map(|(file, function)| format!("{function} ({})", file_of(file))),
+        lines: head + last.saturating_sub(MESSAGE_LINES)..end,
+        is_fatal: ending == Ending::Code(1) && is_from_top && end == lines.len() && message != "KeyboardInterrupt",
     })
+}
+
+/// A line of a group of exceptions, as Python prints it for a single one.
+fn without_margin(line: &str) -> &str {
+    let line = line.trim_start();
+    line.strip_prefix("| ").unwrap_or(line)
+}
+
+/// The file and the function.
+fn python_frame(line: &str) -> Option<(&str, &str)> {
+    let (file, rest) = line.strip_prefix("  File \"")?.split_once('"')?;
+    Some((file, rest.split_once(", in ")?.1))
 }
 
 fn is_of_python(file: &str) -> bool {

@@ -22,7 +22,7 @@ fn first_report(text: &str) -> Option<String> {
 }
 
 /// The file, the exit code, and the name.
-const CRASHES: [(&str, u8, &str); 9] = [
+const CRASHES: [(&str, u8, &str); 10] = [
     ("go-nil", 2, "panic: runtime error: invalid memory address or nil pointer dereference, in main.(*Store).apply"),
     ("go-log", 2, "panic: member # has no entry \"k#\", in main.(*Store).apply"),
     ("go-fatal", 2, "fatal error: sync: unlock of unlocked mutex, in main.(*Store).apply"),
@@ -40,6 +40,7 @@ const CRASHES: [(&str, u8, &str); 9] = [
         "json.decoder.JSONDecodeError: Expecting property name enclosed in double quotes: line # column # (char #), in \
          load (store.py)",
     ),
+    ("python-group", 1, "AssertionError: next_index # beyond last_index, in bad (store.py)"),
     ("node", 1, "TypeError: Cannot read properties of undefined (reading 'term'), in apply (store.js)"),
     ("node-system", 1, "Error: ENOENT: no such file or directory, open 'log.#', in load (store.js)"),
 ];
@@ -183,6 +184,19 @@ fn a_report_is_not_named_by_the_runtime_that_clang_links_into_a_program() {
         first_report("ubsan: add-overflow\n").expect("a report"),
         "UndefinedBehaviorSanitizer: add-overflow, in <unknown>"
     );
+}
+
+#[test]
+fn a_group_that_only_has_an_interrupt_is_no_crash() {
+    let text = printed("python-group").replace("AssertionError: next_index 9 beyond last_index", "KeyboardInterrupt");
+    assert!(!last_trace(&lines(&text), Ending::Code(1)).expect("a trace").is_fatal);
+}
+
+#[test]
+fn a_long_assertion_is_named_by_its_condition() {
+    let name = |function: &str| super::long_assertion(&format!("s: a.cc:7: {function}: Assertion `a < 2' failed."));
+    assert_eq!(name("cut"), None);
+    assert_eq!(name(&"std::vector<T> ".repeat(30)).expect("it is long"), "s: a.cc:#: Assertion `a < #' failed.");
 }
 
 #[test]
