@@ -94,6 +94,8 @@ pub enum ImplicitClaim {
     GetsPreVote { voter: NodeId, term: u64 },
     /// The step goes on when the next write is durable.
     Waits,
+    /// The input has arrived during such a step, and waits for its turn.
+    Queues,
     /// The node handles a message that has waited for the end of an earlier step. The last two fields are the results
     /// of `says_of_leader` and `follows_leader_of`.
     TakesUp { from: NodeId, says: Option<LeadershipMessage>, follows: Option<u64> },

@@ -304,7 +304,10 @@ impl<S: Subject> Subject for Synchronous<S> {
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
         match input {
             Input::Written => self.continue_step(out),
-            other if self.is_writing => return self.waiting.push_back(other.handed_on()),
+            other if self.is_writing => {
+                out.imply(ImplicitClaim::Queues);
+                return self.waiting.push_back(other.handed_on());
+            }
             other => return self.begin_step(now_ns, other.handed_on(), out),
         }
         while !self.is_writing {

@@ -4,12 +4,14 @@ use std::collections::VecDeque;
 use std::process::Command;
 use std::time::Duration;
 
-use sim::Nemesis;
 use sim::raft::{
     Disk, Entry, Input, Log, Meaning, Node, NodeId, Outputs, Raft, Reply, RequestId, Role, Rules, Start, scenario,
 };
 use sim::run::{record_seed, run_seed};
 use sim::subject::Synchronous;
+use sim::{Clients, Nemesis, run_plan};
+
+use crate::harness::healed::{MS, plan};
 
 const TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -171,4 +173,14 @@ fn a_test_that_passes_names_a_declared_feature_that_never_happened() {
     let text = String::from_utf8(output.expect("it starts").stderr).expect("text");
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("in 20 runs it never happened that a snapshot is sent"), "{text}");
+}
+
+#[test]
+fn a_server_that_waits_for_its_writes_gets_the_time_for_all_inputs_from_the_faults() {
+    let mut plan = plan(1, (), &[]);
+    // The requests of 3 s take it over 10 s, and a healthy quorum has 4 s to settle.
+    (plan.clients, plan.disk.write_ns) = (Clients::Open { every_ns: 5 * MS }, (20 * MS, 20 * MS));
+    for seed in 0..6 {
+        assert_eq!(run_plan::<Synchronous<Node<Lone>>>(&plan, seed).expect("a plan").failure, None, "seed {seed}");
+    }
 }

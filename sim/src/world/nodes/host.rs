@@ -35,6 +35,8 @@ pub(crate) struct Host {
     pub(crate) requests: Vec<(RequestId, bool)>,
     /// The number of operations that the node was asked for since it started and has not ended.
     pub(crate) operations: u32,
+    /// The inputs from before the recovery phase that still wait for [an earlier step](super::open_steps).
+    pub(crate) queued_in_faults: u32,
     /// True during the step in which it gets an operation, which it may end at once.
     pub(crate) gets_operation: bool,
     /// A later term than its own that the node has [heard](crate::Outputs::hears_term) of and that is yet to be judged, or 0.
@@ -92,6 +94,7 @@ impl Host {
             backlog: Vec::new(),
             requests: Vec::new(),
             operations: 0,
+            queued_in_faults: 0,
             gets_operation: false,
             later_term: 0,
             writes: VecDeque::new(),
@@ -125,7 +128,7 @@ impl Host {
         self.incarnation += 1;
         self.generation = self.generation.wrapping_add(1);
         self.requests.clear();
-        (self.operations, self.later_term) = (0, 0);
+        (self.operations, self.queued_in_faults, self.later_term) = (0, 0, 0);
         self.writes_end_ns = now_ns;
         std::mem::take(&mut self.backlog)
     }

@@ -25,10 +25,14 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// `node` has shown its state at the end of a step.
+    /// `node` has shown its state at the end of a step. It goes on with its oldest input.
     pub(super) fn close_step(&mut self, node: NodeId, deadline_ns: Option<u64>) -> Checked {
         let result = self.report_end_of_step(node, deadline_ns);
         (self.cluster.view.nodes[node].timers.open_step, self.cluster.view.vote_request) = (None, None);
+        if let Some(left) = self.hosts[node].queued_in_faults.checked_sub(1) {
+            self.hosts[node].queued_in_faults = left;
+            self.note_work_from_faults(node);
+        }
         result
     }
 

@@ -80,6 +80,7 @@ impl<O: Observer> Driver for Simulator<O> {
                 }
             }
             ImplicitClaim::Waits => self.keep_step_open(node),
+            ImplicitClaim::Queues => self.hosts[node].queued_in_faults += u32::from(!self.are_faults_over),
             ImplicitClaim::TakesUp { from, says, follows } => {
                 self.take_up(node, from, Leadership::of(says, || follows));
             }

@@ -156,6 +156,20 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Called when `node` takes up an input that has waited since the faults. The bound begins after the last of those,
+    /// since new requests queue behind them.
+    pub(crate) fn note_work_from_faults(&mut self, node: NodeId) {
+        if !self.recovery.working.contains(node) && !self.working_nodes().contains(node) {
+            return;
+        }
+        let runner = &mut self.recovery.runner;
+        let (old_ns, new_ns) = (runner.deadline_ns, self.cluster.now_ns.saturating_add(runner.bound_ns));
+        runner.deadline_ns = old_ns.max(new_ns);
+        if self.ends_ns == old_ns {
+            self.set_wake_up(self.recovery_deadline_ns());
+        }
+    }
+
     /// Called with each finding that would fail the run. Returns it unless it is a stall that is only a warning.
     pub(crate) fn unless_only_warning(&mut self, finding: Finding) -> Option<Finding> {
         // A server may exit on purpose once it has lacked a leader for long.
