@@ -32,11 +32,18 @@ pub(super) fn check_made(
     term_now: u64,
     disk: &impl Disk,
 ) -> Checked {
-    check(node, promise, entry, term_now, disk)
+    check(node, promise, entry, (term_now, 0), disk)
 }
 
+/// `latest_led` is the latest term that is known to have had a leader.
 #[inline(always)]
-fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64, disk: &dyn AnyDisk) -> Checked {
+fn check(
+    node: NodeId,
+    promise: Promise,
+    entry: Option<LogEntry>,
+    (term_now, latest_led): (u64, u64),
+    disk: &dyn AnyDisk,
+) -> Checked {
     let DiskState { term_and_vote, last_index, snapshot_index } = disk.state();
     let Some(durable) = term_and_vote else { return Ok(()) };
     match promise {
@@ -53,8 +60,11 @@ fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64,
             // memory does not tell any more which entry was acknowledged, and any entry on the disk will do. The
             // message is only late, as if the network had delayed it. Once the disk is in a later term too, it may have
             // followed that leader and lack the entry. That does no harm: if the entry were committed, that leader
-            // would have it.
-            let is_superseded = entry.map_or(term_now, |entry| entry.term) > term;
+            // would have it. Its own entry at that index may be of an earlier term.
+            let is_superseded = match entry {
+                Some(entry) => entry.term > term || entry.term < term && latest_led > term,
+                None => term_now > term,
+            };
             let is_acknowledged = |held: LogEntry| is_superseded || Some(held) == entry;
             let is_held = index <= snapshot_index || disk.entry(index).is_some_and(is_acknowledged);
             if durable.term >= term && is_held || durable.term > term && is_superseded {
@@ -94,7 +104,8 @@ impl Observer for Checker {
         let promise = Promise::Log { term, index };
         // The step is not observed yet, and may have written a later term.
         let view = &cluster.view.nodes[node];
-        check(node, promise, entry, view.seen.term_and_vote.term.max(view.durable.term), disk)
+        let term_now = view.seen.term_and_vote.term.max(view.durable.term);
+        check(node, promise, entry, (term_now, cluster.view.latest_led), disk)
     }
 
     fn asks_for_votes(&mut self, node: NodeId, candidacy: Candidacy, disk: &dyn AnyDisk) -> Checked {
@@ -110,6 +121,6 @@ impl Observer for Checker {
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(promise) = claim else { return Ok(()) };
-        check(node, promise, None, cluster.seen(node).term_and_vote.term, adapter.disk(node))
+        check(node, promise, None, (cluster.seen(node).term_and_vote.term, cluster.view.latest_led), adapter.disk(node))
     }
 }

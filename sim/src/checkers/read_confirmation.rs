@@ -8,7 +8,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{About, Change};
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{Observation, RequestId, Response, Role};
@@ -155,6 +155,17 @@ impl Observer for Checker {
         if let Some(term) = led_term(cluster.seen(node)) {
             confirmations.read_came(id, node, term, at.event, cluster.membership_of(node));
         }
+    }
+
+    /// The configuration may change back before the answer, so a comparison at that time is not enough.
+    #[inline(always)]
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
+        if change.reconfigures
+            && let Some(confirmations) = &mut self.confirmations
+        {
+            confirmations.reads.retain(|read| read.leader != change.node);
+        }
+        Ok(())
     }
 
     #[inline]

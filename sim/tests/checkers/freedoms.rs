@@ -5,9 +5,12 @@ use sim::LeadershipMessage::{Campaigns, Leads, WouldCampaign};
 use sim::{Candidacy, Failure, Membership, NodeId, NodeSet, Promise};
 
 use crate::checkers::puppets::Act::{
-    Both, Crashes, Follows, HandsOver, IsToLead, Promises, Says, Shows, ShowsWhenWritten, Stores, Votes, WouldVote,
+    Both, Crashes, Follows, HandsOver, IsAsked, IsToLead, Promises, Says, Shows, ShowsWhenWritten, Stores, Tells,
+    Votes, WouldVote,
 };
-use crate::checkers::puppets::{ACT_NS, Act, Manners, play, play_from, play_with, play_with_duties, shows};
+use crate::checkers::puppets::{
+    ACT_NS, Act, CONFIRMED_GET, Manners, play, play_from, play_with, play_with_duties, shows, with_access,
+};
 use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::{elected, one_commit, then, two_commits};
 
@@ -127,6 +130,30 @@ fn an_acknowledgement_may_leave_in_the_step_that_follows_a_later_leader() {
     };
     assert_eq!(acknowledges(2), None);
     assert_eq!(checker(acknowledges(1)), "promises");
+}
+
+#[test]
+fn an_acknowledgement_may_leave_after_a_later_leader_has_put_an_older_entry_in_its_place() {
+    let acknowledges = |election: Vec<(NodeId, Act)>| {
+        let stored = vec![(N2, Votes(2, None)), (N2, Shows(shows(2).log(&[2]))), (N2, Stores(1, &[2]))];
+        let late = both(Shows(shows(3).log(&[1]).vaguely()), Promises(Promise::Log { term: 2, index: 1 }));
+        checker(play(then(then(stored, election), [(N2, Votes(3, None)), (N2, late)])))
+    };
+    assert_eq!(acknowledges(elected(N3, 3, N1, &[1])), "nobody");
+    assert_eq!(acknowledges(Vec::new()), "promises");
+}
+
+#[test]
+fn a_read_may_be_confirmed_in_a_configuration_that_is_gone_again() {
+    let answers_after = |configurations: &[Membership]| {
+        let leads = |members| (N1, Shows(shows(1).voted_for(N1).leads().goes_by(members)));
+        let mut acts = then(elected(N1, 1, N2, &[]), [leads(Membership::of_all(3)), (N1, IsAsked)]);
+        acts.extend(configurations.iter().copied().map(leads).chain([(N1, Tells(None, None))]));
+        let manners = Manners { without: &["membership"], ..Manners::default() };
+        checker(with_access(CONFIRMED_GET, || play_with(manners, acts)))
+    };
+    assert_eq!(answers_after(&[only_n1(), Membership::of_all(3)]), "nobody");
+    assert_eq!(answers_after(&[]), "read_confirmation");
 }
 
 // ---- Leader stickiness ----

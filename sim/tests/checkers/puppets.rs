@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use sim::checkers::{About, HUNG_DISKS, LEADER_DUTIES, STRANDED_REQUESTS};
-use sim::linearizability::{Access, Outcome, Value};
+use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::plan::{Operation, TimedOperation};
 use sim::{
     Choice, Claim, Clients, Disk, DiskPlan, Failure, Fault, FaultClass, Input, LeadershipMessage, LogEntry, MarkCounts,
@@ -201,6 +201,9 @@ fn time_ns(act: usize) -> u64 {
 
 /// A message that names this term is larger than the settings allow.
 pub(crate) const TOO_LARGE: u64 = 99;
+
+/// The only read that a leader must confirm with a quorum.
+pub(crate) const CONFIRMED_GET: Access = Access { key: 9, verb: Verb::Get };
 
 /// The request of [`Act::IsAsked`].
 const REQUEST: RequestId = RequestId { client: 0, number: 0 };
@@ -458,6 +461,10 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
     fn access(command: &u64) -> Option<Access> {
         // Only for the requests of those who ask for reads and writes. After a read, the client goes on reading.
         ACCESS.get().filter(|access| access.is_read() || *command == entry(1, 1).digest)
+    }
+
+    fn is_confirmed_read(_: &u64) -> bool {
+        ACCESS.get() == Some(CONFIRMED_GET)
     }
 
     fn outcome(answer: &Option<u64>) -> Option<Outcome> {
