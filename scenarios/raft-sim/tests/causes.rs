@@ -108,9 +108,14 @@ fn a_summary_quotes_the_assertion_or_panic_that_a_disk_error_has_excused() {
 #[test]
 fn one_key_fails_an_abort_after_a_disk_error_but_no_exit() {
     let Some(project) = project() else { return };
-    for (ailment, more, code) in
-        [("assert", "", 4), ("panic", "", 4), ("python", "", 4), ("assert", "may_exit = true", 4), ("exit", "", 0)]
-    {
+    for (ailment, more, code) in [
+        ("assert", "", 4),
+        ("panic", "", 4),
+        ("python", "", 4),
+        ("handled", "", 4),
+        ("assert", "may_exit = true", 4),
+        ("exit", "", 0),
+    ] {
         project.describe(1, ailment, &format!("excuse_aborts = false\n{more}\n{DISK_ERROR}"));
         assert_eq!(fuzz(&project, "", code).contains("This end is not excused"), code == 4);
     }

@@ -62,7 +62,7 @@ fn check(
             // followed that leader and lack the entry. That does no harm: if the entry were committed, that leader
             // would have it. Its own entry at that index may be of an earlier term.
             let is_superseded = match entry {
-                Some(entry) => entry.term > term || entry.term < term && latest_led > term,
+                Some(entry) => entry.term > term || entry.term < term && term_now.min(latest_led) > term,
                 None => term_now > term,
             };
             let is_acknowledged = |held: LogEntry| is_superseded || Some(held) == entry;

@@ -163,7 +163,8 @@ impl Observer for Checker {
         if change.reconfigures
             && let Some(confirmations) = &mut self.confirmations
         {
-            confirmations.reads.retain(|read| read.leader != change.node);
+            // Any answer confirms a read of time 0. It stays in the list, since its client may repeat it.
+            confirmations.reads.iter_mut().filter(|read| read.leader == change.node).for_each(|read| read.came = 0);
         }
         Ok(())
     }

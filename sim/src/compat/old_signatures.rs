@@ -42,7 +42,7 @@ impl Failure {
         match site.split_once(" from ") {
             Some((inner, outer)) if inner.contains("+0x") || inner.starts_with(OF_CYTHON) => {
                 let with = |site| Self { signature: format!("{head}, in {site}{}", self.remark()), ..self.clone() };
-                Some(with(outer).has_signature(old) || with(inner).has_signature(old))
+                Some(with(outer).has_signature(old) || inner.contains("+0x") && with(inner).has_signature(old))
             }
             None if site.starts_with(OF_CYTHON) => {
                 let rest = old.strip_suffix(self.remark())?.strip_prefix(head)?;
@@ -171,12 +171,12 @@ mod tests {
 
     #[test]
     fn a_long_assertion_keeps_the_signature_without_its_condition() {
-        let detail = "it ends, after s: a.cc:#: Assertion `a < b' failed., in cut\n\
+        let detail = "it ends, after s: a.cc:#: void cut(u: Assertion `a < b' failed., in cut\n\
             | s: a.cc:7: void cut(u64 index): Assertion `a < b' failed.";
         let failure = Failure::new(FailureKind::Crash, "crash", detail.to_owned(), 1, 0);
         let matches = |end: &str| failure.has_signature(&format!("crash: it ends, after s: a.cc:#: {end}"));
-        assert!(matches("void cut(u# ind, in cut"));
-        let others = ["void add(u# ind, in cut", "void cut(u# ind, in add", "Assertion `b < a' failed., in cut"];
+        assert!(matches("void cut(u, in cut"));
+        let others = ["void add(u, in cut", "void cut(u, in add", "void cut(u: Assertion `b < a' failed., in cut"];
         assert_eq!(others.map(matches), [false; 3]);
     }
 

@@ -134,13 +134,14 @@ fn an_acknowledgement_may_leave_in_the_step_that_follows_a_later_leader() {
 
 #[test]
 fn an_acknowledgement_may_leave_after_a_later_leader_has_put_an_older_entry_in_its_place() {
-    let acknowledges = |election: Vec<(NodeId, Act)>| {
+    let acknowledges = |election: Vec<(NodeId, Act)>, term| {
         let stored = vec![(N2, Votes(2, None)), (N2, Shows(shows(2).log(&[2]))), (N2, Stores(1, &[2]))];
-        let late = both(Shows(shows(3).log(&[1]).vaguely()), Promises(Promise::Log { term: 2, index: 1 }));
-        checker(play(then(then(stored, election), [(N2, Votes(3, None)), (N2, late)])))
+        let late = both(Shows(shows(term).log(&[1]).vaguely()), Promises(Promise::Log { term: 2, index: 1 }));
+        checker(play(then(then(stored, election), [(N2, Votes(term, None)), (N2, late)])))
     };
-    assert_eq!(acknowledges(elected(N3, 3, N1, &[1])), "nobody");
-    assert_eq!(acknowledges(Vec::new()), "promises");
+    assert_eq!(acknowledges(elected(N3, 3, N1, &[1]), 3), "nobody");
+    assert_eq!(acknowledges(elected(N3, 3, N1, &[1]), 2), "promises", "n2 has not heard of that leader");
+    assert_eq!(acknowledges(Vec::new(), 3), "promises");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +11,12 @@
 static const char *ailment;
 static int is(const char *name) { return !strcmp(ailment, name); }
 
+static void report_signal(int signal) { _exit(128 + signal); }
+
 static void meet_disk_error(void) {
     int next_index = 9, last_index = 7;
     if (is("assert")) assert(next_index <= last_index);
+    if (is("handled")) signal(SIGABRT, report_signal), assert(next_index <= last_index);
     if (is("silent")) close(2), assert(next_index <= last_index);
     if (is("segv")) *(volatile int *)0 = 1;
     if (is("python")) puts("Traceback (most recent call last):\nAssertionError: no log\nin term 7"), exit(1);

@@ -171,7 +171,12 @@ impl Service {
     /// True if it has not chosen its `ending` as an exit, but has crashed, failed an assertion, or panicked.
     fn has_aborted(&self, ending: Ending) -> bool {
         use libc::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
-        matches!(ending, Ending::Signal(SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV | SIGTRAP))
+        let signal = match ending {
+            Ending::Signal(signal) => signal,
+            // A crash handler may report its signal in this way.
+            Ending::Code(code) => i32::from(code) - 128,
+        };
+        matches!(signal, SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV | SIGTRAP)
             || self.output.cause().is_some_and(|cause| cause.is_fatal || cause.is_assertion)
     }
 

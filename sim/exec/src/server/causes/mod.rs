@@ -80,12 +80,12 @@ pub(super) fn without_varying_parts(message: &str) -> String {
     format!("{:.LONGEST_MESSAGE$}", kind_of(message))
 }
 
-/// For a failed `assert` of C or C++ whose condition a signature would cut off: the kind of `line` without the
-/// function, whose name may have hundreds of characters.
+/// For a failed `assert` of C or C++ whose condition a signature would cut off: the kind of `line` with only
+/// the beginning of the function, whose name may have hundreds of characters.
 pub(super) fn long_assertion(line: &str) -> Option<String> {
     let kind = Some(kind_of(line)).filter(|kind| kind.chars().count() > LONGEST_MESSAGE)?;
-    let ((place, _), (_, condition)) = (kind.split_once(":#: ")?, kind.split_once(": Assertion `")?);
-    Some(format!("{place}:#: Assertion `{condition}"))
+    let (place, condition) = kind.split_once(": Assertion `")?;
+    Some(format!("{place:.LONGEST_MESSAGE$}: Assertion `{condition}"))
 }
 
 /// True for the line of a failed assertion, in the forms of C, glog, Redis and their like.

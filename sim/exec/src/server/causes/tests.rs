@@ -196,7 +196,9 @@ fn a_group_that_only_has_an_interrupt_is_no_crash() {
 fn a_long_assertion_is_named_by_its_condition() {
     let name = |function: &str| super::long_assertion(&format!("s: a.cc:7: {function}: Assertion `a < 2' failed."));
     assert_eq!(name("cut"), None);
-    assert_eq!(name(&"std::vector<T> ".repeat(30)).expect("it is long"), "s: a.cc:#: Assertion `a < #' failed.");
+    let long = name(&format!("cut({})", "std::vector<T>, ".repeat(30))).expect("it is long");
+    assert!(long.starts_with("s: a.cc:#: cut(std::") && long.ends_with(": Assertion `a < #' failed."), "{long}");
+    assert!(long.len() < 200, "{long}");
 }
 
 #[test]
