@@ -55,6 +55,10 @@ pub(super) struct Serving {
     asked_ns: u64,
     /// How many uncommitted entries the leader had at the start, or when the last attempt was over.
     backlog: u64,
+    /// The sum of its commit index and the last indexes of its followers, when the last attempt was over.
+    replicated: u64,
+    /// True once an attempt has waited behind such entries. A server may have given up on it, and so gets as many again.
+    was_queued: bool,
 }
 
 /// Its functions return false once nothing is left to ask.
@@ -71,7 +75,8 @@ impl Serving {
         let open = sim.working_members(leader).flat_map(|node| Kind::ALL.map(|kind| (node, kind))).collect();
         let (client, asked_ns, backlog) = (sim.add_client(), sim.cluster.now_ns, sim.backlog_of(leader));
         sim.wake_client(client, TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns());
-        let mut serving = Self { leader, client, open, attempts: Vec::new(), asked_ns, backlog };
+        let mut serving =
+            Self { leader, client, open, attempts: Vec::new(), asked_ns, backlog, replicated: 0, was_queued: false };
         serving.ask(sim, adapter).then_some(serving)
     }
 
@@ -135,16 +140,24 @@ impl Serving {
             sim.wake_client(client, attempt_ns - waited_ns);
             return true;
         }
-        // The request may wait behind entries from the time of the faults.
+        // The request may wait behind entries from the time of the faults: the backlog.
         let before = std::mem::replace(&mut self.backlog, sim.backlog_of(self.leader));
-        let is_queued = before > MOST_UNCOMMITTED && self.backlog < before;
-        if is_queued || self.attempts.len() < ATTEMPTS || !sim.has_working_quorum(self.leader) {
+        // It shrinks only later if the leader has held back requests, or if a follower lacks older entries.
+        let followers = sim.working_members(self.leader).filter(|node| *node != self.leader);
+        let stored: u64 = followers.map(|node| sim.cluster.seen(node).last_index).sum();
+        let earlier = std::mem::replace(&mut self.replicated, stored + sim.cluster.seen(self.leader).commit_index);
+        let still_works = self.backlog > MOST_UNCOMMITTED && self.replicated > earlier;
+        let is_queued =
+            before > MOST_UNCOMMITTED && self.backlog < before || still_works && self.attempts.len() >= ATTEMPTS;
+        self.was_queued |= is_queued;
+        let most = if self.was_queued { 2 * ATTEMPTS } else { ATTEMPTS };
+        if is_queued || self.attempts.len() < most || !sim.has_working_quorum(self.leader) {
             sim.wake_client(client, attempt_ns);
             return is_queued || self.ask(sim, adapter);
         }
         let requests = if kind == Kind::Write { "writes" } else { "reads" }.to_owned();
         let role = if sim.cluster.membership_of(node).is_learner(node) { "learner" } else { "voter" }.to_owned();
-        let (attempts, client) = (ATTEMPTS as u64, u64::from(client) + 1);
+        let (attempts, client) = (most as u64, u64::from(client) + 1);
         sim.fail(Finding::MemberDoesNotServe { role, node, attempts, requests, client });
         false
     }
