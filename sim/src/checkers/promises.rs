@@ -60,7 +60,7 @@ fn check(
             // memory does not tell any more which entry was acknowledged, and any entry on the disk will do. The
             // message is only late, as if the network had delayed it. Once the disk is in a later term too, it may have
             // followed that leader and lack the entry. That does no harm: if the entry were committed, that leader
-            // would have it. Its own entry at that index may be of an earlier term.
+            // would have it. The later leader's entry at that index may be of an earlier term than the replaced one.
             let is_superseded = match entry {
                 Some(entry) => entry.term > term || entry.term < term && term_now.min(latest_led) > term,
                 None => term_now > term,

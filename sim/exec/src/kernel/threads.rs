@@ -39,11 +39,14 @@ impl Crash {
 
     /// Where it has happened, if it explains this `ending` of its job. It is slow, since it reads symbols.
     pub(crate) fn origin(&self, ending: Ending) -> Option<Origin> {
+        if self.behind(ending) != self.ending {
+            return None;
+        }
         let mut origin = stacks::origin(&self.thread);
         // Some assertions end with a trap instruction.
         origin.is_deliberate |= matches!(self.ending, Ending::Signal(libc::SIGILL | libc::SIGTRAP));
         let has_crashed = matches!(self.ending, Ending::Signal(_)) || origin.handled_at.is_some();
-        (has_crashed && self.behind(ending) == self.ending).then_some(origin)
+        has_crashed.then_some(origin)
     }
 }
 

@@ -14,6 +14,7 @@ const ROUTINE: [&str; 8] = ["info", "inf", "notice", "note", "debug", "dbg", "de
 /// A line without a level counts as a warning if it has one of these.
 const TROUBLE: [&str; 6] = ["failed", "failure", "cannot", "unable", "exception", "corrupt"];
 /// What counts in a line in which no word names a level: the levels of Tarantool and of pino, and two common phrases.
+/// The phrases lack their first letter, which may be a capital.
 const MARKS: [(&str, Level); 8] = [
     (" F> ", Level::Error),
     (" E> ", Level::Error),

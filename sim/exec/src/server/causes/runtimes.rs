@@ -125,11 +125,13 @@ fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
     // A trace begins at the function that has caught the exception.
     let outermost = own.iter().find_map(|line| python_frame(line));
     let is_from_top = matches!(outermost, Some((_, "<module>" | "_run_module_as_main")));
+    // A group also wraps the exceptions by which a program stops on purpose.
+    let is_stop = message == "KeyboardInterrupt" || message.split(':').next() == Some("SystemExit");
     Some(Trace {
         message: message.to_owned(),
         frame: frame.map(|(file, function)| format!("{function} ({})", file_of(file))),
         lines: head + last.saturating_sub(MESSAGE_LINES)..end,
-        is_fatal: ending == Ending::Code(1) && is_from_top && end == lines.len() && message != "KeyboardInterrupt",
+        is_fatal: ending == Ending::Code(1) && is_from_top && end == lines.len() && !is_stop,
     })
 }
 

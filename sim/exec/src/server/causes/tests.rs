@@ -187,9 +187,11 @@ fn a_report_is_not_named_by_the_runtime_that_clang_links_into_a_program() {
 }
 
 #[test]
-fn a_group_that_only_has_an_interrupt_is_no_crash() {
-    let text = printed("python-group").replace("AssertionError: next_index 9 beyond last_index", "KeyboardInterrupt");
-    assert!(!last_trace(&lines(&text), Ending::Code(1)).expect("a trace").is_fatal);
+fn a_group_that_ends_with_an_interrupt_or_an_exit_is_no_crash() {
+    for stop in ["KeyboardInterrupt", "SystemExit", "SystemExit: 0"] {
+        let text = printed("python-group").replace("AssertionError: next_index 9 beyond last_index", stop);
+        assert!(!last_trace(&lines(&text), Ending::Code(1)).expect("a trace").is_fatal, "{stop}");
+    }
 }
 
 #[test]

@@ -12,8 +12,9 @@ use crate::world::{Observer, Simulator};
 ///
 /// Once the cluster has recovered, each voter and each learner that works gets a write, a [confirmed
 /// read](crate::Subject::is_confirmed_read) and another read, if the subject has them. It must carry each out, or name
-/// the leader in [`Response::NotLeader`]. It has five attempts, of two election timeouts each. A follower that has
-/// relayed a request in vain should answer [`Response::NoEffect`], which does not count. If the leader shows an
+/// the leader in [`Response::NotLeader`]. It has five attempts, of two election timeouts each, or ten if the
+/// leader has had a backlog of uncommitted entries. A follower that has relayed a request in vain should answer
+/// [`Response::NoEffect`], which does not count. If the leader shows an
 /// [`applied_index`](crate::Observation::applied_index), each member must also apply what is committed.
 pub const MEMBERS_SERVE: About = About {
     name: "members_serve",
@@ -55,9 +56,9 @@ pub(super) struct Serving {
     asked_ns: u64,
     /// How many uncommitted entries the leader had at the start, or when the last attempt was over.
     backlog: u64,
-    /// The sum of its commit index and the last indexes of its followers, when the last attempt was over.
+    /// The sum of the leader's commit index and its followers' last indexes, when the last attempt was over.
     replicated: u64,
-    /// True once an attempt has waited behind such entries. A server may have given up on it, and so gets as many again.
+    /// True once an attempt has waited behind a backlog. The server may have given up on it, so attempts are doubled.
     was_queued: bool,
 }
 
