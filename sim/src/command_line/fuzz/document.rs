@@ -26,7 +26,7 @@ pub(super) struct Document<'a> {
     /// The checkers that were switched off.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     without: &'a [&'static str],
-    /// The checkers that were active.
+    /// The checkers that were active. Empty with `other_plans`, since shards do not record them.
     checkers: &'a [&'static str],
     /// What each of them lacks, if it checks only a part of its rule.
     checked_in_part: Map<String, Value>,
@@ -68,6 +68,9 @@ pub(super) struct Document<'a> {
     missing: &'a [Missing],
     /// The shards that another build of the program has run.
     other_builds: &'a [u64],
+    /// True if the shards ran other plans than this program draws. Only their program can then replay a seed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    other_plans: bool,
     /// How many runs failed, without known failures.
     failed_runs: u64,
     /// How many runs failed in a known way (`--known`). They are not among `failures`.
@@ -111,13 +114,14 @@ impl<'a> Document<'a> {
         let subject = reporter.scenario.subject();
         let (Reporter { session, scenario, .. }, report) = (reporter, &tally.report);
         let (least, most) = report.nodes.unwrap_or_default();
-        let lacks = checkers.active.iter().map(|name| ((*name).to_owned(), checkers.lacks(name)));
+        let active = if reporter.has_other_plans { &[] } else { &checkers.active[..] };
+        let lacks = active.iter().map(|name| ((*name).to_owned(), checkers.lacks(name)));
         Self {
             verdict: conclusion.verdict(),
             conclusion,
             scenario: scenario.name,
             without: scenario.off().unwrap_or_default(),
-            checkers: &checkers.active,
+            checkers: active,
             checked_in_part: map_of(lacks.filter(|(_, what)| !what.is_empty()).map(|(name, what)| (name, what.into()))),
             subject: subject.name,
             first_seed: tally.first_seed(),
@@ -163,6 +167,7 @@ impl<'a> Document<'a> {
             },
             missing: &reporter.missing,
             other_builds: &reporter.other_builds,
+            other_plans: reporter.has_other_plans,
             failed_runs: reporter.failed(tally),
             known_failures: tally.failed(|_| true) - reporter.failed(tally),
             failures: failure_rows(reporter, tally),

@@ -32,6 +32,10 @@ use crate::run::AnyScenario;
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
 const MOST_LEVELS: u32 = 3;
 
+const OTHER_PLANS: &str = "the shards ran other plans than this program draws, so this report has only their stored \
+    results. This program cannot replay or shrink their seeds. For that, and to run a missing shard, use the program \
+    and the files of the shards";
+
 /// The shards of one campaign.
 pub(in crate::command_line) struct Shards {
     /// That of the first shard.
@@ -90,7 +94,7 @@ impl Shards {
     }
 
     /// The file that the shards were given with `option`. If it is not at that path, it may be where they were
-    /// started, or have moved with them. [`merge`](Self::merge) refuses a file that gives other plans.
+    /// started, or have moved with them. [`merge`](Self::merge) notices a file that gives other plans.
     pub(in crate::command_line) fn file(&self, option: &str) -> Option<PathBuf> {
         let given = self.identity.files.get(option)?;
         let mut places = vec![given.clone()];
@@ -108,17 +112,20 @@ impl Shards {
         let chosen = (&self.target(), &EngineArgs::of(engine));
         let mut reporter = Reporter::new(session, &args.report, chosen, found, seeds.clone(), Sample::Whole(None))?;
         reporter.is_guided = is_guided;
-        if !self.identity.has_plans(PlanHashes::of(&reporter.scenario)) {
-            return Err("the shards ran other plans than this program draws; merge with their program and their files"
-                .to_owned());
+        reporter.has_other_plans = !self.identity.has_plans(PlanHashes::of(&reporter.scenario));
+        let program = hash_of_program(&reporter.scenario);
+        // Another version may draw other plans. The same build does so only if it has got the wrong files.
+        if reporter.has_other_plans && self.identity.program == program {
+            return Err("the shards ran other plans than these files give; merge with their files".to_owned());
         }
         self.check_copies()?;
         // This is no error: two machines may build the same code differently.
-        let program = hash_of_program(&reporter.scenario);
         let foreign =
             self.copies.iter().filter(|(_, copies)| copies.iter().any(|copy| copy.1.campaign.program != program));
         reporter.other_builds = foreign.map(|(index, _)| *index).collect();
-        if let [first, ..] = reporter.other_builds[..] {
+        if reporter.has_other_plans {
+            reporter.warnings.push(OTHER_PLANS.to_owned());
+        } else if let [first, ..] = reporter.other_builds[..] {
             reporter.warnings.push(format!(
                 "another build of the program ran {} (the first is shard {first}). This report holds only if all \
                  builds have the same code",
@@ -139,7 +146,7 @@ impl Shards {
                 reporter.missing.push(Missing { shard: index, seeds: left });
             }
         }
-        if !reporter.other_builds.is_empty() && !is_guided {
+        if !reporter.other_builds.is_empty() && !is_guided && !reporter.has_other_plans {
             renew_signatures(&mut reporter, &mut tally);
         }
         reporter.left_out = (!reporter.missing.is_empty()).then(|| gap_of(&reporter.missing));
@@ -147,6 +154,7 @@ impl Shards {
         let written = match &args.report.out {
             None => Ok(()),
             Some(out) if is_guided => merge_corpora(scenario, &tally, &folders, out),
+            Some(_) if reporter.has_other_plans => Ok(()),
             Some(out) => corpus_folder::add(out, scenario, &corpus_folder::of_seeds(scenario, &tally.coverage)),
         };
         reporter.conclude(&tally, earlier, written.err().into_iter().collect())

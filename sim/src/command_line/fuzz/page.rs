@@ -103,7 +103,8 @@ pub(super) fn campaign_page(
         }
         page += "</div>\n";
     }
-    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&checkers.summary(true)));
+    let active = escaped(&reporter.checkers_in_words(checkers, true));
+    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{active}</pre>\n</body>\n</html>");
     page
 }
 

@@ -54,6 +54,8 @@ pub(super) struct Reporter<'a> {
     pub(super) missing: Vec<Missing>,
     /// The shards that another build of the program has run.
     pub(super) other_builds: Vec<u64>,
+    /// True if the results are those of shards whose seeds give other plans in this program.
+    pub(super) has_other_plans: bool,
     /// Why some seeds were not run.
     pub(super) left_out: Option<Gap>,
     /// Doubts about the shards.
@@ -116,6 +118,7 @@ impl<'a> Reporter<'a> {
             is_replay: false,
             missing: Vec::new(),
             other_builds: Vec::new(),
+            has_other_plans: false,
             left_out: None,
             warnings: Vec::new(),
             interrupts,
@@ -171,6 +174,19 @@ impl<'a> Reporter<'a> {
             conclusion.warnings.extend(found.iter().filter_map(|failure| failure.renamed_from(&way.signature)));
         }
         (checkers, conclusion)
+    }
+
+    /// False if only the program of the shards can repeat the example of `group`.
+    pub(super) fn can_repeat(&self, group: &Group) -> bool {
+        !self.has_other_plans || group.tape.is_some()
+    }
+
+    /// Says which checkers were active. `checkers` are those of this program, and another version may have had fewer.
+    pub(super) fn checkers_in_words(&self, checkers: &ActiveCheckers, has_names: bool) -> String {
+        match self.has_other_plans {
+            true => "the shards do not record which checkers were active.".to_owned(),
+            false => checkers.summary(has_names),
+        }
     }
 
     /// How often the user has pressed Ctrl-C.

@@ -33,6 +33,10 @@ pub(super) fn write_folders(
     may_shrink: &dyn Fn() -> bool,
 ) -> Vec<String> {
     failures.retain(|(_, way)| way.folder.is_none());
+    for (_, way) in failures.iter_mut().filter(|(_, way)| way.other_plan) {
+        way.shrunk = Some("not shrunk: its seed gives another run in this program".to_owned());
+    }
+    failures.retain(|(_, way)| !way.other_plan);
     let mut problems = Vec::new();
     for (group, way) in &mut failures {
         match reporter.save_original(group) {

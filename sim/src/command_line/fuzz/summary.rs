@@ -132,7 +132,8 @@ fn verdict(
         return *text += "No seed was run, so nothing is known.";
     }
     // The table has the main properties of a Raft, and its other checkers would fill the screen.
-    let active = checkers.summary(reporter.args.verbose || !checkers.is_raft) + &warnings.collect::<String>();
+    let has_names = reporter.args.verbose || !checkers.is_raft;
+    let active = reporter.checkers_in_words(checkers, has_names) + &warnings.collect::<String>();
     if tally.is_endless() {
         let _ = write!(text, "No new failure was found: {active}\n\nThe same command continues.");
         return;
@@ -148,6 +149,9 @@ fn verdict(
         (true, false) => "No run failed",
         (false, _) => "No other run failed",
     };
+    if reporter.has_other_plans {
+        return *text += &format!("{verdict}: {active}");
+    }
     let _ = write!(
         text,
         "{verdict}: {active}{}\n\
@@ -197,9 +201,10 @@ fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &
         let failure = &group.failure;
         let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), &failure.public);
         let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4, SCREEN_WIDTH));
+        let program = if reporter.can_repeat(group) { "" } else { ", with the program of the shards" };
         let _ = writeln!(
             text,
-            "  {checker} ({kind}), {}\n    {detail}\n    after event {event}, at {virtual_ms} ms: {}",
+            "  {checker} ({kind}), {}\n    {detail}\n    after event {event}, at {virtual_ms} ms{program}: {}",
             counted(group.runs, "run"),
             reporter.replay_of(group)
         );

@@ -69,6 +69,9 @@ pub(super) struct DistinctFailure {
     pub(super) seed: u64,
     event: u64,
     pub(super) replay: String,
+    /// True if only the program of the shards draws the plan of that run, so that it has no tape.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) other_plan: bool,
     /// The deliveries, timeouts, faults and client requests of the shrunk run.
     pub(super) shrunk_steps: Option<usize>,
     /// How far shrinking got, as a sentence for people.
@@ -122,7 +125,8 @@ impl State {
 
 impl DistinctFailure {
     /// The failure of `group`, before it is shrunk.
-    fn new(Group { runs, seed, failure, .. }: &Group, state: State, replay: String) -> Self {
+    fn new(reporter: &Reporter<'_>, group: &Group, state: State) -> Self {
+        let Group { runs, seed, failure, .. } = group;
         Self {
             signature: failure.signature.clone(),
             state,
@@ -131,7 +135,8 @@ impl DistinctFailure {
             runs: *runs,
             seed: *seed,
             event: failure.event,
-            replay,
+            replay: reporter.replay_of(group),
+            other_plan: !reporter.can_repeat(group),
             shrunk_steps: None,
             shrunk: None,
             folder: None,
@@ -181,7 +186,7 @@ impl Triage {
             let has_folder = |way: &&DistinctFailure| {
                 folder.is_some() && (way.seed, way.event) == (group.seed, group.failure.event) && way.folder.is_some()
             };
-            let way = DistinctFailure::new(group, state, reporter.replay_of(group));
+            let way = DistinctFailure::new(reporter, group, state);
             match before.filter(has_folder) {
                 Some(before) => {
                     DistinctFailure { shrunk_steps: before.shrunk_steps, shrunk: before.shrunk.clone(), folder, ..way }
@@ -479,6 +484,8 @@ fn check_again(
         let json = text_file::read(&file).map_err(at(&file))?;
         let tape = AnyTape::from_json_at(scenario.subject(), &json, paths).map_err(at(&file))?;
         (AnyTape { expects: way.signature.clone(), ..tape }, Evidence::read(&json).map_err(at(&file))?)
+    } else if way.other_plan {
+        return Err("it has no tape, and its seed gives another run in this program".to_owned());
     } else {
         (scenario.failing_tape(way.seed, &way.signature), None)
     };
