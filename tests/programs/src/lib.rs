@@ -24,6 +24,7 @@ mod timers;
 // ---- Sockets and files ----
 
 mod disk_errors;
+mod each_call;
 #[cfg(target_os = "linux")]
 mod file_sequences;
 mod files;
