@@ -6,4 +6,5 @@ mod engines;
 mod golden;
 mod harness;
 mod layout;
+mod stored;
 mod subjects;

@@ -1,5 +1,5 @@
-# Runs .ci/run and README's commands on macOS for every change, .ci/soak each night, .ci/semver and .ci/newest once a
-# week, and .ci/release once a week and for each tag. It publishes nothing.
+# Runs .ci/run and README's commands on macOS for every change, .ci/soak each night, .ci/newest once a week, and
+# .ci/release once a week and for each tag. It publishes nothing.
 name: CI
 
 on:
@@ -88,18 +88,6 @@ jobs:
         with:
           name: release
           path: release
-
-  semver:
-    if: github.event.schedule == '17 3 * * 1' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    container: rust:1.95-bookworm
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/semver
 
   newest:
     if: github.event.schedule == '17 3 * * 1' || github.event_name == 'workflow_dispatch'

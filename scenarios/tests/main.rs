@@ -19,5 +19,6 @@ mod results;
 mod shell;
 #[cfg(target_os = "linux")]
 mod signals;
+mod stored;
 mod summary;
 mod tapes;

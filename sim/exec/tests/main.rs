@@ -24,6 +24,7 @@ mod requests;
 mod servers;
 mod short_plans;
 mod socket_sequences;
+mod stored;
 mod stories;
 mod suites;
 mod surroundings;

@@ -6,6 +6,8 @@
 //! as they are.
 
 mod origin;
+#[cfg(test)]
+mod tests;
 mod unknown_keys;
 mod variations;
 

@@ -9,6 +9,7 @@ pub(crate) mod lone_voter;
 mod lost_snapshots;
 mod raft;
 mod reports;
+mod stored;
 mod stories;
 mod waiting;
 
