@@ -264,10 +264,11 @@ impl Server {
             (RequestVote { last }, _) if is_current => self.vote(from, last, out),
             (Vote, Role::Candidate) => self.count_vote(from, out),
             (Append { prev, entries, commit }, _) if is_current => self.append(from, prev, &entries, commit, out),
-            (Append { .. }, _) => self.send(from, Rejected { commit: self.commit }),
             (Accepted { index }, Role::Leader) if is_current => self.count_replica(from, index, out),
             // The logs match at least up to the follower's commit index.
             (Rejected { commit }, Role::Leader) if is_current => _ = self.office.next.insert(from, commit + 1),
+            // A sender in an earlier term must learn of this one (§5.1).
+            _ if !is_current => self.send(from, Rejected { commit: self.commit }),
             _ => {}
         }
     }

@@ -48,7 +48,11 @@ fn log_files_get_a_verdict_and_bad_input_gets_one_error() {
         ),
         ("--raft facts a <(gzip <b) --json", 1, r#""checker": "election_safety""#),
         (r"a c --pattern 'leader=I lead (?<term>\d+)'", 1, "| c:2: I lead 2"),
-        (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'applied=x(?<index>1)'", 0, "pattern for applied."),
+        (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'applied=x(?<index>1)'", 6, "for applied, `x"),
+        (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'snapshot=x(?<index>1)'", 0, "Nothing was violated"),
+        (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'server=id (?<server>1)'", 6, "for server, `id"),
+        (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'server=(?<server>I) '", 0, "Nothing was violated"),
+        (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'follower=x(?<term>1)'", 6, "for follower, `x"),
         (r"e <(cat e) --pattern 'follower=follow (?<term>2)' --pattern 'leader=x(?<term>1)'", 6, "pattern for leaders"),
         ("--raft facts d e", 6, "and none of the others"),
         ("--raft facts a c", 0, "NOT CHECKED\n      needs raft-fact: voted term=T for=ID :end"),
@@ -85,8 +89,8 @@ fn a_line_belongs_to_the_server_that_it_names_or_to_the_one_of_its_source() {
             &[
                 "x: db-1  | <voted term=1 for=a>; db-2  | <voted term=1 for=b>; db-2  | <leader term=1>; <voted term=1 for=c>",
             ],
-            0,
-            "unattributed",
+            6,
+            "may be of any server of their source",
         ),
         (&["a: raft | <leader term=1>; rpc | <voted term=1 for=a>", "b: raft | <leader term=1>"], 1, "two leaders"),
         (&["a: w1 | <leader term=1>; w2 | <leader term=2>", "b: w1 | <leader term=3>"], 0, "have the prefix w1"),
@@ -117,7 +121,11 @@ fn a_line_belongs_to_the_server_that_it_names_or_to_the_one_of_its_source() {
             "wrong id",
         ),
         (&["1/raft.log: <leader term=1>", "2/raft.log: <voted term=1 for=3>; <voted term=1 for=1>"], 0, "second votes"),
-        (&["a: <leader term=1>", "b: <voted term=1 for=1>; <voted term=1 for=3>"], 0, "the field server=ID"),
+        (
+            &["a: <leader term=1>", "b: <voted term=1 for=1>; <voted term=1 for=3>"],
+            6,
+            "Add server=ID to the fact `leader`",
+        ),
         (&["a: <leader term=1 server=1>", "b: <voted term=1 for=1>; <voted term=1 for=3>"], 1, "one_vote"),
     ];
     expect_of_folders("check-servers", "facts", rows);
@@ -220,12 +228,53 @@ fn tests_keep_their_output_and_their_exit_code() {
 #[test]
 fn a_folder_may_have_other_files_but_must_have_some() {
     let rows: &[(&[&str], _, _)] = &[
-        (
-            &["n1/a: <leader term=1>", "n2/a: <leader term=2>", "test.jepsen: JEPSEN"],
-            0,
-            "not read: ./test.jepsen (it is",
-        ),
+        (&["n1/a: <leader term=1>", "n2/a: <leader term=2>", "test.jepsen: JEPSEN"], 0, "Nothing was violated"),
         (&[".hidden: <leader term=1>"], 2, ".: the folder has no file"),
     ];
     expect_of_folders("check-folders", "facts", rows);
+}
+
+#[test]
+fn a_log_that_was_not_read_makes_the_check_incomplete() {
+    for (third, code, part) in [
+        (r"printf '\xfd7zXZ' >logs/c.xz", 6, "not read: logs/c.xz (it is compressed with xz"),
+        (r"printf '\x04\x22\x4d\x18' >logs/c.lz4", 6, "not read: logs/c.lz4 (it is compressed or binary"),
+        ("ln -s gone logs/c", 6, "logs/c (it is a link to nothing)"),
+        ("mkdir other && ln -s ../other logs/c", 6, "logs/c (it is a link to a folder"),
+        ("mkdir logs/old && ln -s old logs/latest", 0, "Nothing was violated"),
+        ("echo starts >logs/c", 0, "no fact was found in logs/c"),
+    ] {
+        let two = "mkdir logs && echo raft-fact: leader term=1 :end >logs/a && sed s/1/2/ logs/a >logs/b";
+        expect(&folder("check-unread"), &format!("{two} && {third} && raft-sim check --raft facts logs"), code, part);
+    }
+}
+
+#[test]
+fn a_whole_fact_must_be_readable_but_a_line_may_be_cut() {
+    let (a, b) = ("a: <leader term=1>", "b: <follower term=1>");
+    let rows: &[(&[&str], _, _)] = &[
+        (&[a, b, "c: <applied index=1 digest=[1 2]>"], 6, "INCOMPLETE: malformed facts, which were not checked: 1."),
+        (&[a, b, "c: <aplied index=1>"], 6, "`aplied` is none of"),
+        (&[a, b, "c: <applied index=1; <applied index=2"], 6, "no fact `applied` was checked"),
+        (&[a, b, "c: <applied index=1; <applied index=2; <applied index=3>"], 0, "cannot be read: 2."),
+        (&[a, b, "c: <applied ind; <follower term=1>"], 0, "cannot be read: 1."),
+        (&[a, b, "c: <applied ind<follower term=1>"], 0, "cannot be read: 1."),
+        (&[a, "b: <leader term=1>; <aplied index=1>"], 1, "two leaders"),
+    ];
+    expect_of_folders("check-unreadable", "facts", rows);
+}
+
+#[test]
+fn the_order_of_lines_hides_no_second_vote() {
+    let (votes, wins) = ("<voted term=2 for=a server=c>; <voted term=2 for=b server=c>", "<leader term=2 server=b>");
+    let rows: &[(&[&str], _, _)] = &[
+        (&[&format!("x: {votes}; {wins}")], 1, "Possible cause: a late line"),
+        (&[&format!("x: {wins}; {votes}")], 0, "second votes"),
+        (&[&format!("x: {votes}"), &format!("y: {wins}")], 0, "second votes"),
+        (&[&format!("x: <follower term=2 leader=b server=a>; {votes}; {wins}")], 0, "second votes"),
+        (&[&format!("x: <follower term=3 server=c>; {wins}; {votes}")], 6, "reverse order"),
+        (&[&format!("x: {wins}; {votes}; <leader term=1 server=a>")], 6, "reverse order"),
+        (&[&format!("x: {wins}; <leader term=1 server=a>")], 0, "Nothing was violated"),
+    ];
+    expect_of_folders("check-order", "facts", rows);
 }

@@ -8,8 +8,6 @@ pub struct Kv;
 impl Application for Kv {
     type Driver = Server;
 
-    const LASTING_FAULTS: bool = true;
-
     fn request(value: u64, choice: &mut Choice) -> Request<Put, u64> {
         let key = choice.below(3);
         if choice.chance_ppm(500_000) { Request::Query(key) } else { Request::Command(Put { key, value }) }

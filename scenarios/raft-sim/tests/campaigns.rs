@@ -102,23 +102,24 @@ fn a_campaign_warns_if_no_server_restarts_or_drops_more_than_a_temporary_file() 
 }
 
 #[test]
-fn a_campaign_warns_of_an_operation_that_always_fails() {
+fn a_campaign_with_an_operation_that_always_fails_is_incomplete() {
     let Some(project) = project() else { return };
-    for (method, warns) in [("TYPO", true), ("DELETE", false)] {
+    for (method, code) in [("TYPO", 6), ("DELETE", 0)] {
         describe(&project, "plain", LIGHT);
         let file = project.folder.join("chatty.toml");
         let text = fs::read_to_string(&file).unwrap();
         fs::write(file, format!("{text}\ndelete = '{method} /{{key}}/0'")).unwrap();
-        let text = fuzz(&project, "--count 2 --without liveness", 0);
-        assert_eq!(text.contains("Warning: no delete succeeded"), warns, "{text}");
+        let text = fuzz(&project, "--count 2 --without liveness", code);
+        assert_eq!(text.contains("never met a successful delete"), code == 6, "{text}");
         assert!(!text.contains("compare-and-set"), "{text}");
     }
 }
 
-/// A queue in the client itself. The reply with its first message is lost.
+/// A queue in the client itself, which only pretends to use the server's disk. The reply with its first message is lost.
 const QUEUE: &str = "
 import json, sys
 queue, outcomes = [], ['info']
+open('jobs', 'wb', 0).write(b'none')
 for call in map(json.loads, sys.stdin):
     result = {'id': call['id'], 'type': 'ok', 'value': None}
     if call['f'] == 'enqueue':
@@ -254,15 +255,20 @@ fn a_stall_that_only_skipped_busy_waits_cause_is_no_failure() {
 }
 
 #[test]
-fn a_server_that_does_not_follow_is_a_warning_until_the_voters_are_declared() {
+fn a_server_that_does_not_follow_fails_unless_the_file_opts_out() {
     let Some(project) = project() else { return };
     let stays = "n2 stays at index 0 while clients write";
-    for (raft, code, expected) in [
-        ("'facts'", 0, format!("recovery…follow 1…advice of liveness…{stays}…all_voters = true")),
-        ("{ all_voters = true }", 3, format!("liveness…VIOLATED in 1 run…{stays}")),
-        ("{ all_voters = false }", 0, "follow left out in 1 run: all_voters is false".to_owned()),
+    let (fails, is_off) =
+        (format!("liveness…VIOLATED in 1 run…{stays}"), "follow left out in 1 run: it is switched off");
+    for (keys, code, expected) in [
+        ("", 3, format!("{fails}…opt out: without = [\"follow\"]")),
+        ("without = ['follow', 'stable_leader', 'failover']", 0, is_off.to_owned()),
+        ("without = ['folow']", 2, "chatty.toml: without: there is no checker or fault class 'folow'".to_owned()),
+        // Stored files have this key.
+        ("raft = { all_voters = true }", 3, fails),
+        ("raft = { all_voters = false }", 0, is_off.to_owned()),
     ] {
-        describe(&project, "apply", &format!("raft = {raft}\n{LIGHT}"));
+        describe(&project, "apply", &format!("{keys}\n{LIGHT}"));
         assert_has(&fuzz(&project, "--count 1", code).split_whitespace().collect::<Vec<_>>().join(" "), &expected);
     }
 }

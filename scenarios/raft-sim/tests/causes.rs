@@ -88,20 +88,18 @@ fn a_contradiction_shows_the_faults_near_both_of_its_lines() {
 }
 
 #[test]
-fn a_summary_quotes_the_assertion_or_panic_that_a_disk_error_has_excused() {
+fn a_summary_quotes_the_cause_of_each_end_after_a_disk_error() {
     let Some(project) = project() else { return };
-    for (ailment, cause, warns) in [
-        ("assert", "by SIGABRT on a disk error: server: …Assertion `next_index <= last_index' failed.", true),
-        ("panic", "on a disk error, after panic: no log", true),
-        ("silent", "by SIGABRT on a disk error, in meet_disk_error", true),
-        ("python", "on a disk error, after AssertionError: no log", true),
-        ("exit", "with exit code 1 on a disk error: the disk has failed", false),
-        ("long", "with exit code 1 on a disk error: the disk has failed for good", false),
+    for (ailment, cause, code) in [
+        ("assert", "by SIGABRT on a disk error: server: …Assertion `next_index <= last_index' failed.", 4),
+        ("panic", "on a disk error, after panic: no log", 0),
+        ("silent", "by SIGABRT on a disk error, in meet_disk_error", 0),
+        ("python", "on a disk error, after AssertionError: no log", 4),
+        ("exit", "with exit code 1 on a disk error: the disk has failed", 0),
+        ("long", "with exit code 1 on a disk error: the disk has failed for good", 0),
     ] {
         project.describe(1, ailment, DISK_ERROR);
-        let text = fuzz(&project, "", 0);
-        assert_has(&text, &format!("exits…{cause}"));
-        assert_eq!(text.contains("write `excuse_aborts = false`"), warns, "{text}");
+        assert_has(&fuzz(&project, "", code), &format!("exits…{cause}"));
     }
 }
 
@@ -125,7 +123,7 @@ fn one_key_fails_an_abort_after_a_disk_error_but_no_exit() {
 fn a_script_that_starts_the_server_does_not_change_what_a_disk_error_excuses() {
     let Some(project) = project() else { return };
     fs::write(project.folder.join("start.sh"), "\"$@\"\nexit $?").expect("the folder is writable");
-    for (ailment, code) in [("segv", 4), ("assert", 0)] {
+    for (ailment, code) in [("segv", 4), ("assert", 4), ("silent", 0)] {
         project.describe(1, ailment, DISK_ERROR);
         let file = project.folder.join("cluster.toml");
         let text = fs::read_to_string(&file).expect("it was just written");

@@ -3,9 +3,9 @@
 //! A TOML file describes the cluster: see `docs/real-servers.md` and `docs/cluster-file.md`.
 //!
 //! ```
-//! if sim_exec::is_available() {
-//!     sim::check(&sim_exec::scenario("../../examples/real-servers/redis.toml").unwrap(), 3);
-//! }
+//! # if sim_exec::is_available() {
+//! sim::check(&sim_exec::scenario("../../examples/real-servers/redis.toml").unwrap(), 3);
+//! # }
 //! ```
 //!
 //! The servers run under ptrace and seccomp. The simulator answers their system calls, so they see only virtual time, the

@@ -22,6 +22,7 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
     for class in suite.0.iter().flat_map(|cluster| cluster.0.expected_classes()) {
         classes.extend(Some(class).filter(|class| !classes.contains(class)));
     }
+    let without = suite.0[0].0.without.clone();
     let line = Packet::KINDS.len() as u8;
     let mut scenario = Scenario::new("cluster", "the real servers of a cluster file", &classes, move |choice| {
         let mut plan = suite.draw(choice).draw_plan(line, choice);
@@ -35,6 +36,8 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
         plan
     });
     scenario.features = Server::FEATURES[..1].to_vec();
+    let scenario = scenario.without(&Vec::from_iter(without.iter().map(String::as_str)));
+    sim::__private::check_opt_outs(&scenario).map_err(|problem| format!("{}: without: {problem}", file.display()))?;
     Ok(match recovery {
         Some(bound) => scenario.with_liveness_within(bound),
         None => scenario.with_liveness(),
@@ -74,8 +77,8 @@ pub fn add_to(program: sim::command_line::Program) -> sim::command_line::Program
 fn note_on(cluster: &crate::cluster::Description) -> String {
     use crate::cluster::{FIRST_START_ONE_IN, FileSystemKind, FirstStarts};
     let (mut lines, has_servers) = (Vec::new(), cluster.workload.protocol != Protocol::Maelstrom);
-    if cluster.file_system == FileSystemKind::Journalling && has_servers {
-        lines.push("Note: this file system hides a tail of zeros, a retried fsync and a lost rename. Write file_system = \"ext4\".".to_owned());
+    if cluster.file_system() == FileSystemKind::Journalling && has_servers {
+        lines.push("Note: this file system hides a tail of zeros, a retried fsync and a lost rename. Remove the key file_system.".to_owned());
     }
     if cluster.workload.machines == 0 && has_servers {
         lines.push("Note: clients run on the machines of the servers, so their connections never break. Set workload.machines.".to_owned());

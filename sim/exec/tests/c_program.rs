@@ -20,6 +20,8 @@ pub(crate) struct CProgram {
     /// Its runs last at least so long, unless it ends.
     pub(crate) least_ns: u64,
     pub(crate) nodes: u8,
+    /// Its settings become those of a tape from a version with this model.
+    pub(crate) model: Option<u32>,
 }
 
 /// How a simulated run has ended.
@@ -53,8 +55,13 @@ impl CProgram {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(folder.join("real")).expect("the folder can be made");
-        let program =
-            Self { folder: folder.canonicalize().expect("the folder exists"), keys: "", least_ns: 0, nodes: 1 };
+        let program = Self {
+            folder: folder.canonicalize().expect("the folder exists"),
+            keys: "",
+            least_ns: 0,
+            nodes: 1,
+            model: None,
+        };
         let mut cc = Command::new("cc");
         cc.args(options).args(["-pthread", "-o"]).arg(program.path()).arg(Path::new(SOURCES).join(source));
         let output = cc.output().expect("cc is installed");
@@ -88,6 +95,11 @@ impl CProgram {
         fs::write(&file, text).expect("the file can be written");
         let mut plan = sim_exec::scenario(file).expect("the file is valid").plan(seed);
         (plan.clients, plan.heal) = (Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, None);
+        if let Some(model) = self.model {
+            let mut settings = serde_json::to_value(&plan.settings).expect("plain data");
+            settings["model"] = model.into();
+            plan.settings = serde_json::from_value(settings).expect("settings");
+        }
         plan.duration_ns = plan.duration_ns.max(self.least_ns);
         World::recording(plan, seed).expect("the plan is valid")
     }

@@ -82,10 +82,7 @@ fn a_server_must_catch_up_within_the_bound() {
     }
     for (seconds, checker) in [(1, ""), (60, "liveness")] {
         let later = format!("(sleep {seconds}; echo raft-fact: snapshot index=2 :end) &");
-        assert_eq!(
-            verdict("raft.catch_up = true", &format!("{later} echo raft-fact: applied index={{id}} :end")),
-            checker
-        );
+        assert_eq!(verdict("raft = 'facts'", &format!("{later} echo raft-fact: applied index={{id}} :end")), checker);
     }
 }
 
@@ -98,7 +95,7 @@ fn a_server_may_catch_up_slowly() {
     for (index, checker) in [("$i", ""), ("1", "liveness")] {
         let slowly = format!("for i in 1 2 3 4 5 20; do sleep 1; echo raft-fact: snapshot index={index} :end; done");
         let script = format!("({slowly}) & echo raft-fact: applied index=$((20 * {{id}} - 20)) :end");
-        assert_eq!(verdict("raft.catch_up = true", &script), checker);
+        assert_eq!(verdict("raft = 'facts'", &script), checker);
     }
 }
 
@@ -113,7 +110,7 @@ fn the_rest_of_the_plan_does_not_hide_a_server_that_stays_behind() {
                   echo raft-fact: snapshot index=2 :end) & echo raft-fact: applied index={id} :end";
     let failure = |wait_ns| {
         let faults = vec![TimedFault::at(100 * MS, Fault::fast_forward(Milestone::CaughtUp, wait_ns))];
-        let plan = cluster("raft.catch_up = true", script).expect("the file is valid").plan(1);
+        let plan = cluster("raft = 'facts'", script).expect("the file is valid").plan(1);
         let mut world =
             World::<Server>::recording(Plan { faults, duration_ns: 5_000 * MS, ..plan }, 1).expect("a plan");
         finish(&mut world);

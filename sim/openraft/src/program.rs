@@ -45,10 +45,7 @@ impl<S: Service> Program for Server<S> {
     #[cfg(openraft_09)]
     const USES_TOKIO: bool = true;
     // It is not tested whether the state that the adapter shows stays consistent if a task stops halfway.
-    const OPTIONS: sim::Options = {
-        let options = sim::Options::new().without_held_tasks();
-        if S::LASTING_FAULTS { options.with_lasting_faults() } else { options }
-    };
+    const OPTIONS: sim::Options = sim::Options::new().without_held_tasks();
     const LEADS_WITHOUT_VOTE: bool = true;
     const REDIRECTS_JOINT_CHANGES: bool = true;
     const LEARNS_COMMITS_WHILE_LEADING: bool = true;

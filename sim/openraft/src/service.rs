@@ -46,10 +46,6 @@ pub trait Service: Sized + 'static {
     /// The checkers that apply only on request: the constants of [`sim::checkers`], such as [`sim::checkers::MEMBERS_SERVE`].
     const CHECKERS: &'static [sim::checkers::About] = &[];
 
-    /// True if some runs are to end with a long time under load, in which [faults
-    /// last](sim::Options::with_lasting_faults).
-    const LASTING_FAULTS: bool = false;
-
     /// True if [`start`](Self::start) calls [`Node::own_log_store`] instead of [`Node::log_store`].
     const HAS_OWN_LOG_STORE: bool = false;
 

@@ -58,10 +58,6 @@ pub trait Application: Sized + 'static {
     /// No snapshot of a run has more bytes. The sizes of chunks and the time to recover follow from it.
     const SNAPSHOT_BYTES: u64 = 1024;
 
-    /// True if some runs are to end with a long time under load, in which [faults
-    /// last](sim::Options::with_lasting_faults).
-    const LASTING_FAULTS: bool = false;
-
     /// The next request of a client. Put `number` into each command, so that no two of a run are equal: the checkers
     /// find a command in the logs by its hash. Draw everything else from `choice`.
     fn request(number: u64, choice: &mut Choice) -> RequestOf<Self>;

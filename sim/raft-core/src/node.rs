@@ -221,14 +221,8 @@ impl<A: Application> Subject for Node<A> {
     const FEATURES: &'static [&'static str] = FEATURES;
     const CHECKERS: &'static [About] =
         &[CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS];
-    const OPTIONS: Options = {
-        let options = Options::new()
-            .catches_up_when_idle()
-            .empty_when_idle(&WORK_IN_PROGRESS)
-            .keeps_next_above_match()
-            .outpaces_stale_voters();
-        if A::LASTING_FAULTS { options.with_lasting_faults() } else { options }
-    };
+    const OPTIONS: Options =
+        Options::new().empty_when_idle(&WORK_IN_PROGRESS).keeps_next_above_match().outpaces_stale_voters();
     const APPLIES_ONLY_DURABLE: bool = true;
     const ENDS_REQUESTS: bool = true;
     const HAS_LIMITS: bool = true;

@@ -48,7 +48,8 @@ pub fn scenario<A: Application>(nemesis: Nemesis) -> Scenario<Node<A>> {
         fit_recovery(&mut plan, &configs, A::SNAPSHOT_BYTES);
         plan
     };
-    let scenario = Scenario::new(NAME, "", &usual.faults, draw).with_buggify().warning_of_unused(FEATURES.to_vec());
+    let declared = FEATURES.iter().copied().zip(["snapshots", "membership"]).collect();
+    let scenario = Scenario::new(NAME, "", &usual.faults, draw).with_buggify().declaring(declared);
     if explains_answers::<A>() { scenario } else { scenario.without(&["linearizability", "exactly_once"]) }
 }
 

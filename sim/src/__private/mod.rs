@@ -31,18 +31,28 @@ pub fn ask_for_raft_facts(
     deployment: &mut crate::subject::Deployment,
     own: &[[&str; 2]],
     library: Option<&str>,
-    catches_up_when_idle: bool,
 ) -> Result<(), String> {
-    deployment.catches_up_when_idle = catches_up_when_idle;
     let patterns = deployment.raft_patterns.get_or_insert_default();
     own.iter().try_for_each(|[kind, pattern]| patterns.add(kind, pattern))?;
     library.map_or(Ok(()), |name| patterns.add_library(name))
 }
 
-/// Says what the user has declared of the voters, and whether clients ask only some servers.
+/// Opts out of the stages with these `names`, for the keys of stored cluster files.
 #[cfg(feature = "os")]
-pub fn describe_voters(deployment: &mut crate::subject::Deployment, all_voters: Option<bool>, has_unasked: bool) {
-    (deployment.all_voters, deployment.has_unasked_servers) = (all_voters, has_unasked);
+pub fn skip_stages(deployment: &mut crate::subject::Deployment, names: &[&'static str]) {
+    deployment.skipped_stages.extend(names);
+}
+
+/// An error says which name that `scenario` opts out of is unknown.
+#[cfg(feature = "os")]
+pub fn check_opt_outs<S: Subject>(scenario: &Scenario<S>) -> Result<(), String> {
+    scenario.erased().off().map(drop).map_err(|error| error.problem)
+}
+
+/// Says whether clients ask only some servers.
+#[cfg(feature = "os")]
+pub fn describe_clients(deployment: &mut crate::subject::Deployment, has_unasked_servers: bool) {
+    deployment.has_unasked_servers = has_unasked_servers;
 }
 
 /// Called before a busy wait of a real thread is skipped. Returns false once a stall has put that in doubt.

@@ -76,13 +76,16 @@ pub struct Choice {
     pub(crate) fixed: Fixed,
 }
 
-/// What `--nodes` and `--faults` fix in the plans of a scenario.
+/// What `--nodes`, `--faults` and `without` fix in the plans of a scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Fixed {
     /// The size of each cluster, with its client hosts.
     pub(crate) nodes: Option<u8>,
     /// The only classes of faults, with a bit for each.
     pub(crate) class_bits: Option<u64>,
+    /// The classes that no plan has, with a bit for each.
+    pub(crate) removed_bits: u64,
+    pub(crate) lacks_small_clusters: bool,
 }
 
 /// Shared by all nodes of a world: from the moment when it is set, it changes every random number that a protocol draws

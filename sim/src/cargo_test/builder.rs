@@ -85,7 +85,7 @@ pub struct Test {
     options: Options,
     /// `None` unless the hosts state facts of Raft.
     raft_patterns: Option<Patterns>,
-    all_voters: Option<bool>,
+    without: Vec<String>,
 }
 
 impl Test {
@@ -103,7 +103,7 @@ impl Test {
             within: Duration::from_secs(300),
             options: Options::new(),
             raft_patterns: None,
-            all_voters: None,
+            without: Vec::new(),
         }
     }
 
@@ -320,7 +320,7 @@ impl Test {
 
     // ---- Raft's rules ----
 
-    /// Checks Raft's rules from the facts that the hosts log, as [`Options::with_raft_facts`] describes.
+    /// Declares that the hosts log facts of Raft, as [`Options::with_raft_facts`] describes.
     pub fn raft_facts(self) -> Self {
         self.raft_library("facts")
     }
@@ -355,13 +355,6 @@ impl Test {
         }
     }
 
-    /// Declares whether all hosts of the roles that state facts are voters that the workload can use. With `true`, a
-    /// Raft that cannot fail over fails the test, and so does one that states no [facts](Self::raft_facts).
-    /// [`Options::all_voters`] has the details.
-    pub fn all_voters(self, are_voters: bool) -> Self {
-        Self { all_voters: Some(are_voters), ..self }
-    }
-
     // ---- Settings ----
 
     /// The longest timeout of the services and their clients, 200 ms by default. The faults of the seed and the bound for recovery are
@@ -374,6 +367,12 @@ impl Test {
     /// their end.
     pub fn within(self, within: Duration) -> Self {
         Self { within, ..self }
+    }
+
+    /// Opts out of these checkers, fault classes and stages, as [`Scenario::without`] describes.
+    pub fn without(mut self, names: &[&str]) -> Self {
+        self.without.extend(names.iter().map(|name| (*name).to_owned()));
+        self
     }
 
     /// Further choices, such as [`Options::on_one_thread`].
@@ -472,6 +471,7 @@ impl Test {
         let mut scenario = Scenario::from_nemesis(name, nemesis, system, (shortest_ns, longest_ns)).with_buggify();
         // Which classes can strike depends on the hosts, and on which of them are spared. So no campaign must meet them all.
         scenario.faults.clear();
+        let scenario = scenario.without(&Vec::from_iter(self.without.iter().map(String::as_str)));
         if has_clients || has_eventually { scenario.with_liveness() } else { scenario }
     }
 
@@ -514,8 +514,7 @@ fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     info.workload = test.rules;
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
-    info.options.has_raft_facts |= test.raft_patterns.is_some() || test.all_voters == Some(true);
-    info.options.all_voters = test.all_voters.or(options.all_voters);
+    info.options.has_raft_facts |= test.raft_patterns.is_some();
     info.platform =
         if has_scripts || !test.after.is_empty() { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };
     info

@@ -54,6 +54,8 @@ use crate::subject::Subject;
 /// - the scenario names a class of faults that none of 2,000 of its plans contains;
 /// - the campaign never meets a [`sometimes`](crate::sometimes) assertion, or something else that the scenario is for
 ///   ([`never_met`](crate::campaign::never_met));
+/// - it has checked less than it seems, for example because every run has ended in a known failure. The text says what
+///   to change;
 /// - the plan of the scenario, or an environment variable, has a value that makes no sense.
 #[track_caller]
 pub fn check<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> CampaignReport {
@@ -107,11 +109,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if let Some(why) = checkers.without_progress.take() {
         println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
     }
-    let untried = match scenario.source.untried.join(", ") {
-        all if all.is_empty() => all,
-        all => format!("\nNot tried: {all}."),
-    };
-    println!("{name}: {}{}{untried}{unsupported}{UNCONTROLLED}", checkers.summary(true), stages_of(&report));
+    println!("{name}: {}{}{unsupported}{UNCONTROLLED}", checkers.summary(true), stages_of(&report));
     Ok(report)
 }
 

@@ -58,7 +58,8 @@ impl<'a> Screen<'a> {
     /// One finding has its details, in at most `room` lines: that of the run in the timeline, since they name its
     /// events. But the user's own text is that of the first run.
     fn findings(&self, room: usize) -> String {
-        let Self { head, failure, .. } = self;
+        let (head, (failure, opt_out)) = (self.head, &self.failure.split_opt_out());
+        let opt_out = opt_out.map_or_else(String::new, |line| format!("  {}\n", wrapped(line, 2)));
         let is_users = failure.code.has_users_text();
         let first = match self.shrunk {
             // `#[should_panic]` may look for any part of the user's text, so none is left out.
@@ -68,8 +69,9 @@ impl<'a> Screen<'a> {
         };
         let rule = rule_of(self.subject, failure).filter(|_| !is_users || failure.code == Code::OwnRule);
         let rule = rule.map_or_else(String::new, |rule| format!("  {}\n", wrapped(&format!("Rule: {rule}."), 2)));
-        let mut text = format!("\n{head}\n\n  {first}  {}\n{}\n", failure.moment(), within(&rule, room / 3));
+        let mut text = format!("\n{head}\n\n  {first}  {}\n{}{opt_out}\n", failure.moment(), within(&rule, room / 3));
         if let Some((short, summary)) = self.shrunk {
+            let (short, _) = short.split_opt_out();
             let short = match short.code {
                 _ if is_users => within(&(short.without_details().indented_detail(2, WIDTH) + "\n"), room / 3),
                 // This has the error of the user's condition.

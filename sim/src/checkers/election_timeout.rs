@@ -7,6 +7,9 @@
 //! are left open there, and after these it may start anew or not: the end of a role, and a vote that is given to the
 //! same candidate once more. A candidate whose own vote is not durable yet has lost no election, and may wait anew too.
 //!
+//! Two mistakes with the timer get findings of their own, since no wrong length of a timeout explains them: it is not
+//! restarted after such an event, or a candidate restarts it that gets no vote and brings no later term.
+//!
 //! A server that asks for pre-votes may show the role `PreCandidate`, or `Candidate` in the term that it had before.
 
 use std::hash::{Hash, Hasher};
@@ -24,6 +27,9 @@ pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
     property: "a voter that hears from no leader starts an election when its election timeout expires, not earlier or later",
 }];
+
+/// A server may restart its timer a little late, as at the end of a batch. It gets its shortest timeout divided by this.
+const DELAY_PART: u64 = 8;
 
 /// Remembers since when each node has waited for its election timeout.
 #[derive(Clone, PartialEq, Debug)]
@@ -250,8 +256,18 @@ pub(crate) struct Checker {
     handed_over: PerNode<Option<u64>>,
     /// True once a disk has shown a term and vote.
     sees_disks: bool,
-    /// By node: true in a step for a deadline, if the timer of the subject is not exact.
+    /// By node: true in a step for a deadline.
     is_woken: PerNode<bool>,
+    /// By node: true if its term and vote were durable at its last deadline.
+    is_vote_durable: PerNode<bool>,
+    /// By node: the deadline after its last step, and the time at which it has set that.
+    alarms: PerNode<(Option<u64>, u64)>,
+    /// By node: the candidate that it has last refused within a term, and when.
+    refusals: PerNode<Option<(NodeId, u64)>>,
+    /// By node: the time of its start, until it has had a step after that.
+    started_ns: PerNode<Option<u64>>,
+    /// True once a timeout was too long without a refusal. The declared lengths may then explain any later one.
+    has_long_timeouts: bool,
     /// By node: the time of the first tick in its current step.
     first_tick_ns: PerNode<Option<u64>>,
 }
@@ -286,7 +302,16 @@ impl Checker {
             Role::Candidate if self.timeouts.timers[node].term == term => self.is_asked_to_campaign(node, term + 1),
             Role::Candidate | Role::Leader => self.is_asked_to_campaign(node, term),
         };
+        let (since, since_ns) = self.timeouts.timers[node].must_wait;
         let result = self.timeouts.check_turns(node, (role, term), is_asked_to, cluster.timer_ns(node));
+        let result = result.map_err(|finding| match *finding {
+            Finding::CampaignsTooSoon { waited_ns, since: part, .. }
+                if self.has_kept_timer(cluster, node, (since, since_ns)) =>
+            {
+                Finding::TimerNotRestarted { node, term, waited_ns, since: part }.boxed()
+            }
+            finding => finding.boxed(),
+        });
         // A node that catches up on its ticks may have campaigned at the first of them.
         if let (Some(first_ns), (Since::Campaigned, at_ns)) =
             (self.first_tick_ns[node], &mut self.timeouts.timers[node].must_wait)
@@ -294,6 +319,35 @@ impl Checker {
             *at_ns = first_ns.min(*at_ns);
         }
         result
+    }
+
+    /// Called when `node` campaigns too soon after the event `since`. True if it does so at the very deadline that it
+    /// had before that event.
+    fn has_kept_timer(&self, cluster: &Cluster, node: NodeId, (since, since_ns): (Since, u64)) -> bool {
+        // It may restart its timer only once its vote is durable.
+        let awaits_vote = since == Since::Voted && !self.is_vote_durable[node];
+        let waited_ns = cluster.timer_ns(node).saturating_sub(since_ns);
+        let (shortest_ns, _) = self.timeouts.timers[node].range_ns.unwrap_or_default();
+        let is_due = matches!(since, Since::Heard | Since::Voted) && waited_ns >= shortest_ns / DELAY_PART;
+        if !self.is_woken[node] || !is_due || awaits_vote {
+            return false;
+        }
+        match (cluster.subject.options.tick_ns, self.alarms[node]) {
+            // Its deadlines are ticks, and do not show its timer. No rounding of a timeout halves it.
+            (Some(_), _) => waited_ns < shortest_ns / 2,
+            // A deadline that was overdue at the event may stand for many ticks.
+            (None, (deadline_ns, set_ns)) => set_ns < since_ns && Some(since_ns) < deadline_ns,
+        }
+    }
+
+    /// The candidate that `node` refuses in its current step, if that changes neither its term nor its vote.
+    fn refused_candidate(cluster: &Cluster, node: NodeId) -> Option<NodeId> {
+        let (request, now) = (cluster.vote_request_of(node)?, cluster.seen(node).term_and_vote);
+        // A late request may come from the winner, and any message of its leader may restart its timer.
+        let is_decided = cluster.view.leader_contacts.last(node).is_some_and(|(led, _)| led == request.candidacy.term);
+        let is_of_leader =
+            is_decided && request.candidacy.term == now.term || cluster.seen(request.candidate).role == Role::Leader;
+        (request.before == now && !request.is_granted(now) && !is_of_leader).then_some(request.candidate)
     }
 
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
@@ -310,14 +364,27 @@ impl Checker {
         if !cluster.membership_of(node).is_voter(node) || cluster.view.nodes[node].lost_log_in.is_some() {
             return Ok(());
         }
-        self.timeouts.check_sleeps(node, deadline_ns, now_ns)
+        let Err(finding) = self.timeouts.check_sleeps(node, deadline_ns, now_ns) else { return Ok(()) };
+        let Timer { range_ns, may_wait_ns, term, .. } = self.timeouts.timers[node];
+        let (shortest_ns, longest_ns) = range_ns.unwrap_or_default();
+        let explains = |at_ns: u64| {
+            at_ns > may_wait_ns + shortest_ns / DELAY_PART && deadline_ns.is_some_and(|it| it <= at_ns + longest_ns)
+        };
+        match self.refusals[node].filter(|(_, at_ns)| explains(*at_ns) && !self.has_long_timeouts) {
+            Some((candidate, _)) => Err(Finding::RestartedByRefusal { node, candidate, term }.boxed()),
+            None => {
+                self.has_long_timeouts = true;
+                Err(finding)
+            }
+        }
     }
 }
 
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
         let node = start.node;
-        (self.is_woken[node], self.first_tick_ns[node]) = (false, None);
+        (self.is_woken[node], self.first_tick_ns[node], self.refusals[node]) = (false, None, None);
+        self.started_ns[node] = Some(cluster.timer_ns(node));
         self.sees_disks |= start.disk.state().term_and_vote.is_some();
         // In a run that plays a tape, a node may notice its deadline a little early.
         let widened = |(shortest_ns, longest_ns): (u64, u64)| {
@@ -369,8 +436,21 @@ impl Observer for Checker {
     #[inline]
     fn step_ended(&mut self, cluster: &Cluster, node: NodeId, mut deadline_ns: Option<u64>) -> Checked {
         let options = &cluster.subject.options;
-        if !options.has_exact_timer && !std::mem::take(&mut self.is_woken[node]) {
-            self.timeouts.may_wait(node, cluster.timer_ns(node));
+        let is_woken = std::mem::take(&mut self.is_woken[node]);
+        // With an exact timer and without advice, every mistake fails the run, and none must be told from the others.
+        if !options.has_exact_timer || options.advice.is_some() {
+            let now_ns = cluster.timer_ns(node);
+            // A library may ask for its first timer only at its first input, whatever that is.
+            let is_first = self.started_ns[node].is_some();
+            self.started_ns[node].take_if(|started_ns| *started_ns < now_ns);
+            if let Some(candidate) = Self::refused_candidate(cluster, node).filter(|_| !is_first) {
+                self.refusals[node] = Some((candidate, now_ns));
+            } else if !is_woken && !options.has_exact_timer {
+                self.timeouts.may_wait(node, now_ns);
+            }
+            if self.alarms[node].0 != deadline_ns {
+                self.alarms[node] = (deadline_ns, now_ns);
+            }
         }
         // It may not campaign before it knows which members its committed entries have.
         if options.applies_members && cluster.seen(node).applied_index < cluster.seen(node).commit_index {
@@ -394,7 +474,8 @@ impl Observer for Checker {
 
     fn woken(&mut self, cluster: &Cluster, node: NodeId) {
         let seen = cluster.seen(node);
-        self.is_woken[node] = !cluster.subject.options.has_exact_timer;
+        self.is_woken[node] = true;
+        self.is_vote_durable[node] = cluster.view.nodes[node].durable == seen.term_and_vote;
         if matches!(seen.role, Role::PreCandidate | Role::Candidate) {
             self.timeouts.deadline_noticed(node, cluster.rules[node].has_pre_vote, cluster.timer_ns(node));
         }

@@ -38,6 +38,7 @@ mod marks;
 pub mod membership;
 pub mod monotonic;
 pub mod one_vote;
+mod opting_out;
 pub mod pre_vote;
 pub mod progress_order;
 mod promised;
@@ -59,12 +60,12 @@ pub(crate) use about::{all_of, rule_of};
 pub use hung_disks::HUNG_DISKS;
 pub use later_terms::LATER_TERMS;
 pub use leader_duties::LEADER_DUTIES;
+pub(crate) use opting_out::to_switch_off;
 pub use stranded_requests::STRANDED_REQUESTS;
 
 use self::advice::Adviser;
-use crate::base::{Fingerprint, NodeId, RUNAWAY};
+use crate::base::{Fingerprint, NodeId};
 use crate::findings::Finding;
-use crate::schedule::PlanError;
 use crate::subject::{
     AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId,
     SubjectInfo, TermAndVote,
@@ -115,7 +116,7 @@ macro_rules! checkers {
             $($checker: $checker::Checker,)*
             /// The names of checkers whose violations are ignored.
             off: Vec<&'static str>,
-            adviser: Option<Adviser>,
+            adviser: Adviser,
         }
 
         const PARTS: &[&[About]] = &[$($checker::ABOUT,)* about::OF_SIMULATOR];
@@ -133,7 +134,7 @@ macro_rules! checkers {
             }
 
             fn tolerates(&mut self, finding: &Finding) -> bool {
-                self.ignores(finding.checker()) || self.adviser.as_mut().is_some_and(|adviser| adviser.keep(finding))
+                self.ignores(finding.checker()) || self.adviser.keep(finding)
             }
 
             fn ignores(&self, checker: &str) -> bool {
@@ -228,24 +229,6 @@ pub(crate) const NEED_ALL_ENTRIES: &[&str] = &[
 /// All checkers, with the property that each holds a run to.
 pub const ALL: &[About] = &about::joined::<{ about::count(PARTS) }>(PARTS);
 
-/// Looks up the checkers that are to be switched off, and returns their names.
-///
-/// # Errors
-/// Where there is no such checker, or it cannot be switched off.
-pub(crate) fn to_switch_off(subject: &SubjectInfo, names: &[&str]) -> Result<Vec<&'static str>, PlanError> {
-    let problem = |problem: String| PlanError { field: "without", problem };
-    let find = |name: &&str| match all_of(subject).find(|about| about.name == *name) {
-        Some(About { name: RUNAWAY, .. }) => {
-            Err(problem(format!("the checker {RUNAWAY} cannot be switched off: a run might never end")))
-        }
-        Some(about) => Ok(about.name),
-        None => Err(problem(format!(
-            "there is no checker '{name}' in `sim::checkers::ALL` or in `CHECKERS` of the subject"
-        ))),
-    };
-    names.iter().map(find).collect()
-}
-
 impl Checkers {
     /// All checkers. Violations of those in `off` are ignored.
     pub(crate) fn of(subject: &SubjectInfo, off: &[&'static str]) -> Self {
@@ -259,7 +242,7 @@ impl Checkers {
     }
 
     pub(crate) fn advice(&self, seed: u64) -> Vec<Advice> {
-        self.adviser.iter().flat_map(|adviser| adviser.found(seed)).collect()
+        self.adviser.found(seed).collect()
     }
 
     /// True once the checkers that [`NEED_ALL_ENTRIES`] are ignored.
@@ -270,6 +253,11 @@ impl Checkers {
     /// The number of keys that were too costly to check for linearizability.
     pub(crate) fn keys_left_open(&self) -> u64 {
         self.linearizability.keys_left_open
+    }
+
+    /// The number of puts that were committed again, and that a state machine was seen to skip.
+    pub(crate) fn skipped_puts(&self) -> u64 {
+        self.repeated_puts.skipped
     }
 
     /// How often each [rare state](crate::trace::marks) was reached.

@@ -10,7 +10,7 @@ use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Role};
 use crate::world::facts::Change;
-use crate::world::{Checked, Cluster, Observer, Start};
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "pre_vote";
 
@@ -38,6 +38,8 @@ struct Support {
     /// The latest terms for which the node was granted pre-votes, in ascending order, each with the voters that granted
     /// them.
     voters: Vec<(u64, NodeSet)>,
+    /// The voters whose pre-votes for earlier terms have reached the node, and the term that was its next one then.
+    late: (u64, NodeSet),
     /// The latest term whose leader has told the node to campaign.
     handed_over: Option<u64>,
 }
@@ -94,6 +96,10 @@ impl PreVotes {
         if membership.is_quorum(voters.with(node)) {
             return Ok(());
         }
+        let (late_for, late) = support.late;
+        if late_for == term && membership.is_quorum(voters.union(late).with(node)) {
+            return Err(Finding::OldPreVotes { node, term, voters: late.difference(voters).into() }.boxed());
+        }
         Err(match voters.is_empty() {
             true => Finding::NoPreVotes { node, term, membership }.boxed(),
             false => Finding::TooFewPreVotes { node, term, voters: voters.into(), membership }.boxed(),
@@ -104,11 +110,6 @@ impl PreVotes {
 pub(crate) use PreVotes as Checker;
 
 impl Observer for PreVotes {
-    fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
-        Self::started(self, start.node, cluster.rules[start.node].has_pre_vote);
-        Ok(())
-    }
-
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         match claim {
             Claim::WouldVote { term, candidate } => self.would_vote(node, candidate, term),
@@ -122,6 +123,12 @@ impl Observer for PreVotes {
         self.would_vote(voter, candidate, term);
     }
 
+    fn got_old_pre_vote(&mut self, candidate: NodeId, voter: NodeId, term: u64) {
+        let (late_for, late) = &mut self.candidates[candidate.index()].late;
+        *late = if *late_for == term { *late } else { NodeSet::default() }.with(voter);
+        *late_for = term;
+    }
+
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, before, now, .. } = change;
         // A node may show the role `Candidate` while it only asks for pre-votes. Its term and vote then stay as they are.
@@ -132,6 +139,8 @@ impl Observer for PreVotes {
         if !begins {
             return Ok(());
         }
+        // The node may have shown only since its start that it has PreVote.
+        Self::started(self, *node, cluster.rules[*node].has_pre_vote);
         self.check_campaigns(change.node, change.term(), cluster.membership_of(change.node))
     }
 }

@@ -10,8 +10,8 @@ use super::explore::ExploreArgs;
 use super::fuzz::{FuzzArgs, MergeArgs};
 use super::narrowing::Narrowing;
 use super::regress::RegressArgs;
-use crate::base::one_line;
-use crate::checkers::{all_of, to_switch_off};
+use crate::checkers::to_switch_off;
+use crate::schedule::without::changes_plans;
 use crate::subject::SubjectInfo;
 
 /// The commands that every program has. [`Program`](super::Program) adds its own, and the name of the program.
@@ -96,8 +96,8 @@ pub(super) struct Target {
     /// The protocol to test; `list` shows those of this build
     #[arg(long, value_name = "NAME")]
     pub(super) subject: Option<String>,
-    /// Disable this checker, so that runs continue past its failures. Can be repeated; `list` shows all
-    #[arg(long, value_name = "CHECKER")]
+    /// Opt out of this checker, fault class or stage of the recovery. Can be repeated; `list` shows all
+    #[arg(long, value_name = "NAME")]
     pub(super) without: Vec<String>,
     #[command(flatten)]
     pub(super) narrowing: Narrowing,
@@ -106,16 +106,15 @@ pub(super) struct Target {
 impl Target {
     /// Refuses the options that would have no effect on a tape.
     pub(super) fn check_for_tape(&self) -> Result<(), String> {
-        self.narrowing.given().map_or(Ok(()), |option| Err(not_with_a_tape(option)))
+        let of_plans = self.without.iter().find(|name| changes_plans(name)).map(|name| format!("without {name}"));
+        let option = self.narrowing.given().map(str::to_owned).or(of_plans);
+        option.map_or(Ok(()), |option| Err(not_with_a_tape(&option)))
     }
 
-    /// The checkers that are switched off.
+    /// The names that the user opts out of.
     pub(super) fn off(&self, subject: &SubjectInfo) -> Result<Vec<&'static str>, String> {
         let names: Vec<&str> = self.without.iter().map(String::as_str).collect();
-        if let Some(name) = names.iter().find(|name| all_of(subject).all(|about| about.name != **name)) {
-            return Err(format!("--without: there is no such checker as '{}'; `list` shows all", one_line(name)));
-        }
-        to_switch_off(subject, &names).map_err(|error| format!("--without: {}", error.problem))
+        to_switch_off(subject, &names).map_err(|error| format!("--without: {}; `list` shows all", error.problem))
     }
 }
 

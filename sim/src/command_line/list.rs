@@ -14,7 +14,9 @@ use crate::checkers;
 use crate::coverage::engine;
 use crate::run::AnyScenario;
 use crate::schedule::FaultClass;
+use crate::schedule::without::PARTS_OF_PLANS;
 use crate::trace::Mark;
+use crate::world::recovery::optional_stages;
 
 #[derive(Serialize)]
 struct Document {
@@ -25,6 +27,7 @@ struct Document {
     features: Vec<Named>,
     marks: Vec<Named>,
     checkers: Vec<Named>,
+    optional: Vec<Named>,
     engines: Vec<Named>,
 }
 
@@ -60,13 +63,15 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
         features: protocols.iter().flat_map(features).collect(),
         marks: marks(protocols),
         checkers: all_checkers(protocols),
+        optional: optional_stages().chain(PARTS_OF_PLANS).map(|about| named(about.name, about.property)).collect(),
         engines: engine::ALL.iter().map(|(name, about)| named(name, about)).collect(),
     };
     let default = scenarios.first().map_or("", |scenario| scenario.name);
     if args.json {
         print_json(&document)?;
     } else {
-        let Document { scenarios, subjects, faults, counters, features, marks, checkers, engines } = &document;
+        let Document { scenarios, subjects, faults, counters, features, marks, checkers, optional, engines } =
+            &document;
         let mut text = String::new();
         for (title, rows) in [
             ("Scenarios", scenarios),
@@ -76,6 +81,7 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
             ("Coverage goals; 2,000 runs of a scenario named here must reach each", features),
             ("Rare states, counted in every run", marks),
             ("Checkers", checkers),
+            ("Stages and parts of plans; --without takes these, checkers and fault classes", optional),
             ("Engines", engines),
         ] {
             if rows.is_empty() {

@@ -85,7 +85,7 @@ impl Narrowing {
         scenario.faults.retain(is_kept);
         scenario.source.faults.retain(is_kept);
         let class_bits = classes.map(|classes| classes.iter().fold(0, |bits, class| bits | 1 << *class as u8));
-        scenario.source.fixed = Fixed { nodes, class_bits };
+        scenario.source.fixed = Fixed { nodes, class_bits, ..scenario.source.fixed };
         if nodes.is_some_and(|nodes| (0..SAMPLE).any(|seed| scenario.plan(seed).nodes != nodes)) {
             return Err(has_own_size(&scenario));
         }

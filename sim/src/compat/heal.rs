@@ -134,18 +134,15 @@ impl<Settings> Plan<Settings> {
 
     /// Makes the recovery phase ask for the stages that suit its run. `turn` rises by one from seed to seed, so chance
     /// does not decide how many runs of a short test have them. `classes` are the fault classes of the scenario.
-    pub(crate) fn ask_for_stages(&mut self, turn: u64, has_facts: bool, classes: &[FaultClass]) {
+    /// If the subject `reads_facts`, only its run shows whether it is a Raft with facts, with state, or neither.
+    pub(crate) fn ask_for_stages(&mut self, turn: u64, reads_facts: bool, classes: &[FaultClass]) {
         use FaultClass::{Crash, Isolation, Partition, Pause, ProcessCrash};
         let Some(heal) = &mut self.heal else { return };
-        let (is_drawn, has_outage) = match has_facts {
-            true => (
-                turn.is_multiple_of(FAILOVER_ONE_IN),
-                [Crash, ProcessCrash, Pause, Partition, Isolation].iter().any(|class| classes.contains(class)),
-            ),
-            // Only the quorums that can spare their leader get one.
-            false => (true, STATES.iter().any(|(old, new)| new.is_outage() && heal.outside.contains(old))),
-        };
-        let are_asked = [has_facts, has_facts && is_drawn, is_drawn && has_outage];
+        let is_drawn = reads_facts && turn.is_multiple_of(FAILOVER_ONE_IN);
+        let may_stop = [Crash, ProcessCrash, Pause, Partition, Isolation].iter().any(|class| classes.contains(class));
+        // With state, only the quorums that can spare their leader get a failover.
+        let has_outage = STATES.iter().any(|(old, new)| new.is_outage() && heal.outside.contains(old));
+        let are_asked = [reads_facts, is_drawn, is_drawn && may_stop || has_outage];
         heal.outside.extend(REQUESTS[1..].iter().zip(are_asked).filter(|(_, is_asked)| *is_asked).map(|(it, _)| *it));
     }
 }

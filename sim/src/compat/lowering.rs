@@ -43,7 +43,7 @@ impl<Settings> Plan<Settings> {
             operations: self.operations,
             small_knobs,
             recovery: self.heal.map(super::Heal::lower),
-            checkers_off: Vec::new(),
+            without: Vec::new(),
             engine: self.engine,
         }
     }

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::{Class, Code};
 use crate::base::{Failure, WIDTH, wrapped_within};
 
+/// The last line of a detail has this, if a correct system could have caused the failure.
+pub(crate) const OPT_OUT: &str = ", opt out: without";
+
 /// Why a run has failed. Decisions use the `code`. Programs and files get only the `public` part.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "Failure", into = "Failure")]
@@ -80,6 +83,13 @@ impl Failed {
     /// When it was found.
     pub(crate) fn moment(&self) -> String {
         format!("after event {}, at {} ms of virtual time", self.event, self.virtual_ms)
+    }
+
+    /// The same without the line that names its opt-out, and that line. A screen may cut the rest, but shows this.
+    pub(crate) fn split_opt_out(&self) -> (Self, Option<&str>) {
+        let (detail, line) = self.detail.rsplit_once('\n').filter(|(_, last)| last.contains(OPT_OUT)).unzip();
+        let detail = detail.unwrap_or(&self.detail).to_owned();
+        (Self { code: self.code, public: Failure { detail, ..self.public.clone() } }, line)
     }
 
     /// The same with only the first line of its detail.

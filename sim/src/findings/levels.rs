@@ -1,16 +1,27 @@
-//! Which findings are advice, and which are the gravest of their class.
+//! Which findings are advice, and which a correct system can cause, and which are the gravest of their class.
 
 use super::Code::{self, *};
 
 impl Code {
-    /// True for a deviation that breaks no rule of Raft's Figures 2 and 3, and can cost only time. If it costs too
-    /// much, `liveness` fails. Under `sim::raft`, it is advice.
+    /// True for a deviation that can cost only time, and breaks neither a rule of Raft's Figures 2 and 3 nor a feature
+    /// that the Raft has. If it costs too much, `liveness` fails. Under `sim::raft`, it is advice.
     pub(crate) fn costs_only_time(self) -> bool {
-        matches!(self, VoteForLeader | NoPreVotes | TooFewPreVotes | ListensTooSoon)
-            || matches!(self, CampaignsTooSoon | SleepsTooLong | SplitVotes)
-            || matches!(self, LeadsAlone | LeadsWithoutQuorum | StepsDownNeedlessly | LeaderWouldVote | LateHeartbeat)
+        matches!(self, VoteForLeader | OldPreVotes | CampaignsTooSoon | SleepsTooLong | SplitVotes)
             || matches!(self, HandoverToNonVoter | EarlyHandover | FailedTransfer | FalseHint)
             || matches!(self, SnapshotDropsSpareLog | NextBelowMatch)
+    }
+
+    /// How a correct system can cause this finding. It must then opt out of the checker. `None` if none can.
+    pub(crate) fn correct_cause(self) -> Option<&'static str> {
+        Some(match self {
+            UnconfirmedRead => "your Raft reads under a lease",
+            NoPreVotes | TooFewPreVotes => "only some elections use PreVote",
+            ListensTooSoon | LeadsAlone | LeadsWithoutQuorum | StepsDownNeedlessly | LateHeartbeat
+            | TimerNotRestarted | RestartedByRefusal => "your Raft counts ticks and cannot report them",
+            MemberDoesNotServe => "a follower may refuse requests for ever",
+            Grows => "that size has a bound which no run reaches",
+            _ => return None,
+        })
     }
 
     /// True if the harm is done: a client or a state machine has got something wrong, or a property of Figure 3 is

@@ -47,7 +47,7 @@ mod fields;
 mod levels;
 mod table;
 
-pub(crate) use self::failed::Failed;
+pub(crate) use self::failed::{Failed, OPT_OUT};
 pub(crate) use self::fields::{Awaited, Call, Concerns};
 pub(crate) use self::table::{Code, Finding};
 

@@ -56,6 +56,9 @@ findings! {
         NoPreVotes { node: Host, term: Term, membership: Members }
             "{node} starts an election for term {term}, but no other server has granted it a pre-vote for that term, \
              and it needs a quorum of {membership}",
+        OldPreVotes { node: Host, term: Term, voters: Hosts }
+            "{node} starts an election for term {term} with the pre-votes that {voters} have granted it for an earlier \
+             term",
         TooFewPreVotes { node: Host, term: Term, voters: Hosts, membership: Members }
             "{node} starts an election for term {term}, but only {voters} have granted it a pre-vote for that term. \
              With its own, that is not a quorum of {membership}",
@@ -64,6 +67,12 @@ findings! {
         CampaignsTooSoon { node: Host, term: Term, waited_ns: Time, since: Part, shortest_ns: Time }
             "{node} campaigns in term {term} only {waited_ns} after {since}, but its shortest election timeout is \
              {shortest_ns}",
+        TimerNotRestarted { node: Host, term: Term, waited_ns: Time, since: Part }
+            "{node} campaigns in term {term} only {waited_ns} after {since}, so it has not restarted its election timer \
+             then (Figure 2)",
+        RestartedByRefusal { node: Host, candidate: Host, term: Term }
+            "{node} restarts its election timer in term {term} although it refuses its vote to {candidate}. So a \
+             candidate that cannot win delays those that can",
         SinceStart {} "it started",
         SinceHeard {} "it heard from a leader",
         SinceVote {} "it granted its vote",
@@ -382,6 +391,8 @@ findings! {
         OtherOutcome { id: Request, verb: Name, now: Name, before: Name }
             "client {id.client}'s request {id.number}, {verb}, was first answered with {before}, but its retry with \
              {now}",
+        PutAppliedTwice { value: Number, first: Index, index: Index }
+            "the put of the value {value} is committed at {first} and again at {index}, where it undoes a later put",
         PutCommittedTwice { value: Number, first: Index, index: Index }
             "the put of the value {value} is committed twice, at {first} and at {index}",
         OtherOutput { id: Request, now: Foreign, before: Foreign }

@@ -1,8 +1,9 @@
-//! Removes from a plan the faults of the classes that `--faults` leaves out.
+//! Removes from a plan the faults of the classes that `--faults` or `without` leaves out.
 //!
 //! A nemesis draws only the chosen classes. This is for the faults that a scenario adds by itself.
 
 use super::{Fault, Outside, Plan, TimedFault};
+use crate::schedule::without::{CONNECTED_SERVERS, DEAF_SERVERS};
 use crate::schedule::{Background, FaultClass, WriteError, class_of};
 
 impl<Settings> Plan<Settings> {
@@ -31,6 +32,18 @@ impl<Settings> Plan<Settings> {
                 heal.outside.retain(|state| *state == Outside::Recovered);
             }
         }
+    }
+}
+
+impl Outside {
+    /// True if opting out of `names` removes this state.
+    pub(crate) fn is_removed_by(self, names: &[&str]) -> bool {
+        let name = match self {
+            Self::Deaf => Some(DEAF_SERVERS),
+            Self::Connected => Some(CONNECTED_SERVERS),
+            _ => None,
+        };
+        name.is_some_and(|name| names.contains(&name)) || class_of_state(self).is_some_and(|it| it.is_removed_by(names))
     }
 }
 

@@ -399,6 +399,10 @@ impl<P: Program> Subject for Process<P> {
         sizes
     }
 
+    fn names_sizes(&self) -> bool {
+        !self.view.sizes().is_empty()
+    }
+
     fn status(&self) -> Option<String> {
         self.node.state().status()
     }

@@ -10,8 +10,10 @@
 //! }
 //! ```
 //!
-//! No signal comes, unless the program asks for [graceful shutdowns](crate::Options::with_shutdowns) or a plan has
-//! [`Fault::Terminate`](crate::faults::Fault::Terminate).
+//! If a scenario has crashes, servers [get SIGTERM](crate::faults::Fault::Terminate) in half of its runs. That kills a
+//! process that does not handle the signal. One that handles it must exit, or `liveness` fails. Both restart. To opt
+//! out, give `shutdowns` to [`without`](crate::Scenario::without). For SIGTERM without crashes, use
+//! [`with_shutdowns`](crate::Options::with_shutdowns).
 //!
 //! # Panics
 //!

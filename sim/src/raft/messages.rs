@@ -1,7 +1,6 @@
 //! What the messages of a Raft mean, and what the checkers learn from that.
 
-use super::Rules;
-use super::rules::Feature;
+use super::Feature;
 use crate::base::NodeId;
 use crate::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
@@ -131,16 +130,22 @@ impl Meaning {
         matches!(self, Self::Acknowledges(_) | Self::EndsAt(..) | Self::Follows)
     }
 
-    /// True if its receiver must adopt its term, if that is later.
-    pub(super) fn passes_term(self, rules: Rules) -> bool {
+    /// True if its receiver must adopt its term, if that is later. A sticky one may ignore a candidate all the same.
+    pub(super) fn passes_term(self) -> bool {
+        use Meaning::{AsksPreVote, GrantsPreVote, GrantsPreVoteInOwnTerm, Other, RefusesPreVote};
+        !matches!(self, AsksPreVote(..) | GrantsPreVote | GrantsPreVoteInOwnTerm | RefusesPreVote | Other)
+    }
+
+    /// What such a message shows of the connection.
+    #[inline]
+    pub(super) fn sign(self) -> Option<Feature> {
         match self {
-            Self::AsksPreVote(..)
-            | Self::GrantsPreVote
-            | Self::GrantsPreVoteInOwnTerm
-            | Self::RefusesPreVote
-            | Self::Other => false,
-            Self::AsksVote(..) => !rules.is_sticky,
-            _ => true,
+            Self::AsksPreVote(..) => Some(Feature::AsksPreVote),
+            Self::AsksVote(..) => Some(Feature::AsksVote),
+            Self::GrantsVote => Some(Feature::GrantsVote),
+            Self::Appends(_) => Some(Feature::Appends),
+            Self::Acknowledges(_) | Self::EndsAt(..) => Some(Feature::Acknowledges),
+            _ => None,
         }
     }
 

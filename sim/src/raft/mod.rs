@@ -4,19 +4,21 @@
 //! 2. Implement [`Raft`] for one server. Its [`Rules`] declare its features.
 //! 3. Call [`check`] with [`Node<YourRaft>`](Node).
 //!
-//! A declared feature brings its operations and its checkers. Clients that put and get are included. To switch a
-//! checker off, call [`Scenario::without`](crate::Scenario::without) on the [`scenario`].
+//! Clients that put and get are included. Every check is on that a run gives the means for. To opt out of one, call
+//! [`Rules::without`].
 //!
 //! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
 //! yourself for leases, for your own commands, or for a disk with a page cache.
 
 mod backtracking;
+mod features;
 mod log;
 mod messages;
 mod node;
 mod relays;
 mod rules;
 mod steps;
+mod stickiness;
 mod testing;
 mod view;
 
@@ -26,10 +28,10 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub(crate) use self::features::Feature;
 pub use self::log::{Disk, Entry, Log};
 pub use self::messages::Meaning;
 pub use self::node::Node;
-pub(crate) use self::rules::Feature;
 pub use self::rules::Rules;
 pub use self::steps::{Input, Outputs, Reply, Start};
 #[cfg(feature = "proptest")]
@@ -85,7 +87,7 @@ pub trait Raft: Sized {
     /// The value that its state machine has for `key`.
     fn value(&self, key: u8) -> Option<u64>;
 
-    /// The configuration that it uses. Required if it [changes members](Rules::changes_members).
+    /// The configuration that it uses. Required if it [changes members](Rules::changes_members), and otherwise `None`.
     fn members(&self) -> Option<Membership> {
         None
     }
@@ -101,7 +103,7 @@ pub trait Raft: Sized {
     }
 
     /// The sizes of its tables, such as `("open reads", 2)`. They must level off in
-    /// [long runs](crate::Scenario::with_long_runs), and some must [come down to 0](Rules::empty_when_idle).
+    /// [long runs](crate::Scenario::with_long_runs), which a test has if a server names a size at its start, and some must [come down to 0](Rules::empty_when_idle).
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
@@ -112,7 +114,7 @@ pub trait Raft: Sized {
         None
     }
 
-    /// The size of `message`, if it has [lasting faults](Rules::lasting_faults). It is enough to count entries and
+    /// The size of `message`, for the slow link in the [calm](crate::checkers::CALM) time. It is enough to count entries and
     /// snapshots. By default, messages take no bandwidth.
     fn message_bytes(message: &Self::Message) -> u64 {
         let _ = message;

@@ -4,11 +4,12 @@ use std::fmt;
 use std::time::Duration;
 
 use super::backtracking::{BACKTRACKING, Backtracking};
+use super::features::{FEATURES, Feature, Reported};
 use super::log::{Stored, Write, entry_at};
 use super::messages::KINDS;
 use super::relays::Relays;
-use super::rules::{FEATURES, Feature};
 use super::steps::Output;
+use super::stickiness::Contact;
 use super::view::{Followers, View};
 use super::{Disk, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
 use crate::base::{About, Choice, Membership, NodeId};
@@ -34,8 +35,14 @@ pub struct Node<R: Raft> {
     /// Its disk after all writes that it has started. `None` once a write has failed.
     coming_disk: Option<R::Disk>,
     backtracking: Backtracking,
-    /// Empty unless its retries must succeed.
     relays: Relays,
+    contact: Contact,
+    reported: Reported,
+    /// The time on its clock and the digest of its values at its start.
+    start: (u64, u64),
+    /// True if the cluster has begun with several voters.
+    has_peers: bool,
+    has_ticked: bool,
 }
 
 /// A put or a get.
@@ -68,15 +75,17 @@ impl<R: Raft> Node<R> {
 
     /// Called whenever the server has run. `asked` is the sender and the term of the request for a pre-vote that the
     /// step has handled.
-    fn carry_out(&mut self, asked: Option<(NodeId, u64)>, out: &mut impl subject::Outputs<Self>) {
+    fn carry_out(&mut self, now_ns: u64, asked: Option<(NodeId, u64)>, out: &mut impl subject::Outputs<Self>) {
         self.view.is_stale = true;
         while self.outputs.ticks > 0 {
             self.outputs.ticks -= 1;
+            self.has_ticked = true;
             out.tick();
         }
         if self.outputs.list.is_empty() {
             return;
         }
+        let mut stores = false;
         for output in self.outputs.list.drain(..) {
             match output {
                 Output::Send(to, message) => {
@@ -84,6 +93,12 @@ impl<R: Raft> Node<R> {
                     if let Some(feature) = meaning.feature() {
                         out.exercised(feature as u8);
                     }
+                    if let Some(sign) = meaning.sign()
+                        && self.reported.add(sign)
+                    {
+                        out.exercised(sign as u8);
+                    }
+                    self.contact.says(term, meaning, now_ns);
                     if let (Meaning::Appends(index), true) = (meaning, const { R::RULES.has_fast_backtracking })
                         && let Err(problem) = self.backtracking.check(to, term, index)
                     {
@@ -118,8 +133,9 @@ impl<R: Raft> Node<R> {
                     (Reply::NotLeader(_), true) => out.respond(id, Response::NoEffect),
                     (Reply::NotLeader(leader), false) => out.respond(id, Response::NotLeader { leader }),
                     (answer, _) => {
-                        if answer != Reply::Stored {
-                            out.exercised(Feature::ReadIndex as u8);
+                        match answer {
+                            Reply::Stored => stores = true,
+                            _ => out.exercised(Feature::Read as u8),
                         }
                         out.respond(id, Response::Done { answer, index: None });
                     }
@@ -135,6 +151,49 @@ impl<R: Raft> Node<R> {
                 }
             }
         }
+        // A server may apply a put some steps after its reply.
+        if (stores || self.reported.has(Feature::Stores)) && !self.reported.has(Feature::ChangesValue) {
+            self.report_signs(out);
+        }
+    }
+
+    /// Called once the server has stored a put. Reports what its functions show of that.
+    fn report_signs(&mut self, out: &mut impl subject::Outputs<Self>) {
+        let signs = [
+            (Feature::Stores, self.has_peers),
+            (Feature::Applies, self.raft.status().2 > 0),
+            (Feature::ChangesValue, self.digest() != self.start.1),
+            (Feature::ShowsMembers, self.raft.members().is_some()),
+            (Feature::ShowsNext, self.led_term().is_some() && self.raft.next_indexes().next().is_some()),
+            (Feature::ShowsMatch, self.led_term().is_some() && self.raft.match_indexes().next().is_some()),
+        ];
+        for (sign, is_shown) in signs {
+            if is_shown && self.reported.add(sign) {
+                out.exercised(sign as u8);
+            }
+        }
+    }
+
+    fn digest(&self) -> u64 {
+        let values = (0..KEYS).map(|key| self.raft.value(key).unwrap_or(0));
+        values.fold(0, |digest: u64, value| digest.wrapping_mul(0x100_0000_01b3) ^ value)
+    }
+
+    /// Called after a step for the deadline. `led` is the term that the server has led before it.
+    fn note_deadline(&mut self, now_ns: u64, led: Option<u64>, out: &mut impl subject::Outputs<Self>) {
+        let role = self.raft.status().0;
+        if led.is_some() && self.led_term() != led {
+            out.exercised(Feature::CheckQuorum as u8);
+        }
+        if role == Role::PreCandidate && self.has_peers && self.reported.add(Feature::IsPreCandidate) {
+            out.exercised(Feature::IsPreCandidate as u8);
+        }
+        let lacks_ticks = const { R::RULES.tick_ns.is_some() } && !self.has_ticked && self.outputs.ticks == 0;
+        if lacks_ticks && role != Role::Follower && now_ns >= self.start.0 + const { R::RULES.election_timeout_ns.0 } {
+            out.stop(
+                "its Rules say that it reports ticks, but it has timed out without a call of Outputs::tick".to_owned(),
+            );
+        }
     }
 
     /// True for a later term from a server that is no member and does not lead. It may have been removed, and must not
@@ -143,6 +202,11 @@ impl<R: Raft> Node<R> {
         term > self.raft.log().term_and_vote().0
             && !matches!(meaning.leadership(term), Some(LeadershipMessage::Leads(_)))
             && self.raft.members().is_some_and(|members| !members.members().contains(from))
+    }
+
+    /// True if the server may ignore a candidate because it sticks to a leader, which may be itself.
+    fn may_stick(&self, now_ns: u64) -> bool {
+        self.led_term().is_some() || self.contact.may_stick(now_ns, const { R::RULES.election_timeout_ns.1 })
     }
 
     /// The term that the server leads.
@@ -165,7 +229,7 @@ impl<R: Raft> Subject for Node<R> {
     const OPTIONS: Options = R::RULES.options();
     const ENDS_REQUESTS: bool = true;
     const PROGRESSES_UNDER_LOAD: bool = true;
-    const READS_WHEN_IDLE: bool = R::RULES.has(Feature::ReadIndex);
+    const READS_WHEN_IDLE: bool = true;
 
     fn start(setup: Setup<'_, R::Settings>, disk: &Self::Disk) -> Result<Self, String> {
         let Setup { node: id, members: voters, now_ns, settings, jitter: random, .. } = setup;
@@ -175,12 +239,27 @@ impl<R: Raft> Subject for Node<R> {
         }
         let (view, coming_disk) = (View::new(raft.log(), &disk.0), Some(disk.0.clone()));
         let (outputs, backtracking) = (Outputs { ticks: 0, list: Vec::new() }, Backtracking::default());
-        Ok(Self { raft, outputs, view, coming_disk, backtracking, relays: Relays::default() })
+        let (contact, has_peers) = (Contact::new(raft.log().term_and_vote().0, now_ns), voters.len() > 1);
+        let (relays, reported, start, has_ticked) = Default::default();
+        let node = Self {
+            raft,
+            outputs,
+            view,
+            coming_disk,
+            backtracking,
+            relays,
+            contact,
+            reported,
+            start,
+            has_peers,
+            has_ticked,
+        };
+        Ok(Self { start: (now_ns, node.digest()), ..node })
     }
 
     fn after_start(&mut self, now_ns: u64, out: &mut impl subject::Outputs<Self>) {
         self.raft.after_start(Duration::from_nanos(now_ns), &mut self.outputs);
-        self.carry_out(None, out);
+        self.carry_out(now_ns, None, out);
     }
 
     fn step(&mut self, now_ns: u64, input: subject::Input<Self>, out: &mut impl subject::Outputs<Self>) {
@@ -188,11 +267,17 @@ impl<R: Raft> Subject for Node<R> {
         let input = match input {
             subject::Input::Receive { from, message } => {
                 let (term, meaning) = R::meaning(&message);
-                if meaning.passes_term(R::RULES) && !self.may_ignore(from, term, meaning) {
+                let may_stick = matches!(meaning, Meaning::AsksVote(..)) && self.may_stick(now_ns);
+                if meaning.passes_term() && !may_stick && !self.may_ignore(from, term, meaning) {
                     out.hears_term(term);
                 }
+                self.contact.hears(term, meaning, now_ns);
                 match meaning {
                     Meaning::AsksPreVote(..) => asked = Some((from, term)),
+                    Meaning::GrantsPreVote if term <= self.raft.log().term_and_vote().0 => {
+                        let term = self.raft.log().term_and_vote().0.saturating_add(1);
+                        out.imply(ImplicitClaim::GetsOldPreVote { voter: from, term });
+                    }
                     Meaning::GrantsPreVoteInOwnTerm => {
                         let term = self.raft.log().term_and_vote().0.saturating_add(1);
                         out.imply(ImplicitClaim::GetsPreVote { voter: from, term });
@@ -202,7 +287,7 @@ impl<R: Raft> Subject for Node<R> {
                 Input::Message(from, message)
             }
             subject::Input::Request { id, command } => {
-                if const { R::RULES.retries_succeed } && self.led_term().is_none() {
+                if self.led_term().is_none() {
                     self.relays.arrives(id);
                 }
                 if command.is_get { Input::Get(id, command.key) } else { Input::Put(id, command.key, command.number) }
@@ -223,17 +308,17 @@ impl<R: Raft> Subject for Node<R> {
         if const { R::RULES.tick_ns.is_some() } && !is_deadline && self.outputs.ticks > 0 {
             out.stop("it calls Outputs::tick, which is only for a step with Input::Deadline".to_owned());
         }
-        if led.is_some() && self.led_term() != led {
-            out.exercised(Feature::CheckQuorum as u8);
+        if is_deadline {
+            self.note_deadline(now_ns, led, out);
         }
-        self.carry_out(asked, out);
+        self.carry_out(now_ns, asked, out);
     }
 
     fn write_failed(&mut self, now_ns: u64, _: WriteError, out: &mut impl subject::Outputs<Self>) -> bool {
         self.coming_disk = None;
         self.view.write_failed();
         let goes_on = self.raft.write_failed(Duration::from_nanos(now_ns), &mut self.outputs);
-        self.carry_out(None, out);
+        self.carry_out(now_ns, None, out);
         goes_on
     }
 
@@ -269,8 +354,7 @@ impl<R: Raft> Subject for Node<R> {
     }
 
     fn state_digest(&self) -> Option<u64> {
-        let values = (0..KEYS).map(|key| self.raft.value(key).unwrap_or(0));
-        Some(values.fold(0, |digest: u64, value| digest.wrapping_mul(0x100_0000_01b3) ^ value))
+        Some(self.digest())
     }
 
     fn observe_progress(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
@@ -331,16 +415,12 @@ impl<R: Raft> Subject for Node<R> {
         R::RULES.stickiness()
     }
 
-    fn asks_first(_: &R::Settings, _: NodeId) -> bool {
-        R::RULES.has(Feature::PreVote)
-    }
-
     fn patience_ns(_: &R::Settings, _: NodeId) -> Option<u64> {
         R::RULES.patience_ns()
     }
 
     fn election_timeout_ns(_: &R::Settings, _: NodeId) -> Option<(u64, u64)> {
-        R::RULES.checked_timeout_ns()
+        Some(R::RULES.election_timeout_ns)
     }
 
     fn heartbeat_ns(_: &R::Settings, _: NodeId) -> Option<u64> {
@@ -371,8 +451,9 @@ impl<R: Raft> Subject for Node<R> {
         Some(if let Reply::Value(found) = answer { Outcome::Found(found.map(as_value)) } else { Outcome::Done })
     }
 
+    /// A get that goes through the log meets the rules of ReadIndex too: a quorum has acknowledged its entry.
     fn is_confirmed_read(command: &Command) -> bool {
-        command.is_get && const { R::RULES.has(Feature::ReadIndex) }
+        command.is_get
     }
 }
 
@@ -383,25 +464,18 @@ fn as_value(number: u64) -> Value {
 /// What the author of a [`Raft`] has in place of an item of [`Subject`].
 fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
     Some(match item {
-        "Subject::election_timeout_ns" | "Subject::patience_ns" | "Subject::silence" if rules.hides_timers() => {
-            "Rules::reports_ticks"
-        }
-        "Subject::takes_effect_once" => "Rules::puts_once",
         "Subject::sizes" => "Raft::sizes",
         "Options::empty_when_idle" => "Rules::empty_when_idle",
         "Subject::log_membership" if rules.has(Feature::Members) => "a run with an Entry::members",
         "Nemesis::operations" if rules.has(Feature::Members) => "more seeds, to change members",
-        "Observation::snapshot_index" if rules.has(Feature::Snapshots) => "a run that compacts a log",
-        "Observation::snapshot_index" => "Rules::snapshots",
+        "Observation::snapshot_index" => "a run that compacts a log",
         "Outputs::hears_term" | "Subject::claim" | "Subject::says_of_leader" | "Subject::follows_leader_of" => {
             "Raft::meaning"
         }
         "Outputs::respond" => "Outputs::reply",
-        "Options::with_lasting_faults" => "Rules::lasting_faults",
         "Outputs::write" => "Outputs::write",
-        "Subject::asks_first" => "Rules::pre_vote",
+        "Subject::asks_first" => "Meaning::AsksPreVote",
         "Subject::heartbeat_ns" => "Rules::heartbeats",
-        "Subject::is_confirmed_read" => "Rules::read_index",
         "Subject::log_entry" => "Log::entry",
         "Subject::log_membership" | "Nemesis::operations" => "Rules::changes_members",
         "Subject::observe_progress" => "Raft::match_indexes",

@@ -22,7 +22,7 @@ impl<R: Raft> Connected for Synchronous<Node<R>> {
 }
 
 /// Runs so many seeds with the default settings, all faults of [`Nemesis::raft`], and all checkers that the [`Rules`]
-/// allow. It warns of each declared feature that no run has used.
+/// allow.
 ///
 /// # Panics
 /// If a run fails. [`sim::check`](crate::check) has the details.
@@ -34,19 +34,20 @@ pub fn check<S: Connected<Settings: Default>>(seeds: u64) -> CampaignReport {
 /// The scenario of [`check`] with other faults or settings. The operations of the [`Rules`] replace those of `nemesis`.
 #[must_use]
 pub fn scenario<S: Connected>(nemesis: Nemesis, settings: S::Settings) -> Scenario<S> {
-    let (rules, nemesis) = (S::RULES, S::RULES.fit(nemesis));
-    let untried = rules.untried(&nemesis);
-    let scenario = Scenario::standard("faults", nemesis, settings, rules.election_timeout_ns);
-    scenario.warning_of_unused(rules.feature_names()).leaving_out(untried)
+    let rules = S::RULES;
+    Scenario::standard("faults", rules.fit(nemesis), settings, rules.election_timeout_ns)
+        .declaring(rules.declared_features())
 }
 
-/// A strategy for proptest: any plan of `nemesis`, with the operations of the [`Rules`]. Run it with
+/// A strategy for proptest: any plan of `nemesis`, with the operations and the opt-outs of the [`Rules`]. Run it with
 /// [`check_plan`](crate::strategies::check_plan).
 #[cfg(feature = "proptest")]
 pub fn any_plan<S: Connected>(
     nemesis: Nemesis,
     settings: S::Settings,
 ) -> impl proptest::strategy::Strategy<Value = crate::plan::Plan<S::Settings>> {
-    let (rules, settings) = (S::RULES, proptest::strategy::Just(settings));
-    crate::cargo_test::strategies::any_plan_of(rules.fit(nemesis), settings, rules.election_timeout_ns)
+    let (rules, mut nemesis) = (S::RULES, S::RULES.fit(nemesis));
+    crate::run::supported::add_supported_faults(&mut nemesis, &crate::subject::AnySettings::of::<S>(settings.clone()));
+    nemesis.remove(&Vec::from_iter(rules.without.names()));
+    crate::cargo_test::strategies::any_plan_of(nemesis, proptest::strategy::Just(settings), rules.election_timeout_ns)
 }

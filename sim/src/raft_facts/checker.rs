@@ -12,7 +12,7 @@ use super::entries::Entries;
 use super::fact::{Fact, Kind};
 use super::reader::Patterns;
 use super::results::{Doubt, Results};
-use super::sequence::{Reading, Sequence, Win};
+use super::sequence::{Reading, Sequence, Unreadable, Win};
 use super::speaker::Quote;
 use crate::base::{Role, visible};
 
@@ -50,7 +50,13 @@ impl Checker {
         self.interruptions[source] += 1;
     }
 
+    /// Takes a fact that is whole, but malformed.
     pub(crate) fn take_unreadable(&mut self, quote: &Quote, problem: &str) {
+        self.results.counts.malformed.count(&|| format!("{}: {}", visible(problem), quote.shown()));
+        self.skip(quote, problem);
+    }
+
+    fn skip(&mut self, quote: &Quote, problem: &str) {
         self.interrupt(quote.speaker.source);
         self.results.counts.unreadable.count(&|| format!("{}: {}", visible(problem), quote.shown()));
     }
@@ -58,20 +64,30 @@ impl Checker {
     /// Takes what a [reader](super::Reader::read) has found, and adds what earlier lines say. Returns true if it is a
     /// fact.
     pub(crate) fn take(&mut self, quote: &Arc<Quote>, fact: &mut Fact) -> bool {
+        if let Some(why) = fact.kind.cut() {
+            self.results.counts.count(fact, quote.speaker.host());
+            self.skip(quote, why);
+            return false;
+        }
         let (speaker, results) = (&quote.speaker, &mut self.results);
         let group = self.groups.entry(fact.group.clone()).or_default();
         let sequence = group.sequences.entry((speaker.source, speaker.server)).or_default();
         let interruptions = self.interruptions.get(speaker.source).copied().unwrap_or(0);
         let win = match fact.is_matched.then(|| sequence.complete(fact, quote, self.reading, interruptions)) {
             Some(Err(problem)) => {
-                self.take_unreadable(quote, &problem);
+                match problem {
+                    Unreadable::Cut(why) => self.skip(quote, why),
+                    Unreadable::Malformed(why) => self.take_unreadable(quote, &why),
+                }
                 return false;
             }
-            _ if !fact.kind.is_fact() => return false,
             Some(Ok(win)) => win,
             None => Win::Certain,
         };
-        results.counts.count(fact);
+        results.counts.count(fact, speaker.host());
+        if !fact.kind.is_fact() {
+            return false;
+        }
         if speaker.server.is_none() && matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) {
             results.counts.unattributed.count(&|| quote.shown());
         }
@@ -100,6 +116,7 @@ impl Group {
     fn take(&mut self, quote: &Arc<Quote>, fact: &Fact, win: &Win, results: &mut Results) {
         match (fact.kind, fact.term, fact.index, fact.candidate.as_ref().or(fact.leader.as_ref())) {
             (Kind::Role(Role::Leader), Some(term), ..) => {
+                self.elections.reject_early_votes(term, quote, results);
                 self.elections.leads(term, quote, None, results);
                 let line =
                     if let Win::After(request) = win { (request, Origin::Request) } else { (quote, Origin::Stated) };

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fact::{FORMS, Fact, Kind};
 use super::reader::Patterns;
-use crate::base::Role;
+use crate::base::{NodeId, Role, visible};
 
 /// How often something has happened, and the first case.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -34,6 +34,19 @@ pub(crate) struct FactCounts {
     matched_facts: u64,
     /// The names of their kinds, in the order of their first occurrence.
     matched_kinds: Vec<String>,
+    /// The [bits](super::reader::Own::bit) of the user's patterns that have found something. `None` if no pattern has,
+    /// and in the shards of early versions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    matched_patterns: Option<u64>,
+    /// The names of the kinds of all facts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    kinds: Vec<String>,
+    /// The names of the kinds of [unended](Kind::Unended) facts, each with their number.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unended: Vec<(String, u64)>,
+    /// A bit for each host that has stated a fact.
+    #[serde(skip_serializing_if = "is_zero")]
+    stating_hosts: u64,
     // The facts that have these fields.
     pub(super) votes: u64,
     appended_digests: u64,
@@ -50,6 +63,8 @@ pub(crate) struct FactCounts {
     /// Runs in which servers had to reach an applied entry without new requests.
     pub(crate) catch_ups: u64,
     pub(super) unreadable: Cases,
+    /// Those of the unreadable facts that no cut explains.
+    pub(super) malformed: Cases,
     pub(super) votes_for_leaders: Cases,
     /// Second votes in a term whose leader has no known id.
     pub(super) undecided_votes: Cases,
@@ -57,6 +72,17 @@ pub(crate) struct FactCounts {
     pub(super) unattributed: Cases,
     /// Terms with two leaders, of which one was a sole voter that came back in an earlier term.
     pub(super) forgotten_leads: Cases,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(bits: &u64) -> bool {
+    *bits == 0
+}
+
+fn add_name(all: &mut Vec<String>, name: &str) {
+    if !all.iter().any(|known| known == name) {
+        all.push(name.to_owned());
+    }
 }
 
 type Count = fn(&FactCounts) -> u64;
@@ -130,13 +156,27 @@ impl Rule {
 }
 
 impl FactCounts {
-    pub(super) fn count(&mut self, fact: &Fact) {
-        let has = |field: Option<u64>| u64::from(field.is_some());
-        self.facts += 1;
-        if fact.is_matched {
-            self.matched_facts += 1;
-            FORMS.iter().filter(|form| form.kind == fact.kind).for_each(|form| self.add_matched_kind(form.name));
+    /// Called for all that a reader finds. `host` has printed it, unless it is from a file.
+    pub(super) fn count(&mut self, fact: &Fact, host: Option<NodeId>) {
+        if fact.is_matched || fact.own_patterns != 0 {
+            *self.matched_patterns.get_or_insert(0) |= fact.own_patterns;
         }
+        if let Kind::Unended(name) = fact.kind {
+            self.add_unended(name, 1);
+        }
+        if !fact.kind.is_fact() {
+            return;
+        }
+        self.facts += 1;
+        self.matched_facts += u64::from(fact.is_matched);
+        self.stating_hosts |= host.map_or(0, |host| 1 << host.index());
+        if let Some(form) = FORMS.iter().find(|form| form.kind == fact.kind) {
+            add_name(&mut self.kinds, form.name);
+            if fact.is_matched {
+                add_name(&mut self.matched_kinds, form.name);
+            }
+        }
+        let has = |field: Option<u64>| u64::from(field.is_some());
         match fact.kind {
             Kind::Role(Role::Leader) => self.last_indexes += has(fact.last_index),
             Kind::Appended => {
@@ -152,18 +192,23 @@ impl FactCounts {
         }
     }
 
-    fn add_matched_kind(&mut self, name: &str) {
-        if !self.has_matched(name) {
-            self.matched_kinds.push(name.to_owned());
+    fn add_unended(&mut self, name: &str, count: u64) {
+        match self.unended.iter_mut().find(|(known, _)| known == name) {
+            Some((_, known)) => *known += count,
+            None => self.unended.push((name.to_owned(), count)),
         }
     }
 
-    fn has_matched(&self, kind: &str) -> bool {
-        self.matched_kinds.iter().any(|known| known == kind)
+    fn has_kind(&self, name: &str) -> bool {
+        self.kinds.iter().any(|known| known == name)
     }
 
     pub(crate) fn add(&mut self, other: &Self) {
-        other.matched_kinds.iter().for_each(|name| self.add_matched_kind(name));
+        other.matched_kinds.iter().for_each(|name| add_name(&mut self.matched_kinds, name));
+        other.kinds.iter().for_each(|name| add_name(&mut self.kinds, name));
+        other.unended.iter().for_each(|(name, count)| self.add_unended(name, *count));
+        other.matched_patterns.inspect(|bits| *self.matched_patterns.get_or_insert(0) |= bits);
+        self.stating_hosts |= other.stating_hosts;
         self.facts += other.facts;
         self.matched_facts += other.matched_facts;
         self.votes += other.votes;
@@ -179,6 +224,7 @@ impl FactCounts {
         self.compared_commits += other.compared_commits;
         self.catch_ups += other.catch_ups;
         self.unreadable.add(&other.unreadable);
+        self.malformed.add(&other.malformed);
         self.votes_for_leaders.add(&other.votes_for_leaders);
         self.undecided_votes.add(&other.undecided_votes);
         self.unattributed.add(&other.unattributed);
@@ -187,8 +233,9 @@ impl FactCounts {
 
     /// Says in which run the first cases were.
     pub(crate) fn name_seed(&mut self, seed: u64) {
-        let Self { unreadable, votes_for_leaders, undecided_votes, unattributed, forgotten_leads, .. } = self;
-        let all = [unreadable, votes_for_leaders, undecided_votes, unattributed, forgotten_leads];
+        let Self { unreadable, malformed, votes_for_leaders, undecided_votes, unattributed, forgotten_leads, .. } =
+            self;
+        let all = [unreadable, malformed, votes_for_leaders, undecided_votes, unattributed, forgotten_leads];
         for first in all.into_iter().filter_map(|cases| cases.first.as_mut()) {
             *first += &format!(" (seed {seed:#x})");
         }
@@ -209,7 +256,7 @@ impl FactCounts {
             _ if self.terms_with_leader == 0 && self.unattributed.count > 0 => {
                 Some("the lines are of several servers, and no line of a leader names its own")
             }
-            _ if self.terms_with_leader == 0 && patterns.own_kinds.contains(&"leader") => {
+            _ if self.terms_with_leader == 0 && patterns.has_own(Kind::Role(Role::Leader)) => {
                 Some("no line has matched the pattern for leaders")
             }
             _ if self.catch_ups > 0 || RULES.iter().any(|rule| (rule.evidence)(self) > 0) => None,
@@ -221,12 +268,55 @@ impl FactCounts {
         self.unreadable.count > 0
     }
 
-    /// The warning for the user's own `patterns` that have found no fact.
-    pub(crate) fn idle_patterns(&self, patterns: &Patterns) -> Option<String> {
-        let is_idle = |name: &&str| patterns.own_kinds.contains(name) && !self.has_matched(name);
-        let idle: Vec<&str> =
-            FORMS.iter().filter(|form| form.kind.is_fact()).map(|form| form.name).filter(is_idle).collect();
-        (!idle.is_empty()).then(|| format!("no fact was found by the pattern for {}", idle.join(", ")))
+    /// True if a server has voted for a leader after its vote for another candidate.
+    pub(crate) fn has_second_votes(&self) -> bool {
+        self.votes_for_leaders.count + self.undecided_votes.count > 0
+    }
+
+    /// Why the rules have not seen all that the lines say, each with what to change. Without final full stops.
+    pub(crate) fn gaps(&self, patterns: &Patterns) -> Vec<String> {
+        let mut all = Vec::new();
+        if let Cases { count, first: Some(first) } = &self.malformed {
+            all.push(format!(
+                "malformed facts, which were not checked: {count}. Correct their lines or their pattern. The first: \
+                 {first}"
+            ));
+        }
+        // A cut hits single lines, and not each line of a kind.
+        let unended = self.unended.iter().filter(|(name, count)| *count > 1 && !self.has_kind(name));
+        all.extend(unended.map(|(name, _)| format!("no fact `{name}` was checked. End each with ` :end`")));
+        if self.unattributed.count > 0 {
+            let text = "some wins or votes may be of any server of their source, so they were not compared. Add \
+                server=ID to them, write a pattern of the kind `server`, or give each server a log of its own";
+            all.push(text.to_owned());
+        }
+        if self.undecided_votes.count > 0 {
+            let text = "some second votes may be for a server that does not lead. Add server=ID to the fact `leader`";
+            all.push(text.to_owned());
+        }
+        // A correct cluster may never need the first two. Without the others, more lines are compared and not fewer.
+        let may_be_idle = |kind| matches!(kind, Kind::Snapshot | Kind::Handover | Kind::Cluster | Kind::NewCluster);
+        let matched = self.matched_patterns.unwrap_or(if self.matched_facts == 0 { 0 } else { u64::MAX });
+        let idle = patterns.own.iter().filter(|own| matched & own.bit == 0 && !may_be_idle(own.form.kind));
+        all.extend(idle.map(|own| {
+            let (name, text) = (own.form.name, visible(&format!("{:.200}", own.text)));
+            format!("nothing was found by the pattern for {name}, `{text}`. Correct it, or leave it out")
+        }));
+        all
+    }
+
+    /// The hosts that have stated no fact, although others with the same role have. `roles` has the hosts of each.
+    pub(crate) fn silent_in(&self, roles: &[Vec<NodeId>]) -> Vec<NodeId> {
+        // A correct server may never campaign or lead, and may never need a snapshot.
+        if !["follower", "voted", "appended", "committed", "applied"].iter().any(|name| self.has_kind(name)) {
+            return Vec::new();
+        }
+        let has_stated = |host: NodeId| self.stating_hosts & (1 << host.index()) != 0;
+        // A host may have several roles, and any of them may have stated its facts.
+        let has_roles_of = |host, other| roles.iter().all(|hosts| hosts.contains(&host) || !hosts.contains(&other));
+        let hosts = || (0..u64::BITS as u8).map(NodeId).filter(|host| roles.iter().any(|all| all.contains(host)));
+        let is_due = |host| hosts().any(|other| has_stated(other) && has_roles_of(host, other));
+        hosts().filter(|host| !has_stated(*host) && is_due(*host)).collect()
     }
 
     /// Without final full stops.

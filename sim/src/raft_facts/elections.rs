@@ -1,7 +1,8 @@
 //! A term has one leader (Figure 3), and a server has one vote in it (§5.2).
 //!
 //! A second vote for the leader that the term already has can elect nobody, and some correct Rafts send it. The
-//! leader's line may be late, so a second vote is judged once the leader is known, or else at the end.
+//! leader's line may be late, so a second vote is judged once the leader is known, or else at the end. The lines of one
+//! source are in order, so there a second vote before the win always fails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -66,6 +67,20 @@ impl Elections {
                 known.judge(term, false, results);
             }
         }
+    }
+
+    /// Called for a `win` in the order of its source, before [`leads`](Self::leads). A second vote that precedes it
+    /// there may have caused it.
+    pub(super) fn reject_early_votes(&mut self, term: u64, win: &Quote, results: &mut Results) {
+        let Some(Term { leader: None, votes, open, .. }) = self.0.get_mut(&term) else { return };
+        open.retain(|voter| match votes.get(voter) {
+            Some((first, Some(second))) if second.quote.speaker.source == win.speaker.source => {
+                let finding = |_, voter| two_votes(voter, term, first, second);
+                results.add([&first.quote, &second.quote], Some(Doubt::LateWin), &finding);
+                false
+            }
+            _ => true,
+        });
     }
 
     /// A line by which another server than that of `win` leads `term`.

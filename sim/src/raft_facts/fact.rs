@@ -2,9 +2,10 @@
 
 use crate::base::{Fingerprint, Role};
 
-pub(super) const BEGIN: &str = "raft-fact:";
+pub(super) const BEGIN: &str = crate::base::logs::FACT_BEGINS;
 /// It is a word of its own, so that the text after a cut is not taken for it.
 pub(super) const END: &str = " :end";
+pub(super) const NO_END: &str = "it does not end with ` :end`";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
@@ -33,6 +34,11 @@ pub(crate) enum Kind {
     NamesLeader,
     /// A reply has raised the server's term. Up to version 3.2, etcd then names its sender as the leader.
     HearsReply,
+    // The rest are remains of facts. They are only counted.
+    /// A crash or a logger may have cut its line, or joined it with another. The text says what is wrong.
+    Cut(&'static str),
+    /// A fact with this name lacks its end, although its line has a line break.
+    Unended(&'static str),
 }
 
 /// A kind of fact, and its fields other than those that all kinds have.
@@ -79,10 +85,16 @@ pub(super) const OF_LIBRARIES: &[Form] = &[
 impl Kind {
     /// True if a line of this kind counts as a fact.
     pub(crate) fn is_fact(self) -> bool {
-        !matches!(
-            self,
-            Self::NewCluster | Self::Term | Self::Group | Self::Server | Self::Cluster | Self::Asks | Self::HearsReply
-        )
+        self == Self::NamesLeader || self != Self::NewCluster && FORMS.iter().any(|form| form.kind == self)
+    }
+
+    /// Why the line cannot be read, if it may be cut.
+    pub(super) fn cut(self) -> Option<&'static str> {
+        match self {
+            Self::Cut(why) => Some(why),
+            Self::Unended(_) => Some(NO_END),
+            _ => None,
+        }
     }
 }
 
@@ -138,6 +150,8 @@ pub(crate) struct Fact {
     pub(crate) has_library_id: bool,
     /// True if a pattern has found it.
     pub(super) is_matched: bool,
+    /// The user's patterns that have found it, its server or its group. Each has [a bit](super::reader::Own::bit).
+    pub(super) own_patterns: u64,
     /// True if nothing follows its term in its line.
     pub(super) ends_with_term: bool,
 }
@@ -160,8 +174,13 @@ impl Fact {
             leader: None,
             has_library_id: false,
             is_matched: false,
+            own_patterns: 0,
             ends_with_term: false,
         }
+    }
+
+    pub(super) fn cut(why: &'static str) -> Self {
+        Self::new(Kind::Cut(why))
     }
 
     /// Reads the `text` between the two markers.
@@ -207,7 +226,7 @@ impl Fact {
 
     pub(super) fn form(&self) -> &'static Form {
         let mut forms = FORMS.iter().chain(CONTEXTS).chain(OF_LIBRARIES);
-        forms.find(|form| form.kind == self.kind).expect("each kind has a form")
+        forms.find(|form| form.kind == self.kind).expect("only the remains of facts have no form")
     }
 
     pub(crate) fn kind_name(&self) -> &'static str {

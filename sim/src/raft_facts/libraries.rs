@@ -89,7 +89,7 @@ impl Patterns {
         };
         tables.iter().copied().flatten().try_for_each(|(kind, pattern)| {
             let form = Form::named(kind, &[FORMS, CONTEXTS, OF_LIBRARIES])?;
-            self.push(form, &pattern.replace(ID.0, ID.1).replace(IS.0, IS.1), true)
+            self.push(form, &pattern.replace(ID.0, ID.1).replace(IS.0, IS.1), None)
         })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use regex_lite::{Captures, Regex};
 
 use super::fact::{CONTEXTS, FORMS, Fact, Form, Kind};
-use super::reader::{Compiled, Found, Patterns};
+use super::reader::{Compiled, Found, Own, Patterns};
 
 /// Separates the parts of a pattern, which may match in any order.
 const AND: &str = " && ";
@@ -14,12 +14,14 @@ impl Patterns {
     /// Adds a user's pattern for the facts of this `kind`.
     pub(crate) fn add(&mut self, kind: &str, pattern: &str) -> Result<(), String> {
         let form = Form::named(kind, &[FORMS, CONTEXTS])?;
-        self.own_kinds.push(form.name);
-        self.push(form, pattern, false)
+        let bit = 1 << self.own.len().min(63);
+        self.own.push(Own { form, text: pattern.to_owned(), bit });
+        self.push(form, pattern, Some(bit))
     }
 
-    pub(super) fn push(&mut self, form: &'static Form, text: &str, is_of_library: bool) -> Result<(), String> {
-        let pattern = Pattern::new(form, text, is_of_library);
+    /// `own` is the [bit](Own::bit) of a user's pattern, and `None` for that of a library.
+    pub(super) fn push(&mut self, form: &'static Form, text: &str, own: Option<u64>) -> Result<(), String> {
+        let pattern = Pattern::new(form, text, own);
         let pattern = pattern.map_err(|problem| format!("the pattern `{text:.200}`: {problem}"))?;
         self.all.push(Compiled { form, search: Arc::new(move |line, is_cut| pattern.search(line, is_cut)) });
         Ok(())
@@ -28,7 +30,7 @@ impl Patterns {
 
 struct Pattern {
     kind: Kind,
-    is_of_library: bool,
+    own: Option<u64>,
     /// Each match of the first is a fact.
     parts: Vec<Part>,
 }
@@ -44,7 +46,7 @@ struct Part {
 }
 
 impl Pattern {
-    fn new(form: &Form, text: &str, is_of_library: bool) -> Result<Self, String> {
+    fn new(form: &Form, text: &str, own: Option<u64>) -> Result<Self, String> {
         let parts = text.split(AND).map(|part| Part::new(form, part)).collect::<Result<Vec<_>, _>>();
         // A group may have these characters as text.
         let parts = parts.or_else(|problem| Part::new(form, text).map(|whole| vec![whole]).map_err(|_| problem))?;
@@ -56,7 +58,7 @@ impl Pattern {
         if parts.iter().all(|part| part.regex.is_match("")) {
             return Err("it matches even an empty line".to_owned());
         }
-        Ok(Self { kind: form.kind, is_of_library, parts })
+        Ok(Self { kind: form.kind, own, parts })
     }
 
     fn search(&self, line: &str, is_cut: bool) -> Vec<Found> {
@@ -74,15 +76,26 @@ impl Pattern {
             if all.is_empty() && !others.is_empty() {
                 problem = self.why_parts_may_not_belong_together(line, matches.peek().is_some());
             }
-            let mut fact = Fact { is_matched: true, ..Fact::new(self.kind) };
-            let own = (&self.parts[0], &captures);
-            let mut parts = [own].into_iter().chain(others.iter().map(|(part, captures)| (*part, captures)));
-            let read = parts.try_for_each(|(part, captures)| part.read(captures, line, is_cut, &mut fact));
-            fact.has_library_id = self.is_of_library && (fact.server.is_some() || fact.cluster.is_some());
+            let first = (&self.parts[0], &captures);
+            let parts: Vec<_> = [first].into_iter().chain(others.iter().map(|(part, found)| (*part, found))).collect();
             let start = captures.get(0).map_or(0, |whole| whole.start());
-            all.push((start, problem.map_or(read.map(|()| fact), |it| Err(it.to_owned()))));
+            all.push((start, problem.map_or_else(|| self.read(&parts, line, is_cut), |why| Ok(Fact::cut(why)))));
         }
         all
+    }
+
+    /// `parts` has one match of each part.
+    fn read(&self, parts: &[(&Part, &Captures<'_>)], line: &str, is_cut: bool) -> Result<Fact, String> {
+        if parts.iter().any(|(part, captures)| part.may_be_cut(captures, line, is_cut)) {
+            return Ok(Fact::cut("its last field may be cut, since the line does not go on or end as usual"));
+        }
+        let mut fact = Fact { is_matched: true, own_patterns: self.own.unwrap_or(0), ..Fact::new(self.kind) };
+        let read = parts.iter().try_for_each(|(part, captures)| part.read(captures, line, &mut fact));
+        fact.has_library_id = self.own.is_none() && (fact.server.is_some() || fact.cluster.is_some());
+        match read {
+            Err(_) if self.own.is_none() => Ok(Fact::cut("its library prints no such line, so it may be cut")),
+            read => read.map(|()| fact),
+        }
     }
 
     fn why_parts_may_not_belong_together(&self, line: &str, has_several: bool) -> Option<&'static str> {
@@ -119,18 +132,19 @@ impl Part {
         })
     }
 
-    fn read(&self, captures: &Captures<'_>, line: &str, is_cut: bool, fact: &mut Fact) -> Result<(), String> {
+    /// A value at the end of the match may be cut, and another line may go on after it.
+    fn may_be_cut(&self, captures: &Captures<'_>, line: &str, is_cut: bool) -> bool {
         let end = captures.get(0).map_or(0, |whole| whole.end());
-        // A value at the end of the match may be cut, and another line may go on after it.
         let ends_well = match line.as_bytes()[end..] {
             [] => !is_cut && !ends_in_quotes_or_brackets(line),
             [b':' | b'.' | b',', b'0'..=b'9', ..] => false,
             [next, ..] => next.is_ascii_whitespace() || b"\"'\\,;:.!)]}".contains(&next),
         };
+        !ends_well && self.fields.iter().any(|(_, number)| captures.get(*number).is_some_and(|it| it.end() == end))
+    }
+
+    fn read(&self, captures: &Captures<'_>, line: &str, fact: &mut Fact) -> Result<(), String> {
         self.fields.iter().try_for_each(|&(field, number)| match captures.get(number) {
-            Some(value) if value.end() == end && !ends_well => {
-                Err(format!("its `{field}` may be cut, since the line does not go on or end as usual"))
-            }
             Some(value) => {
                 fact.ends_with_term |= field == "term" && value.end() == line.len();
                 fact.set(field, value.as_str())

@@ -5,10 +5,10 @@ use std::fmt;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
-use super::fact::{BEGIN, END, Fact, Form, Kind};
+use super::fact::{BEGIN, END, FORMS, Fact, Form, Kind, NO_END};
 use crate::base::{sorting, visible};
 
-/// Where a fact begins in its line, and the fact or why it cannot be read.
+/// Where a fact begins in its line, and the fact or why it is malformed.
 pub(super) type Found = (usize, Result<Fact, String>);
 
 /// Finds all matches in a line. The flag is true if the line may be cut.
@@ -20,12 +20,21 @@ pub(super) struct Compiled {
     pub(super) search: Arc<Search>,
 }
 
+/// A pattern that the user has written.
+#[derive(Clone)]
+pub(super) struct Own {
+    pub(super) form: &'static Form,
+    pub(super) text: String,
+    /// Stands for it in a set of patterns. All from the 64th on share one.
+    pub(super) bit: u64,
+}
+
 /// What turns other lines into facts. Of each kind, the first pattern that matches a line counts.
 #[derive(Clone, Default)]
 pub(crate) struct Patterns {
     pub(super) all: Vec<Compiled>,
-    /// The names of the kinds for which the user has given a pattern. With one for groups, each matched line needs one.
-    pub(super) own_kinds: Vec<&'static str>,
+    /// If one is for groups, each matched line needs a group.
+    pub(super) own: Vec<Own>,
 }
 
 impl fmt::Debug for Patterns {
@@ -39,6 +48,10 @@ impl Patterns {
         self.all.iter().any(|pattern| pattern.form.kind == kind)
     }
 
+    pub(super) fn has_own(&self, kind: Kind) -> bool {
+        self.own.iter().any(|pattern| pattern.form.kind == kind)
+    }
+
     /// True if some facts follow from the order of lines.
     pub(crate) fn depend_on_order(&self) -> bool {
         self.has(Kind::Asks)
@@ -50,7 +63,7 @@ impl Patterns {
         let mut all = found.find(|all| !all.is_empty()).unwrap_or_default().into_iter().map(|(_, fact)| fact);
         match all.next().transpose()? {
             Some(first) if has_several && all.any(|other| other.as_ref() != Ok(&first)) => {
-                Err(format!("its line has several facts and several values for `{}`", first.form().name))
+                Ok(Some(Fact::cut("its line has several facts, and several servers or groups")))
             }
             first => Ok(first),
         }
@@ -66,14 +79,14 @@ pub(crate) struct Reader {
 
 impl Reader {
     pub(crate) fn new(patterns: &Patterns) -> Self {
-        Self { patterns: patterns.clone(), has_groups: patterns.own_kinds.contains(&"group") }
+        Self { patterns: patterns.clone(), has_groups: patterns.has_own(Kind::Group) }
     }
 
-    /// Each fact of `line`, or why it cannot be read, with the part of the line that reports quote. A line `is_cut`
+    /// Each fact of `line`, or why it is malformed, with the part of the line that reports quote. A line `is_cut`
     /// unless its line break was seen.
     pub(crate) fn read(&mut self, line: &str, is_cut: bool) -> Vec<(Result<Fact, String>, String)> {
         let line = without_colours(line);
-        let stated = stated_in(&line);
+        let stated = stated_in(&line, is_cut);
         let is_wanted = |kind| match kind {
             Kind::Group | Kind::Server => false,
             _ => stated.is_empty() || matches!(kind, Kind::Cluster | Kind::NewCluster),
@@ -99,47 +112,66 @@ impl Reader {
         }
         let [server, group] =
             [Kind::Server, Kind::Group].map(|kind| self.patterns.context(kind, &line, is_cut, has_several));
-        let mut read = |fact: Result<Fact, String>| self.add_context(fact?, &server, &group);
+        let mut read = |fact: Result<Fact, String>| self.add_context(fact?, [&server, &group], is_cut);
         found.into_iter().map(|(start, fact)| (read(fact), excerpt(&line, start))).collect()
     }
 
     fn add_context(
         &mut self,
         mut fact: Fact,
-        server: &Result<Option<Fact>, String>,
-        group: &Result<Option<Fact>, String>,
+        [server, group]: [&Result<Option<Fact>, String>; 2],
+        is_cut: bool,
     ) -> Result<Fact, String> {
-        if matches!(fact.kind, Kind::Cluster | Kind::NewCluster) {
+        if matches!(fact.kind, Kind::Cluster | Kind::NewCluster) || fact.kind.cut().is_some() {
             return Ok(fact);
         }
+        let contexts = [server, group].into_iter().flatten().flatten();
+        contexts.for_each(|context| fact.own_patterns |= context.own_patterns);
         if fact.server.is_none()
             && let Some(context) = server.clone()?
         {
+            if context.kind.cut().is_some() {
+                return Ok(context);
+            }
             (fact.server, fact.has_library_id) = (context.server, context.has_library_id);
         }
-        if fact.is_matched && fact.group.is_none() {
-            fact.group = group.clone()?.and_then(|context| context.group);
+        if fact.is_matched
+            && fact.group.is_none()
+            && let Some(context) = group.clone()?
+        {
+            if context.kind.cut().is_some() {
+                return Ok(context);
+            }
+            fact.group = context.group;
         }
         self.has_groups |= fact.is_matched && fact.group.is_some();
         if fact.is_matched && self.has_groups && fact.group.is_none() {
-            Err("it names no group".to_owned())
-        } else {
-            Ok(fact)
+            return unreadable("it names no group", is_cut || fact.own_patterns == 0);
         }
+        Ok(fact)
     }
+}
+
+fn unreadable(why: &'static str, may_be_cut: bool) -> Result<Fact, String> {
+    if may_be_cut { Ok(Fact::cut(why)) } else { Err(why.to_owned()) }
 }
 
 /// The facts in our own format. Lines may be joined, so there can be several. None is trusted after a damaged one,
 /// since two threads may have mixed their words.
-fn stated_in(line: &str) -> Vec<Found> {
+fn stated_in(line: &str, is_cut: bool) -> Vec<Found> {
     let (mut all, mut from) = (Vec::new(), 0);
     while let Some(start) = find_marker(line, from, BEGIN) {
         let end = find_marker(line, start, END);
-        let fact = match end.map(|end| &line[start + BEGIN.len()..end]) {
-            Some(text) if find_marker(text, 0, BEGIN).is_none() => Fact::parse(text),
-            _ => Err(format!("it does not end with `{END}`")),
+        let text = &line[start + BEGIN.len()..end.unwrap_or(line.len())];
+        let fact = match end {
+            _ if find_marker(text, 0, BEGIN).is_some() => Ok(Fact::cut(NO_END)),
+            Some(_) => Fact::parse(text),
+            None => match Form::named(text.split_ascii_whitespace().next().unwrap_or_default(), &[FORMS]) {
+                Ok(form) if !is_cut => Ok(Fact::new(Kind::Unended(form.name))),
+                _ => Ok(Fact::cut(NO_END)),
+            },
         };
-        from = end.filter(|_| fact.is_ok()).unwrap_or(line.len());
+        from = end.filter(|_| fact.as_ref().is_ok_and(|fact| fact.kind.cut().is_none())).unwrap_or(line.len());
         all.push((start, fact));
     }
     all

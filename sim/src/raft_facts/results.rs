@@ -16,6 +16,8 @@ pub(crate) enum Doubt {
     SoleVoter,
     /// A second vote was for the leader of its term, whose line is lost.
     LostLeader,
+    /// A second vote was for the leader of its term, whose line has come late.
+    LateWin,
     /// A second vote was for the leader of its term, whose id is not the one in the name of its source.
     GuessedId,
     /// One win is in two sources, in two forms.

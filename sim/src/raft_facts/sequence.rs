@@ -42,6 +42,12 @@ pub(super) enum Win {
     Unproven,
 }
 
+/// Why a matched line is no fact.
+pub(super) enum Unreadable {
+    Cut(&'static str),
+    Malformed(String),
+}
+
 /// The lines of one server in one group and source.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sequence {
@@ -69,7 +75,7 @@ impl Sequence {
         quote: &Arc<Quote>,
         reading: Reading,
         interruptions: u64,
-    ) -> Result<Win, String> {
+    ) -> Result<Win, Unreadable> {
         if std::mem::replace(&mut self.interruptions, interruptions) != interruptions || quote.speaker.server.is_none()
         {
             (self.term, self.request) = (None, None);
@@ -78,10 +84,13 @@ impl Sequence {
             self.check_whole_term(fact)?;
         }
         if matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) && fact.term.is_none() {
-            if !reading.has_all_lines {
-                return Err("it has no term, and in a file the line with its term may be missing".to_owned());
-            }
-            fact.term = Some(self.term.ok_or("it has no term, and neither has the fact before it")?);
+            let why = match reading.has_all_lines {
+                true => "it has no term, and neither has the fact before it",
+                false => "it has no term, and in a file the line with its term may be missing",
+            };
+            // The patterns of libraries also match the beginnings of their lines.
+            let problem = if fact.own_patterns == 0 { Unreadable::Cut(why) } else { Unreadable::Malformed(why.into()) };
+            fact.term = Some(self.term.filter(|_| reading.has_all_lines).ok_or(problem)?);
         }
         match fact.kind {
             Kind::Term => self.term = fact.term,
@@ -95,16 +104,16 @@ impl Sequence {
             Kind::Role(role) => return Ok(self.change_role(role, fact, reading)),
             // Without a term, it means the one that the server leads.
             Kind::Handover => {}
-            _ => fact.check_needed()?,
+            _ => fact.check_needed().map_err(Unreadable::Malformed)?,
         }
         Ok(Win::Certain)
     }
 
     /// A logger may have put a line break after a cut.
-    fn check_whole_term(&mut self, fact: &Fact) -> Result<(), String> {
+    fn check_whole_term(&mut self, fact: &Fact) -> Result<(), Unreadable> {
         let Some(term) = fact.term.filter(|_| fact.group.is_none() && fact.index.is_none()) else { return Ok(()) };
         if fact.ends_with_term && (1..=self.highest_term.saturating_add(1) / 10).contains(&term) {
-            return Err(format!("its `term` may be cut, since an earlier line has the term {}", self.highest_term));
+            return Err(Unreadable::Cut("its `term` may be cut, since an earlier line has a much higher one"));
         }
         self.highest_term = self.highest_term.max(term);
         Ok(())

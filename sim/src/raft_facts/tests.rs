@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 
-use super::{Checker, FactCounts, Kind, Patterns, Place, Quote, Reader, Speaker};
+use super::{Checker, Fact, FactCounts, Kind, Patterns, Place, Quote, Reader, Speaker};
 use crate::base::property::property;
 
 /// Each line begins with the number of its host. Returns the text of the first finding, or an empty one.
@@ -176,7 +176,7 @@ fn a_handover_of_hashicorp_is_read_without_a_term() {
 fn a_pattern_reads_no_number_that_may_be_cut() {
     for (next, is_cut) in [("", true), ("2027/01/15", false), ("{\"level\"", false), ("08:00:01 INFO", false)] {
         let read = Reader::new(&library("etcd")).read(&format!("became leader at term 1{next}"), is_cut);
-        assert!(read[0].0.as_ref().is_err_and(|why| why.contains("may be cut")), "{read:?}");
+        assert!(matches!(read[0].0, Ok(Fact { kind: Kind::Cut(_), .. })), "{read:?}");
     }
 }
 

@@ -17,7 +17,7 @@ use crate::raft_facts::RULES;
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, Judged, NOT_AVAILABLE, Totals};
 use crate::schedule::{Engine, Operation, PlanError};
-use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
+use crate::subject::{AnyAdapter, AnyNode, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::recovery::LEFTOVERS;
 use crate::world::recovery::kinds::Goal;
 
@@ -59,7 +59,6 @@ enum Part {
     /// The checker of this name, which a subject must ask for.
     Asked(&'static str),
     Leftovers,
-    LastingFaults,
     LongRuns,
     /// The scenario has long runs, but these seeds have none.
     MoreSeeds,
@@ -80,6 +79,7 @@ impl Part {
             Self::ReadsByState if (subject.name_in_hints)(Self::State.item()).is_some() => name? + ", with observe",
             Self::Changes => (subject.name_in_hints)(CHANGES).unwrap_or_else(|| CHANGES.to_owned()),
             Self::Heal => "Scenario::with_liveness".to_owned(),
+            Self::LongRuns if subject.options.has_plain_puts => name?,
             Self::LongRuns => "Scenario::with_long_runs".to_owned(),
             Self::MoreSeeds => "more seeds, for a long run".to_owned(),
             Self::Sizes => "sim::CountingAllocator".to_owned(),
@@ -138,7 +138,6 @@ impl Part {
             Self::HeardTerms => "Outputs::hears_term",
             Self::Asked(_) => "Subject::CHECKERS",
             Self::Leftovers => "Options::empty_when_idle",
-            Self::LastingFaults => "Options::with_lasting_faults",
             Self::LongRuns | Self::MoreSeeds | Self::Sizes => "Subject::sizes",
         }
     }
@@ -198,7 +197,7 @@ const NEEDS: &[(Part, &[&str])] = &[
     (Part::PreVote, &[HUNG_DISKS.name]),
     (Part::Timeout, &[HUNG_DISKS.name]),
     (Part::Leftovers, &[LEFTOVERS.name]),
-    (Part::LastingFaults, &[CALM.name]),
+    (Part::State, &[CALM.name]),
     (Part::Membership, &[CHANGES_END.name]),
     (Part::Heal, &[MEMBERS_SERVE.name, CHANGES_END.name, SPLIT_VOTES.name, LEFTOVERS.name, CALM.name]),
     (Part::LongRuns, &[GROWTH]),
@@ -238,6 +237,10 @@ pub(crate) struct ActiveCheckers {
     pub(crate) hints: Vec<String>,
     /// Set if [two runs of a seed](second_run) differ.
     pub(crate) unrepeatable: Option<String>,
+    /// True if a node has named a size.
+    pub(crate) names_sizes: bool,
+    /// True if the subject has clients, but nothing reads their answers or the state of its nodes.
+    pub(crate) reads_nothing: bool,
     /// True if the subject shows the state of a Raft.
     pub(crate) is_raft: bool,
     /// Set if no run had to make progress after the faults. Says why, and what to do.
@@ -267,6 +270,7 @@ pub(crate) struct Sample {
     asked: usize,
     answered: usize,
     has_fault_points: bool,
+    names_sizes: bool,
     shows_members: bool,
     changes_members: bool,
     workloads: Vec<Option<String>>,
@@ -283,7 +287,7 @@ impl Sample {
         }
         self.has_gap = true;
         scenario.run_once_and(seed, &mut |world, adapter| {
-            if world.failure().is_none() && world.schedule().checkers_off.is_empty() && !is_long(world.schedule()) {
+            if world.failure().is_none() && world.schedule().without.is_empty() && !is_long(world.schedule()) {
                 // An error or a panic must not hide the failure of a later seed. It comes again after the campaign.
                 let _ = catch_panic(|| self.has_gap = self.add(world, adapter, seed).is_err());
             }
@@ -327,6 +331,8 @@ impl Sample {
         self.shows_members |= NodeId::all(schedule.nodes).any(|node| cluster.seen(node).membership.is_some());
         self.changes_members |=
             schedule.operations.iter().any(|it| matches!(it.operation, Operation::ChangeMembership { .. }));
+        let names_sizes = |node| cluster.node(adapter, node).is_some_and(AnyNode::names_sizes);
+        self.names_sizes |= NodeId::all(schedule.nodes).any(names_sizes);
         let (asked, answered) = world.history().asked_and_answered();
         (self.asked, self.answered) = (self.asked + asked, self.answered + answered);
         (self.runs, self.last_seed) = (self.runs + 1, seed);
@@ -370,7 +376,7 @@ impl ActiveCheckers {
             }
         }
         let Sample { mut shown, mut hints, silent, asked, answered, workloads, with_workload, last_seed, .. } = sample;
-        let Sample { has_fault_points, shows_members, changes_members, .. } = sample;
+        let Sample { has_fault_points, names_sizes, shows_members, changes_members, .. } = sample;
         // Long runs are too rare for the sample.
         let mut others = seeds.take(scenario.source.long_one_in.saturating_mul(20) as usize);
         if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed).lower(0))) {
@@ -435,7 +441,12 @@ impl ActiveCheckers {
         }
         let (idle, partial) = (advice(subject, idle), advice(subject, partial));
         let may_drop_requests = has_log && without_progress.is_none() && !subject.ends_requests;
+        let is_read =
+            [Part::State, Part::Invariant, Part::Decided, Part::Access].iter().any(|part| shown.contains(part));
+        let has_own_checks = subject.has_conditions() || !subject.checkers.is_empty() || is_test;
         Ok(Self {
+            names_sizes,
+            reads_nothing: subject.has_clients && !is_read && !has_own_checks,
             to_end_requests: (subject.name_in_hints)("Subject::ENDS_REQUESTS").filter(|_| may_drop_requests),
             active,
             off,
@@ -618,7 +629,6 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::HeardTerms, view.shows_roles && world.shows_heard_terms());
     add(Part::Leftovers, view.shows_roles && !subject.options.empty_when_idle.is_empty());
-    add(Part::LastingFaults, view.shows_roles && subject.options.has_lasting_faults);
     for checker in [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS, HUNG_DISKS]
     {
         add(Part::Asked(checker.name), view.shows_roles && subject.asks_for(checker));
@@ -652,7 +662,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         let kind = Goal::name_of(adapter, &command);
         let is_known = !Goal::is_opaque(adapter, &command) || adapter.command_kind(&command).is_some();
         add(Part::Kinds, is_known || *first_kind.get_or_insert(kind.clone()) != kind);
-        add(Part::Once, command.takes_effect_once || subject.options.has_puts_once);
+        add(Part::Once, command.takes_effect_once || subject.options.has_plain_puts);
         add(Part::ConfirmedReads, command.is_confirmed_read);
     }
 }
@@ -742,6 +752,8 @@ mod tests {
             needs_replies: false,
             hints: Vec::new(),
             unrepeatable: None,
+            names_sizes: false,
+            reads_nothing: false,
             is_raft: true,
             without_progress: None,
             to_end_requests: None,

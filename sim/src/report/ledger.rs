@@ -2,7 +2,7 @@
 
 use super::active_checkers::{ActiveCheckers, FEW_REQUESTS, unanswered};
 use super::conclusion::{Cause, Conclusion, Gap};
-use crate::base::Fixed;
+use super::unchecked::{RUNS_THAT_SHOW_ALL, absences, is_about_copy, mistakes};
 use crate::checkers::NEED_ALL_ENTRIES;
 use crate::findings::{Class, Failed};
 use crate::raft_facts::FactCounts;
@@ -29,8 +29,6 @@ pub(crate) struct Ledger<'a> {
     pub(crate) is_cut: bool,
     /// True if the user has asked for one seed. What it lacks says nothing about the scenario.
     pub(crate) is_replay: bool,
-    /// False if the only run may lack a verdict, as released versions of `fuzz` promise.
-    pub(crate) needs_verdict: bool,
 }
 
 impl<'a> Ledger<'a> {
@@ -52,7 +50,6 @@ impl<'a> Ledger<'a> {
             has_all_counts: true,
             is_cut: false,
             is_replay,
-            needs_verdict: true,
         }
     }
 
@@ -77,7 +74,7 @@ impl<'a> Ledger<'a> {
         let must_test = failures.is_empty() && !is_replay;
         // Without a workload, `unknown` counts keys and not runs.
         let lacks_verdict = report.unknown >= report.runs.max(1) && checkers.workloads.iter().all(Option::is_some);
-        if must_test && self.needs_verdict && lacks_verdict {
+        if must_test && lacks_verdict {
             let text = "no run has a verdict, since the histories show too little. To see why, replay a seed with \
                 --history FILE, and give that file to `raft-sim check`";
             all.add_gap(Cause::NoVerdict, text.to_owned());
@@ -97,20 +94,27 @@ impl<'a> Ledger<'a> {
         if self.known.iter().map(|(_, runs)| runs).sum::<u64>() >= report.runs.max(1) {
             if self.known.iter().all(|(failure, _)| matches!(failure.class(), Class::Undecided | Class::Limit)) {
                 all.add_gap(Cause::NoVerdict, "every run has ended without a verdict, for a known reason".to_owned());
-            } else {
-                all.warnings.push("every run has ended in a known failure, which may hide others".to_owned());
+            } else if must_test {
+                let text = "every run has ended in a known failure, which hides all that comes after it. Fix that \
+                    failure, or opt out of its checker or its fault with `without`";
+                all.add_gap(Cause::NoVerdict, text.to_owned());
+            }
+        }
+        if must_test && self.has_all_counts && all.gaps.is_empty() {
+            mistakes(scenario, report, checkers).into_iter().for_each(|text| all.add_gap(Cause::NothingTested, text));
+            for text in absences(scenario, report) {
+                match report.runs >= RUNS_THAT_SHOW_ALL {
+                    true => all.add_gap(Cause::NeverMet, text),
+                    false => all.warnings.push(text),
+                }
             }
         }
         all.warnings.extend(checkers.hints.iter().chain(&checkers.unrepeatable).cloned());
         if self.has_all_counts {
-            all.warnings.extend(untested(scenario, report, must_test));
+            all.warnings.extend(untested(scenario, report));
         }
         if let Some(counts) = report.totals.features.raft_facts.as_ref().filter(|_| failures.is_empty()) {
             judge_raft_facts(scenario, counts, is_replay, &mut all);
-        }
-        let SubjectInfo { options, platform, .. } = *scenario.subject();
-        if options.catches_up_when_idle && platform.is_service && !options.has_raft_facts && !checkers.is_raft {
-            all.warnings.push("`catches_up_when_idle` checks nothing without facts of Raft, or a RaftView".to_owned());
         }
         all.warnings.extend(run_warnings(&report.totals));
         all
@@ -118,24 +122,35 @@ impl<'a> Ledger<'a> {
 }
 
 fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool, all: &mut Conclusion) {
-    const NOT_ASKED: &str = "servers state facts of Raft. With raft = { all_voters = true } in the cluster \
-        file, faults target their leader, and failover is checked";
-    const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested";
     let settings = scenario.plan(0).settings;
     let SubjectInfo { options, platform, .. } = *settings.subject;
-    if !options.has_raft_facts {
-        return all.warnings.push(NOT_ASKED.to_owned());
-    }
-    let lacks_catch_up = (options.catches_up_when_idle && counts.catch_ups == 0).then_some(NO_CATCH_UP);
     let patterns = settings.raft_patterns();
-    let Some(why) = counts.why_untested(&patterns).or(lacks_catch_up) else {
-        return all.warnings.extend(counts.idle_patterns(&patterns));
-    };
+    let mut gaps = if counts.facts > 0 { counts.gaps(&patterns) } else { Vec::new() };
+    if let Some(deployment) = settings.deployment.as_ref().filter(|_| platform.has_kernel) {
+        use crate::base::NodeId;
+        // Machines with other roles, such as proxies, may have no Raft.
+        let mut groups: Vec<Vec<NodeId>> = deployment.roles.iter().map(|(_, hosts)| hosts.clone()).collect();
+        let servers = NodeId::all(scenario.plan(0).nodes - deployment.client_hosts);
+        groups.extend(groups.is_empty().then(|| servers.collect()));
+        let name = |host: &NodeId| deployment.names.get(host.index()).cloned().unwrap_or_else(|| host.to_string());
+        let silent: Vec<String> = counts.silent_in(&groups).iter().map(name).collect();
+        gaps.extend((!silent.is_empty()).then(|| {
+            format!(
+                "no fact of Raft came from {}, although other servers state them. Each server must flush its facts to \
+                 standard output, standard error or raft.log_file. If it has no Raft, give it a [[role]] of its own",
+                silent.join(", ")
+            )
+        }));
+    }
+    for text in gaps {
+        if is_replay { all.warnings.push(text) } else { all.add_gap(Cause::NoVerdict, text) }
+    }
+    if !options.has_raft_facts {
+        return;
+    }
+    let Some(why) = counts.why_untested(&patterns) else { return };
     let how = match platform.has_kernel {
         _ if counts.facts > 0 && is_replay => return all.warnings.push(why.to_owned()),
-        false if counts.why_untested(&patterns).is_none() => {
-            ". A `Test` has that phase with a workload, or with `eventually`"
-        }
         _ if counts.facts > 0 || counts.has_unreadable() => "",
         true => ".\nA server must flush its lines to standard output, standard error or raft.log_file",
         false => ".\nLines must go through `tracing` or `log` at level debug or higher. Install no logger of your own",
@@ -166,7 +181,7 @@ pub(crate) fn unserved(subject: &SubjectInfo, [all, reads, writes]: RequestCount
 fn advice_for_goals(scenario: &AnyScenario) -> &'static str {
     if scenario.subject().platform.has_kernel {
         "Run more seeds, or lower the server's thresholds. To see why a command fails, replay a seed with --trace full"
-    } else if scenario.source.fixed != Fixed::default() {
+    } else if !scenario.source.fixed.is_whole() {
         "They may need more nodes, or faults of another class"
     } else {
         "The scenario requires these goals. They need more seeds, or the protocol lacks or has disabled those features"
@@ -185,7 +200,9 @@ pub(crate) fn open_verdicts(scenario: &AnyScenario, count: u64) -> String {
 /// The warnings of runs that have gone on after a finding.
 pub(crate) fn run_warnings(totals: &Totals) -> impl Iterator<Item = String> {
     let of_facts = totals.features.raft_facts.iter().flat_map(|counts| counts.warnings());
-    totals.features.advice.iter().map(ToString::to_string).chain(checked_in_part(totals)).chain(of_facts)
+    // A campaign as a whole decides about copies of puts.
+    let advice = totals.features.advice.iter().filter(|advice| !is_about_copy(advice));
+    advice.map(ToString::to_string).chain(checked_in_part(totals)).chain(of_facts)
 }
 
 pub(crate) fn checked_in_part(totals: &Totals) -> Option<String> {

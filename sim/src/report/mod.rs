@@ -12,3 +12,4 @@ pub(crate) mod second_run;
 pub(crate) mod stages;
 pub(crate) mod story;
 mod timestamps;
+pub(crate) mod unchecked;

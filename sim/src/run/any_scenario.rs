@@ -3,15 +3,18 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
+use super::supported::{add_supported_faults, names_sizes};
 use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
-    AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, Plan, ShortPlans, TimedFault, add_busy_operator,
-    add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes,
-    fit_latencies, hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
+    AimedErrors, BUSY_ONE_IN, Fault, HostRole, LostSnapshot, Nemesis, Pace, Plan, ShortPlans, TimedFault,
+    add_busy_operator, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks, add_holds,
+    add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run, make_race_run, services, spread,
+    vary_held_tasks,
 };
 use crate::program::kind_of_data;
+use crate::schedule::without::{SHUTDOWNS, SMALL_CLUSTERS};
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, AnySchedule, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -51,10 +54,12 @@ pub(crate) struct RunSource {
     pub(crate) fixed: Fixed,
     /// True if even a short campaign must exercise all features.
     pub(crate) needs_all_features: bool,
-    /// Features that a passing test warns of, if no run has used them.
-    pub(crate) declared_features: Vec<&'static str>,
-    /// What its runs leave out, since a Raft has not declared it.
-    pub(crate) untried: Vec<&'static str>,
+    /// Features that some run must use, if a campaign is long enough. Each comes with the checker that tests it.
+    pub(crate) declared_features: Vec<(&'static str, &'static str)>,
+    /// True if a test must check all that the subject shows, as that of a standard scenario does.
+    pub(crate) is_standard: bool,
+    /// True if the subject is known to be a Raft before any run.
+    is_raft: bool,
     /// `None` unless the user has said that runs [can be copied](crate::Scenario::with_copies).
     pub(crate) with_copies: Option<WithCopies>,
 }
@@ -73,7 +78,7 @@ impl AnyScenario {
         faults: &[FaultClass],
         draw: Arc<DrawPlan>,
     ) -> Self {
-        Self {
+        let scenario = Self {
             name,
             about,
             faults: faults.iter().copied().filter(|class| !class.needs_sockets()).collect(),
@@ -94,10 +99,12 @@ impl AnyScenario {
                 fixed: Fixed::default(),
                 needs_all_features: subject.platform.needs_all_features,
                 declared_features: Vec::new(),
-                untried: Vec::new(),
+                is_standard: false,
+                is_raft: false,
                 with_copies: None,
             },
-        }
+        };
+        scenario.without(&Vec::from_iter(subject.options.without.names()))
     }
 
     pub(crate) fn from_nemesis(
@@ -119,6 +126,8 @@ impl AnyScenario {
         let most_nodes = nemesis.nodes.iter().map(|(nodes, _)| *nodes).max().unwrap_or(0);
         let trusts_clocks = settings.trusts_clocks();
         nemesis.faults.retain(|class| class.least_nodes() <= most_nodes && !(trusts_clocks && class.breaks_clocks()));
+        let named = nemesis.faults.clone();
+        add_supported_faults(&mut nemesis, &settings);
         let mut scenario = Self::new(
             &Arc::clone(&subject),
             (name, ""),
@@ -133,9 +142,27 @@ impl AnyScenario {
                 plan
             }),
         );
-        scenario.source.off = problem.map_or(Ok(Vec::new()), Err);
+        // Only a run shows whether a supported fault has an effect, so no campaign must meet those.
+        scenario.faults.retain(|class| named.contains(class));
+        scenario.source.off = problem.map_or(scenario.source.off, Err);
+        scenario.source.is_raft = scenario.subject().options.has_raft_facts || scenario.subject().stores_votes();
         scenario.source.timeout_ns = Some(election_timeout_ns);
         scenario.source.most_clients = most_clients;
+        scenario
+    }
+
+    pub(crate) fn standard(
+        name: &'static str,
+        nemesis: Nemesis,
+        settings: AnySettings,
+        timeouts_ns: (u64, u64),
+    ) -> Self {
+        let has_sizes = settings.subject.platform.is_users_code && names_sizes(&settings);
+        let mut scenario = Self::from_nemesis(name, nemesis, settings, timeouts_ns);
+        let source = &mut scenario.source;
+        (source.liveness.0, source.has_fault_points) = (true, Some(true));
+        (source.is_standard, source.needs_all_features) = (true, true);
+        source.long_one_in = if has_sizes { LONG_ONE_IN } else { 0 };
         scenario
     }
 
@@ -147,9 +174,14 @@ impl AnyScenario {
         self
     }
 
-    pub(crate) fn without(mut self, checkers: &[&str]) -> Self {
-        let more = to_switch_off(self.subject(), checkers);
+    pub(crate) fn without(mut self, names: &[&str]) -> Self {
+        let more = to_switch_off(self.subject(), names);
         self.source.off = self.source.off.and_then(|off| Ok([off, more?].concat()));
+        let removed = FaultClass::ALL.iter().filter(|class| class.is_removed_by(names));
+        self.source.fixed.removed_bits |= removed.fold(0, |bits, class| bits | 1 << *class as u8);
+        self.source.fixed.lacks_small_clusters |= names.contains(&SMALL_CLUSTERS);
+        self.faults.retain(|class| !class.is_removed_by(names));
+        self.source.faults.retain(|class| !class.is_removed_by(names));
         self
     }
 
@@ -197,14 +229,15 @@ impl AnyScenario {
         Tape { expects: signature.to_owned(), ..self.tape(seed, self.plan(seed)) }
     }
 
-    /// The checkers that are switched off.
+    /// The names that it opts out of, with those of its subject.
     pub(crate) fn off(&self) -> Result<&[&'static str], PlanError> {
         self.source.off.as_deref().map_err(Clone::clone)
     }
 
-    /// The name, and the checkers that are switched off, as on the command line: `swarm --without one_vote`.
+    /// The name, and what only this scenario opts out of, as on the command line: `swarm --without one_vote`.
     pub(crate) fn label(&self) -> String {
-        let off = self.source.off.iter().flatten().map(|checker| format!("{WITHOUT}{checker}"));
+        let is_own = |name: &&&str| self.subject().options.without.names().all(|other| other != **name);
+        let off = self.source.off.iter().flatten().filter(is_own).map(|name| format!("{WITHOUT}{name}"));
         self.name.to_owned() + &off.collect::<String>()
     }
 
@@ -243,6 +276,7 @@ impl AnyScenario {
     /// A plan for a scenario that draws its own with this one, from `choice`.
     pub(crate) fn draw_within(mut self, choice: &mut Choice) -> AnyPlan {
         self.source.fixed = choice.fixed;
+        self.source.faults.retain(|class| !choice.fixed.removes(*class));
         self.plan(choice.below(u64::MAX))
     }
 
@@ -253,6 +287,10 @@ impl AnyScenario {
 }
 
 impl RunSource {
+    pub(crate) fn is_off(&self, name: &str) -> bool {
+        self.off.as_ref().is_ok_and(|off| off.contains(&name))
+    }
+
     pub(crate) fn has_long_runs(&self) -> bool {
         self.long_one_in > 0
             && self.engine == Engine::Time
@@ -298,6 +336,7 @@ impl RunSource {
         if let Some(classes) = self.fixed.classes() {
             plan.keep_only(&classes);
         }
+        self.remove_what_is_off(&mut plan);
         let client_hosts = plan.subject().client_hosts;
         let hosts = HostSet::all(plan.nodes).difference(HostSet::all(plan.nodes.saturating_sub(client_hosts)));
         let clients = [HostRole { name: String::new(), hosts, most_struck: 0 }];
@@ -322,12 +361,25 @@ impl RunSource {
         // The plan may come from another scenario. A long run measures what nodes keep, so it needs all until its end.
         plan.ask_for_no_stages();
         if !is_long {
-            let has_facts = plan.subject().options.has_raft_facts;
             // The runs that campaigns repeat are among those that have all stages.
             let turn = seed.wrapping_sub(self.subject.platform.first_repeated);
-            plan.ask_for_stages(turn, has_facts, self.fixed.classes().as_deref().unwrap_or(&self.faults));
+            plan.ask_for_stages(
+                turn,
+                plan.subject().reads_facts(),
+                self.fixed.classes().as_deref().unwrap_or(&self.faults),
+            );
         }
         plan
+    }
+
+    /// A nemesis draws no fault that is off. This removes those of recipes, and of plans that the user draws.
+    fn remove_what_is_off(&self, plan: &mut AnyPlan) {
+        if self.fixed.removed_bits != 0 {
+            plan.keep_only(&Vec::from_iter(FaultClass::ALL.iter().copied().filter(|it| !self.fixed.removes(*it))));
+        }
+        if let (Some(heal), Ok(off)) = (&mut plan.heal, &self.off) {
+            heal.outside.retain(|state| !state.is_removed_by(off));
+        }
     }
 
     fn add_recipes_for_rafts(&self, plan: &mut AnyPlan, seed: u64, timeout_ns: u64, choice: &mut Choice) {
@@ -335,7 +387,7 @@ impl RunSource {
         if options.has_busy_operator && seed % BUSY_ONE_IN == 1 {
             add_busy_operator(plan, timeout_ns, has_knobs, choice);
         }
-        if options.catches_up_when_idle
+        if self.is_raft
             && !add_straggler(plan, &self.faults, timeout_ns, choice)
             && let Some(kind) = options.snapshot_kind
         {
@@ -398,7 +450,9 @@ impl RunSource {
             services::add_file_errors(plan, &self.faults, choice);
         }
         services::kill_at_any_time(plan, choice);
-        if options.has_shutdowns {
+        // Only a server that is meant to survive a crash, or says so, is known to keep its data over a restart.
+        let may_restart = cfg!(feature = "io") && options.uses_tokio && self.faults.contains(&FaultClass::Crash);
+        if (may_restart || options.has_shutdowns) && !self.is_off(SHUTDOWNS) {
             services::add_terminations(plan, servers, choice);
         }
     }
@@ -449,10 +503,17 @@ impl RunSource {
             let timeouts_ns = self.timeout_ns.or(plan.heal.as_ref().map(|heal| heal.election_timeout_ns));
             let timeout_ns = timeouts_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
             lengthen(&mut plan, timeout_ns, &self.faults, self.subject.has_compound_writes, choice);
+            // A threshold that no run reaches would look like a leak.
+            if self.is_standard && self.has_fault_points == Some(true) {
+                plan.faults.push(TimedFault::at(0, Fault::SmallKnobs { groups: u64::MAX }));
+            }
         }
         plan
     }
 }
+
+/// In a standard scenario of a subject that names sizes, one run in this many is long.
+const LONG_ONE_IN: u64 = 32;
 
 /// A long run takes the best of so many plans.
 const LONG_CANDIDATES: u8 = 6;

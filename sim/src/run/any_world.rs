@@ -69,7 +69,7 @@ pub(crate) type Look<'a> = &'a mut (dyn FnMut(&AnyWorld, &mut dyn AnyAdapter) + 
 impl AnyWorld {
     /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
     pub(crate) fn new(schedule: AnySchedule, seed: u64) -> Result<Self, PlanError> {
-        let checkers = Checkers::of(schedule.subject(), &schedule.checkers_off);
+        let checkers = Checkers::of(schedule.subject(), &schedule.without);
         Simulator::new(schedule, seed, checkers).map(Self)
     }
 
@@ -85,7 +85,7 @@ impl AnyWorld {
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
-        let checkers = Checkers::of(schedule.subject(), &schedule.checkers_off);
+        let checkers = Checkers::of(schedule.subject(), &schedule.without);
         Simulator::taped(schedule, seed, decisions, timetable, checkers).map(Self)
     }
 

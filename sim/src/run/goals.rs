@@ -4,7 +4,6 @@
 
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
-use crate::base::Fixed;
 use crate::compat::static_name;
 use crate::schedule::{Action, Effect, FaultClass, FaultCounts, Schedule, WriteError, class_of};
 use crate::subject::{AnySchedule, Subject};
@@ -32,8 +31,8 @@ pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> V
     let totals = &report.totals;
     let is_long = report.runs >= RUNS_THAT_MEET_ALL;
     // The goals of a scenario may need the nodes or the faults that the user has left out.
-    let is_whole = scenario.source.fixed == Fixed::default();
-    let needs_faults = is_long && (is_whole || scenario.source.fixed.class_bits.is_some());
+    let is_whole = scenario.source.fixed.is_whole();
+    let needs_faults = is_long && (scenario.source.fixed.nodes.is_none() || scenario.source.fixed.class_bits.is_some());
     let is_missing =
         |class: &&FaultClass| needs_faults && totals.faults[**class] == 0 && !is_pointless(**class, totals);
     let faults = scenario.faults.iter().filter(is_missing).map(|class| class.name());
@@ -56,17 +55,13 @@ pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> V
     faults.chain(features).chain(marks).map(str::to_owned).chain(named).chain(goals).collect()
 }
 
-/// The warnings for the [expected](crate::subject::Deployment::expected) features that no run of `report` has had. If
-/// it `is_whole`, also for those that the subject declares.
-pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport, is_whole: bool) -> Vec<String> {
+/// The warnings for the [expected](crate::subject::Deployment::expected) features that no run of `report` has had.
+pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
     let (subject, mut warnings) = (scenario.subject(), Vec::new());
     let is_missing = |name: &str| {
         let feature = subject.features.iter().position(|known| *known == name);
         feature.is_some_and(|feature| report.totals.features.of(feature) == 0)
     };
-    for feature in scenario.source.declared_features.iter().filter(|name| is_whole && is_missing(name)) {
-        warnings.push(format!("in {} runs it never happened that {feature}, so that is not tested", report.runs));
-    }
     // Servers that never start miss everything.
     if cfg!(feature = "os")
         && subject.platform.has_kernel

@@ -87,7 +87,7 @@ impl AnyWorld {
         if self.failure().is_some()
             || self.now_ns() < schedule.duration_ns
             || !is_long(schedule)
-            || schedule.checkers_off.contains(&GROWTH)
+            || schedule.without.contains(&GROWTH)
             || !schedule.settings.is_bounded()
         {
             return;

@@ -14,6 +14,7 @@ mod log_lines;
 mod map;
 mod repeating;
 pub(crate) mod scenario;
+pub(crate) mod supported;
 pub(crate) mod world;
 
 // What the files of this layer and of higher ones import.
@@ -82,8 +83,8 @@ impl Judged {
         totals.features.advice = world.observer.advice(seed);
         totals.features.advice.extend(world.advice_on_repeated_work(seed));
         totals.features.advice.extend(world.advice_on_missed_milestone(seed));
-        totals.features.advice.extend(world.advice_on_stall(seed));
         totals.features.raft_facts.iter_mut().for_each(|counts| counts.name_seed(seed));
+        totals.features.evidence.skipped_puts = world.observer.skipped_puts();
         totals.features.evidence.runs_in_part =
             (world.observer.has_missed_entries() && world.failure().is_none()).into();
         Self {

@@ -37,18 +37,12 @@ impl<S: Subject> Scenario<S> {
         Self { name, about, faults, features, marks, source, subject: PhantomData }
     }
 
-    /// For adapters: the same scenario, which needs none of its features, and warns of those among `declared` that no
-    /// run uses.
+    /// For adapters: the same scenario, which needs only the `declared` features, and those only in a campaign of
+    /// 100 runs. Each comes with the checker whose opt-out excuses it.
     #[doc(hidden)]
     #[must_use]
-    pub fn warning_of_unused(mut self, declared: Vec<&'static str>) -> Self {
+    pub fn declaring(mut self, declared: Vec<(&'static str, &'static str)>) -> Self {
         (self.features, self.source.declared_features) = (Vec::new(), declared);
-        self
-    }
-
-    /// A passing test names these things as not tried.
-    pub(crate) fn leaving_out(mut self, untried: Vec<&'static str>) -> Self {
-        self.source.untried = untried;
         self
     }
 
@@ -77,12 +71,11 @@ impl<S: Subject> Scenario<S> {
     ///
     /// It is [`from_nemesis`](Self::from_nemesis) [with liveness](Self::with_liveness) and [with fault
     /// points](Self::with_buggify). Every campaign of more than one run must exercise all of its
-    /// [`features`](Self::features).
+    /// [`features`](Self::features). If a node [names sizes](Subject::sizes) at its start, one run in 32 is
+    /// [long](Self::with_long_runs).
     #[must_use]
     pub fn standard(name: &'static str, nemesis: Nemesis, settings: S::Settings, timeouts_ns: (u64, u64)) -> Self {
-        let mut scenario = Self::from_nemesis(name, nemesis, settings, timeouts_ns).with_liveness().with_buggify();
-        scenario.source.needs_all_features = true;
-        scenario
+        Self::of(AnyScenario::standard(name, nemesis, AnySettings::of::<S>(settings), timeouts_ns))
     }
 
     /// The same scenario, in which the protocol must make progress after the faults (checker `liveness`).
@@ -97,7 +90,7 @@ impl<S: Subject> Scenario<S> {
     ///    protocols in which only the leader ever responds, unless they set [`ENDS_REQUESTS`](Subject::ENDS_REQUESTS).
     /// 3. The subject's [`EVENTUALLY`](Subject::EVENTUALLY) must become true, and stay true for a quarter of the bound. One
     ///    run in eight lasts for the whole bound before that time begins. At last, [`AT_END`](Subject::AT_END) must be true.
-    /// 4. Requests must stop failing, unless the subject [may fail requests](crate::Options::may_fail_requests). A refusal, an error and
+    /// 4. Requests must stop failing, unless the test [opts out](Self::without) of `rounds`. A refusal, an error and
     ///    a missing response are failures. The fourth one after the bound fails the run.
     ///
     /// A run without clients has only the third step. The bound is 100 times the longest timeout, plus the length of the
@@ -177,7 +170,8 @@ impl<S: Subject> Scenario<S> {
     /// `election_timeout_ns` are the shortest and the longest election timeout of the protocol, which decide how long
     /// faults and runs are. A protocol without elections gives the range of its most important timeouts instead.
     ///
-    /// Faults that set clocks are left out if the protocol [trusts them](Subject::trusts_clocks).
+    /// Faults that set clocks are left out if the protocol [trusts them](Subject::trusts_clocks). Others are added if the
+    /// subject supports them: with crashes come torn writes, killed processes and rolling upgrades.
     ///
     /// If the nemesis or the timeouts make no sense, the runs of the scenario fail with an error that names the field.
     #[must_use]
@@ -197,19 +191,27 @@ impl<S: Subject> Scenario<S> {
         Self::of(self.erased().under(engine))
     }
 
-    /// The same scenario, with these [checkers](crate::checkers::ALL) switched off. Its runs are the same, except that they go on
-    /// where one of these checkers would have ended them. Tapes and replay lines of failing runs say what was off.
+    /// The same scenario without these `names`. Tapes and replay lines of failing runs repeat them.
     ///
-    /// Runs fail with an error if there is no checker of one of these names.
+    /// | Name | Effect |
+    /// |---|---|
+    /// | a [checker](crate::checkers::ALL) | runs are the same, but go on where the checker would have ended them |
+    /// | a [fault class](FaultClass::name) | no plan has it. `crash` also removes its special kinds |
+    /// | `catch_up`, `operate`, `retry`, `calm`, `rounds`, `follow`, `stable_leader`, `failover` | the recovery phase skips that stage |
+    /// | `small_clusters` | no cluster has one or two servers, unless the nemesis has no other size |
+    /// | `shutdowns` | no service gets SIGTERM |
+    /// | `deaf_servers`, `connected_servers` | no server stays [deaf](crate::Outside::Deaf) or [connected](crate::Outside::Connected) |
+    ///
+    /// Runs fail with an error if there is nothing of such a name.
     ///
     /// ```
     /// # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
-    /// scenario.without(&["one_vote"])
+    /// scenario.without(&["one_vote", "clock_backward", "failover"])
     /// # }
     /// ```
     #[must_use]
-    pub fn without(self, checkers: &[&str]) -> Self {
-        Self::of(self.erased().without(checkers))
+    pub fn without(self, names: &[&str]) -> Self {
+        Self::of(self.erased().without(names))
     }
 
     /// The same scenario, whose tests and campaigns accept the failures with these `signatures`, such as a bug of a

@@ -150,6 +150,15 @@ impl FaultClass {
 }
 
 impl Fixed {
+    /// False if the user has left out faults or sizes of clusters, which the goals of a scenario may need.
+    pub(crate) fn is_whole(self) -> bool {
+        (self.nodes, self.class_bits, self.removed_bits) == (None, None, 0)
+    }
+
+    pub(crate) fn removes(self, class: FaultClass) -> bool {
+        self.removed_bits >> class as u8 & 1 == 1
+    }
+
     /// The only classes of faults. `None` if the user has not chosen any.
     pub(crate) fn classes(self) -> Option<Vec<FaultClass>> {
         let bits = self.class_bits?;

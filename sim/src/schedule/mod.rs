@@ -25,6 +25,7 @@ mod step;
 mod surroundings;
 mod triggers;
 mod validation;
+pub(crate) mod without;
 mod words;
 
 use std::ops::Range;
@@ -77,7 +78,8 @@ pub(crate) struct Schedule<Settings> {
     pub(crate) small_knobs: u64,
     /// `None` if the run ends with its faults.
     pub(crate) recovery: Option<RecoveryPhase>,
-    pub(crate) checkers_off: Vec<&'static str>,
+    /// The names that the test [opts out of](without). Those of checkers and stages take effect in the run.
+    pub(crate) without: Vec<&'static str>,
     pub(crate) engine: Engine,
 }
 

@@ -136,7 +136,7 @@ pub enum Milestone {
     /// A new write is acknowledged, and each server that must serve requests has served a new one.
     Recovery,
     /// By the facts of Raft, no server has applied less than another. If servers
-    /// [must catch up](crate::Options::catches_up_when_idle) and do not in time, the faults end.
+    /// must catch up and do not in time, the faults end.
     CaughtUp,
     /// Like [`Write`](Self::Write), but the faults end if it does not come in time.
     RequiredWrite,

@@ -188,6 +188,9 @@ impl Script<'_> {
             if rounds == PATIENT_ROUNDS {
                 voters.iter().for_each(|voter| self.forget_leader(voter, until_ns));
             }
+            if rounds == 2 * PATIENT_ROUNDS {
+                voters.iter().for_each(|voter| self.count_ticks(voter, until_ns));
+            }
             self.lose(&|_| true);
             rounds += 1;
             if self.leads(node) || !self.wake(node, until_ns) {
@@ -207,6 +210,22 @@ impl Script<'_> {
     fn forget_leader(&mut self, voter: NodeId, until_ns: u64) {
         let until_ns = until_ns.min(self.world.now_ns().saturating_add(nanos(self.timeouts(3))));
         while self.wake(voter, until_ns) && self.leads(voter) {}
+    }
+
+    /// Lets `voter` count the ticks of a shortest election timeout without timing out. It may refuse candidates for
+    /// that long after each timeout of its own. A server that reads a clock has no such deadlines, and needs none.
+    fn count_ticks(&mut self, voter: NodeId, until_ns: u64) {
+        let shortest_ns = self.rules.election_timeout_ns.0;
+        let mut began_ns = None;
+        while let Some(alarm_ns) = self.world.alarm_of(voter).filter(|_| !self.leads(voter)) {
+            let now_ns = self.world.now_ns();
+            let is_tick = alarm_ns < now_ns + shortest_ns / 2;
+            if !is_tick || alarm_ns > until_ns || began_ns.is_some_and(|began_ns| now_ns >= began_ns + shortest_ns) {
+                return;
+            }
+            let has_timed_out = self.wake(voter, alarm_ns);
+            began_ns = began_ns.filter(|_| !has_timed_out).or(Some(self.world.now_ns()));
+        }
     }
 
     fn lose(&mut self, is_meant: &dyn Fn(&HeldMessage) -> bool) {

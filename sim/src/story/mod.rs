@@ -91,10 +91,11 @@ impl Story {
         Self { has_small_knobs: true, ..self }
     }
 
-    /// Switches these checkers off.
+    /// Opts out of these `names`, as [`Scenario::without`](crate::Scenario::without) describes. `small_clusters` and
+    /// `retry` also leave out the classics that need them.
     #[must_use]
-    pub fn without(mut self, checkers: &[&str]) -> Self {
-        self.without.extend(checkers.iter().map(|name| (*name).to_owned()));
+    pub fn without(mut self, names: &[&str]) -> Self {
+        self.without.extend(names.iter().map(|name| (*name).to_owned()));
         self
     }
 

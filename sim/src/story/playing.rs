@@ -11,6 +11,7 @@ use crate::cargo_test;
 use crate::cargo_test::screen::{LINES, count, folded, within, without_middle};
 use crate::plan::Nemesis;
 use crate::report::ledger::run_warnings;
+use crate::report::unchecked::unexplained_copy;
 use crate::run::{AnyScenario, AnyWorld, Judged};
 use crate::schedule::{Clients, Decisions, DiskPlan, Effect, Injection, Network, Schedule, Step};
 use crate::shrink::folder::timeline_of;
@@ -39,7 +40,9 @@ impl Story {
         let (nemesis, timeout_ns) = (self.rules.fit(nemesis), self.rules.election_timeout_ns);
         let mut scenario = AnyScenario::from_nemesis("story", nemesis, self.settings.clone(), timeout_ns);
         (scenario.source.liveness.0, scenario.source.has_fault_points) = (true, Some(true));
-        Ok(scenario.without(&Vec::from_iter(self.without.iter().map(String::as_str))))
+        let mut without = Vec::from_iter(self.without.iter().map(String::as_str));
+        self.rules.without.names().for_each(|name| without.push(name));
+        Ok(scenario.without(&without))
     }
 
     /// The plan of `seed`, with all that a script relies on. Without a seed, it has no faults.
@@ -132,7 +135,7 @@ pub(super) fn problem_of(world: &AnyWorld, Outcome { ending, step, .. }: &Outcom
         }
         (None, Some(Ending::Wrong(text))) => text.clone(),
         (None, _) if step.is_none() => "the script has no step, so nothing is tested".to_owned(),
-        (None, _) => return None,
+        (None, _) => wrapped(&unexplained_copy(&Judged::of(world, SEED).totals)?, 0),
     })
 }
 

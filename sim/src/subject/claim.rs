@@ -92,6 +92,8 @@ pub enum ImplicitClaim {
     GrantsPreVote { candidate: NodeId, term: u64 },
     /// The node gets a pre-vote that names no election. It may count it for `term`, its next one.
     GetsPreVote { voter: NodeId, term: u64 },
+    /// The node gets a pre-vote for an earlier election. Its next one is that of `term`.
+    GetsOldPreVote { voter: NodeId, term: u64 },
     /// The step goes on when the next write is durable.
     Waits,
     /// The input has arrived during such a step, and waits for its turn.

@@ -134,8 +134,8 @@ pub struct Deployment {
     pub wrapped_programs: Vec<String>,
     /// `None` unless the servers must state facts of Raft.
     pub(crate) raft_patterns: Option<Patterns>,
-    pub(crate) catches_up_when_idle: bool,
-    pub(crate) all_voters: Option<bool>,
+    /// The stages that the keys of a stored cluster file opt out of.
+    pub(crate) skipped_stages: Vec<&'static str>,
     /// True if clients ask only some of the servers.
     pub(crate) has_unasked_servers: bool,
     /// So many packets and syncs that nothing explains may be a livelock. `None` if the run looks for none.

@@ -55,6 +55,7 @@ pub use machine::{Deployment, Machine, MachineEvent, count_exit, note_asked_serv
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;
+pub(crate) use options::Sign;
 pub use output::{ChangeOutcome, Outputs, Response};
 pub(crate) use platform::Platform;
 pub(crate) use system::Layout;
@@ -424,6 +425,12 @@ pub trait Subject: Sized {
         Vec::new()
     }
 
+    /// Only for programs, whose sizes include what the simulator counts: true if the program has named one itself.
+    #[doc(hidden)]
+    fn names_sizes(&self) -> bool {
+        !self.sizes().is_empty()
+    }
+
     /// False if nodes with these settings grow by design, for example because they never compact their log. Such settings get
     /// no [long runs](crate::Scenario::with_long_runs).
     fn is_bounded(settings: &Self::Settings) -> bool {
@@ -497,7 +504,7 @@ pub trait Subject: Sized {
         None
     }
 
-    /// The size of `message`, for a Raft with [lasting faults](Options::with_lasting_faults). It is enough to count
+    /// The size of `message`, for the slow link in the [calm](crate::checkers::CALM) time of a Raft. It is enough to count
     /// entries and snapshots. By default, messages take no bandwidth.
     fn message_bytes(message: &Self::Message) -> u64 {
         let _ = message;

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::schedule::without::Without;
+
 /// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in `OPTIONS`.
 ///
 /// ```
@@ -15,21 +17,16 @@ pub struct Options {
     pub(crate) may_end: bool,
     pub(crate) is_on_one_thread: bool,
     pub(crate) allows_held_tasks: bool,
-    pub(crate) may_fail_requests: bool,
     pub(crate) has_shutdowns: bool,
     pub(crate) empty_when_idle: &'static [&'static str],
     pub(crate) outpaces_stale_voters: bool,
     pub(crate) keeps_next_above_match: bool,
-    pub(crate) catches_up_when_idle: bool,
     pub(crate) relays_reads: bool,
     pub(crate) has_raft_facts: bool,
-    /// `None` if the user has not said it.
-    pub(crate) all_voters: Option<bool>,
-    pub(crate) has_lasting_faults: bool,
     pub(crate) definitions: &'static [(&'static str, &'static str)],
     /// The length of a tick. `None` if nodes report none.
     pub(crate) tick_ns: Option<u64>,
-    pub(crate) retries_succeed: bool,
+    pub(crate) without: Without,
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
     pub(crate) has_exact_timer: bool,
@@ -47,8 +44,10 @@ pub struct Options {
     pub(crate) has_leader_hints: bool,
     /// True if clients only put and get, and each committed put takes effect.
     pub(crate) has_plain_puts: bool,
-    /// True if a put that is committed twice fails the run.
-    pub(crate) has_puts_once: bool,
+    /// True if a node has PreVote from its first request for a pre-vote on.
+    pub(crate) infers_pre_vote: bool,
+    /// What runs must show if the connection of the Raft is right.
+    pub(crate) signs: &'static [Sign],
     /// True if the checkers see a node before [`after_start`](super::Subject::after_start) too.
     pub(crate) shows_start: bool,
     /// True if the applied index 0 means that nothing is applied.
@@ -56,6 +55,15 @@ pub struct Options {
     /// `None` if every finding fails its run. Otherwise those that cost only time are advice, and so are those of these
     /// own checkers.
     pub(crate) advice: Option<&'static [&'static str]>,
+}
+
+/// A campaign that has exercised the feature `after` must also have exercised `shown`. Both are indexes of features.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Sign {
+    pub(crate) after: u8,
+    pub(crate) shown: u8,
+    /// What is wrong otherwise, and what to change.
+    pub(crate) problem: &'static str,
 }
 
 impl Options {
@@ -67,19 +75,17 @@ impl Options {
             may_end: false,
             is_on_one_thread: false,
             allows_held_tasks: true,
-            may_fail_requests: false,
             has_shutdowns: false,
             empty_when_idle: &[],
             outpaces_stale_voters: false,
             keeps_next_above_match: false,
-            catches_up_when_idle: false,
             relays_reads: false,
             has_raft_facts: false,
-            all_voters: None,
-            has_lasting_faults: false,
             definitions: &[],
             tick_ns: None,
-            retries_succeed: false,
+            without: Without::NOTHING,
+            infers_pre_vote: false,
+            signs: &[],
             has_exact_timer: true,
             has_busy_operator: false,
             snapshot_kind: None,
@@ -88,11 +94,22 @@ impl Options {
             applies_members: false,
             has_leader_hints: true,
             has_plain_puts: false,
-            has_puts_once: false,
             shows_start: false,
             shows_applied_index: false,
             advice: None,
         }
+    }
+
+    /// Every test of the subject opts out of these `names`, as [`Scenario::without`](crate::Scenario::without)
+    /// describes. Further calls add to them.
+    ///
+    /// ```
+    /// // A service that sheds load may fail requests although nothing is wrong.
+    /// const OPTIONS: sim::Options = sim::Options::new().without(&["rounds"]);
+    /// ```
+    #[must_use]
+    pub const fn without(self, names: &'static [&'static str]) -> Self {
+        Self { without: self.without.and(names), ..self }
     }
 
     /// For a program on tokio whose tasks share one thread in production, as on a `current_thread` runtime or in a `LocalSet`.
@@ -110,17 +127,8 @@ impl Options {
         Self { allows_held_tasks: false, ..self }
     }
 
-    /// For a service that refuses, drops or fails some requests although nothing is wrong: it sheds load, say, or reports a conflict
-    /// as an error. Without this, a run [fails](crate::Scenario::with_liveness) if requests keep failing after the faults. With it,
-    /// each kind of plain read and write must still succeed once.
-    #[must_use]
-    pub const fn may_fail_requests(self) -> Self {
-        Self { may_fail_requests: true, ..self }
-    }
-
-    /// Tests graceful shutdowns: in half of the runs of a [standard](crate::Scenario::standard) scenario, servers [get
-    /// SIGTERM](crate::faults::Fault::Terminate). Each restarts once it has exited. None is killed for being slow, so a shutdown that
-    /// hangs fails `liveness`.
+    /// For a server that survives a graceful shutdown, but no crash. It then [gets SIGTERM](crate::faults::Fault::Terminate) although its
+    /// scenario has no crashes. With crashes, it does so anyway.
     #[must_use]
     pub const fn with_shutdowns(self) -> Self {
         Self { has_shutdowns: true, ..self }
@@ -151,27 +159,6 @@ impl Options {
         Self { keeps_next_above_match: true, ..self }
     }
 
-    /// For a Raft whose followers get the leader's log without the help of new requests. In some runs, the load then
-    /// stops with the faults, and nobody asks for anything until they have it. With
-    /// [`ENDS_REQUESTS`](crate::Subject::ENDS_REQUESTS), the leader must also end its open requests by then. A nemesis
-    /// often cuts a follower off shortly before, and in a few runs lets it miss thousands of entries.
-    ///
-    /// With [facts](Self::with_raft_facts), each server must apply what any has applied, before requests go on. That is
-    /// only for fixed members.
-    #[must_use]
-    pub const fn catches_up_when_idle(self) -> Self {
-        Self { catches_up_when_idle: true, ..self }
-    }
-
-    /// For a Raft: a quarter of the [recovery phases](crate::Heal) go on for long, under steady load or bursts. A
-    /// minority stays broken meanwhile. One more follower may be down or have a hung disk, and then catches up over a
-    /// link with [limited bandwidth](crate::Subject::message_bytes). The rules of
-    /// [`CALM`](crate::checkers::CALM) for that time are advice.
-    #[must_use]
-    pub const fn with_lasting_faults(self) -> Self {
-        Self { has_lasting_faults: true, ..self }
-    }
-
     /// For a Raft that measures its timeouts in ticks of this `length`, and may lose some in a pause. It calls
     /// [`Outputs::tick`](crate::Outputs::tick) for each one that it counts. Its election timeouts, CheckQuorum and
     /// leader stickiness are then judged by the sum of its ticks, and not by its clock.
@@ -179,13 +166,6 @@ impl Options {
     pub const fn reports_ticks(self, length: Duration) -> Self {
         let tick_ns = if length.as_nanos() > u64::MAX as u128 { u64::MAX } else { length.as_nanos() as u64 };
         Self { tick_ns: Some(tick_ns), ..self }
-    }
-
-    /// For a Raft whose settled leader accepts any transfer, and any change of voters that keeps the leader. After the
-    /// faults, the operator then repeats an operation that has not taken effect. The fifth failure fails `liveness`.
-    #[must_use]
-    pub const fn retries_succeed(self) -> Self {
-        Self { retries_succeed: true, ..self }
     }
 
     /// For a protocol whose followers may pass a read on to another server, and its answer back to the client. Such a
@@ -196,26 +176,15 @@ impl Options {
         Self { relays_reads: true, ..self }
     }
 
-    /// Checks Raft's rules from the facts that nodes log with `tracing` or `log`, such as
-    /// `raft-fact: leader term=3 :end`. Faults then aim at the leader, and reports show roles and logs. A campaign
-    /// without any fact fails. `docs/raft-facts.md` has the format.
+    /// Declares that nodes log facts of Raft with `tracing` or `log`, such as `raft-fact: leader term=3 :end`. A
+    /// campaign without any fact is then inconclusive, and some plans wait for elections and commits.
+    /// `docs/raft-facts.md` has the format.
     ///
-    /// All lines above the level trace are then formatted in every run, and reach no subscriber of yours. This needs
-    /// the feature `logs`.
+    /// Facts are checked without this call too, unless the disk shows a term and a vote. At the level debug, such a
+    /// fact must begin its message. All this needs the feature `logs`.
     #[must_use]
     pub const fn with_raft_facts(self) -> Self {
         Self { has_raft_facts: true, ..self }
-    }
-
-    /// For a Raft with [facts](Self::with_raft_facts), which do not name its voters. `true` declares that all servers
-    /// are voters that clients can use. A run then fails if, after the faults, a server does not follow the writes, no
-    /// leader lasts, or the others serve no write while a minority is down. So `true` also switches the facts on.
-    ///
-    /// Without this call, these are warnings. With `false`, they are not checked: use that for a cluster with learners,
-    /// removed servers, or one server through which all requests must go.
-    #[must_use]
-    pub const fn all_voters(self, are_voters: bool) -> Self {
-        Self { all_voters: Some(are_voters), has_raft_facts: self.has_raft_facts || are_voters, ..self }
     }
 
     /// Says what the [coverage goals](crate::Subject::FEATURES) of a protocol count. Each pair has the name of a goal,

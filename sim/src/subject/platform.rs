@@ -54,8 +54,7 @@ pub(crate) struct Platform {
     pub(crate) first_repeated: u64,
     /// After the faults, a condition must stay true for the bound divided by this number.
     pub(crate) stable_part: u64,
-    /// True if recovery is checked at length: with rounds of requests, goals from the time of the faults, and sometimes
-    /// for the whole bound.
+    /// True if recovery is checked at length: with goals from the time of the faults, and sometimes for the whole bound.
     pub(crate) has_long_recovery: bool,
     /// True if recovery begins with a read of every key that was written, and needs a write to succeed.
     pub(crate) reads_all_keys: bool,

@@ -151,6 +151,10 @@ macro_rules! delegate_to_inner {
             self.inner().sizes()
         }
 
+        fn names_sizes(&self) -> bool {
+            self.inner().names_sizes()
+        }
+
         fn asks_first(settings: &$S::Settings, node: $crate::subject::NodeId) -> bool {
             $S::asks_first(settings, node)
         }

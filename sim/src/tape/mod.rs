@@ -199,7 +199,7 @@ pub fn label(json: &str) -> Result<Label, TapeError> {
 }
 
 impl<Settings> Tape<Settings> {
-    /// The same run, with these [checkers](crate::checkers::ALL) switched off.
+    /// The same run, with these [checkers and stages](crate::Scenario::without) switched off. Its faults stay.
     #[must_use]
     pub fn without(mut self, checkers: &[&str]) -> Self {
         self.scenario.extend(checkers.iter().flat_map(|checker| [WITHOUT, checker]));
@@ -247,9 +247,7 @@ impl AnyTape {
 
     /// The same tape, whose expected failure is no advice, neither in its run nor in any that is made from its plan.
     fn strict_as_expected(mut self) -> Self {
-        if self.expects_failure()
-            && (self.subject().options.advice.is_some() || self.subject().options.has_lasting_faults)
-        {
+        if self.expects_failure() {
             Arc::make_mut(&mut self.plan.settings.subject).expected = Some(static_name(&self.expects));
         }
         self

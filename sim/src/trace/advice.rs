@@ -16,7 +16,7 @@ pub(crate) struct Advice {
     /// The first run that had it, and the text of its finding there.
     pub(crate) seed: u64,
     pub(crate) example: String,
-    /// What the user can do. Empty for what can cost only time.
+    /// What the user can do. Only stored results of earlier versions have it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     remedy: String,
 }
@@ -25,11 +25,6 @@ impl Advice {
     pub(crate) fn of(finding: &Finding, seed: u64) -> Self {
         let (checker, code) = (finding.checker().to_owned(), finding.code().name().to_owned());
         Self { checker, code, runs: 1, seed, example: finding.text(), remedy: String::new() }
-    }
-
-    /// For a stall, whose report is cut to its first line.
-    pub(crate) fn with_remedy(self, remedy: String) -> Self {
-        Self { example: self.example.lines().next().unwrap_or_default().to_owned(), remedy, ..self }
     }
 
     pub(crate) fn add_to(&self, all: &mut Vec<Self>) {
@@ -49,7 +44,7 @@ impl Advice {
         } else if code == Code::StalledBetweenRounds.name() {
             "If that happens in many runs, raise timeout"
         } else if code == Code::PutCommittedTwice.name() {
-            "That is safe only if the state machine skips it. With `Rules::puts_once`, it fails the run"
+            "That is safe only if the state machine skips the copy, and no run has shown that"
         } else if checker == "calm" {
             "That can cost only time. With `Rules::strict`, or with `CALM` in `CHECKERS`, it fails the run"
         } else {

@@ -17,6 +17,8 @@ pub(crate) struct Evidence {
     pub(crate) answers: u64,
     /// Runs that have passed with entries that no checker has seen, so that some checkers have skipped their rest.
     pub(crate) runs_in_part: u64,
+    /// Puts that were committed again, and that a state machine was seen to skip.
+    pub(crate) skipped_puts: u64,
 }
 
 /// How far a node has ever come. What it loads or commits again after a restart is no new evidence.
@@ -29,7 +31,7 @@ pub(crate) struct Furthest {
 
 impl Evidence {
     /// Each count, with its name in the files of campaigns.
-    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 6] {
+    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 7] {
         [
             ("leader_appends", &mut self.leader_appends),
             ("compared_entries", &mut self.compared_entries),
@@ -37,6 +39,7 @@ impl Evidence {
             ("compared_commits", &mut self.compared_commits),
             ("answers", &mut self.answers),
             ("runs_in_part", &mut self.runs_in_part),
+            ("skipped_puts", &mut self.skipped_puts),
         ]
     }
 

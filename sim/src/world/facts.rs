@@ -51,6 +51,8 @@ macro_rules! with_facts {
         claimed(cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked;
         /// `candidate` handles a pre-vote that names no election, and may count it for `term`.
         got_pre_vote(candidate: NodeId, voter: NodeId, term: u64);
+        /// `candidate` handles a pre-vote for an earlier election. Its next one is that of `term`.
+        got_old_pre_vote(candidate: NodeId, voter: NodeId, term: u64);
         /// A node has been stepped with a vote request.
         vote_request_handled(cluster: &Cluster, request: &VoteRequest) -> Checked;
         /// A node has [heard](crate::Outputs::hears_term) of a later term, has ended that step, and waits for no write.

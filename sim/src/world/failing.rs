@@ -9,10 +9,7 @@ impl<O: Observer> Simulator<O> {
     /// Ends the run with `finding`, unless it has failed already or that is tolerated.
     #[cold]
     pub(crate) fn fail(&mut self, finding: Finding) {
-        if self.failure.is_none()
-            && !self.observer.tolerates(&finding)
-            && let Some(finding) = self.unless_only_warning(finding)
-        {
+        if self.failure.is_none() && !self.observer.tolerates(&finding) {
             self.fail_at(finding, self.trace.events, self.cluster.now_ns);
         }
     }
@@ -27,6 +24,9 @@ impl<O: Observer> Simulator<O> {
             deployment.map(|deployment| deployment.choices.join("; ")).filter(|text| !text.is_empty())
         {
             failure.public.detail = format!("{}\nthe run has {choices}", failure.detail.trim_end());
+        }
+        if let Some(line) = self.how_to_opt_out(&finding) {
+            failure.public.detail = format!("{}\n{line}", failure.detail.trim_end());
         }
         self.trace.note_finding(&failure.signature, finding);
         self.failure = Some(Box::new(failure));

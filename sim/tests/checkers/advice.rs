@@ -28,8 +28,8 @@ fn a_second_vote_is_advice_only_if_its_candidate_leads_already() {
 
 #[test]
 fn advice_hides_no_later_failure() {
-    let steps = [(N1, vec![Votes(1, Some(N1)), Becomes(Role::Candidate), Writes]), (N1, vec![Becomes(Role::Leader)])];
-    assert_eq!([verdict(&[&steps]), verdict_on::<Lenient>(&[&steps])], ["pre_vote", "election_safety"]);
+    let steps = [&elected(1)[..], &votes_again(N1), &[(N3, vec![Votes(2, Some(N3)), Writes, Becomes(Role::Leader)])]];
+    assert_eq!([verdict(&steps), verdict_on::<Lenient>(&steps)], ["one_vote", "election_safety"]);
 }
 
 #[test]

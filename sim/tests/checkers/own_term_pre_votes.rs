@@ -8,7 +8,9 @@ use crate::checkers::verdicts::{N1, N2};
 
 #[test]
 fn such_a_pre_vote_counts_for_the_next_election_of_its_receiver_and_no_other() {
-    let granted = |meaning| [(N1, vec![Votes(4, None)]), (N2, vec![Sends(N1, meaning)])];
+    // n1 shows that it has PreVote, by a request to itself.
+    let asks = vec![Votes(4, None), Sends(N1, Meaning::AsksPreVote(0, 0))];
+    let granted = |meaning| [(N1, asks.clone()), (N2, vec![Sends(N1, meaning)])];
     let campaigns = |term| [(N1, vec![Votes(term, Some(N1)), Becomes(Role::Candidate)])];
     assert_eq!(verdict(&[&granted(Meaning::GrantsPreVoteInOwnTerm), &campaigns(5)]), "nobody");
     assert_eq!(verdict(&[&granted(Meaning::GrantsPreVoteInOwnTerm), &campaigns(5), &campaigns(6)]), "pre_vote");

@@ -3,9 +3,8 @@
 use sim::raft::{Entry, Meaning, Node, Role};
 use sim::subject::Synchronous;
 
-use crate::checkers::advice::{check_three_seeds, output_of};
 use crate::checkers::scripted_raft::Deed::{self, Appends, Becomes, Commits, Compacts, Sends, Votes, Writes};
-use crate::checkers::scripted_raft::{Actor, Step, elected, replicated, scenario_of, verdict, verdict_on};
+use crate::checkers::scripted_raft::{Actor, Step, elected, replicated, verdict, verdict_on};
 use crate::checkers::verdicts::{N1, N2, N3};
 
 type Lenient = Synchronous<Node<Actor<false>>>;
@@ -33,28 +32,4 @@ fn a_snapshot_may_cost_a_follower_the_entries_that_it_has_not_acknowledged() {
     };
     assert_eq!([1, 2].map(|index| verdict_on::<Lenient>(&[&drops_after(index)])), ["nobody", "snapshots"]);
     assert_eq!(verdict(&[&drops_after(1)]), "snapshots", "with strict rules");
-}
-
-fn commits_puts(values: [u64; 2]) -> Vec<Step> {
-    let [first, second] = values.map(|value| replicated(Entry::put(1, value)));
-    [elected(1), first, second, vec![(N1, vec![Commits(2)])]].concat()
-}
-
-#[test]
-fn a_put_that_is_committed_twice_fails_only_if_the_rule_is_declared() {
-    let declared = |values| verdict_on::<Synchronous<Node<Actor<true, true>>>>(&[&commits_puts(values)]);
-    assert_eq!([declared([7, 8]), declared([7, 7])], ["nobody", "exactly_once"]);
-    assert_eq!(verdict(&[&commits_puts([7, 7])]), "nobody", "strict rules alone");
-}
-
-#[test]
-#[ignore = "the next test starts it"]
-fn commits_a_put_twice() {
-    check_three_seeds(&scenario_of::<Lenient>(&[&commits_puts([7, 7])]), &[]);
-}
-
-#[test]
-fn the_warning_about_such_a_put_names_the_declaration() {
-    let text = output_of("checkers::relied_on::commits_a_put_twice");
-    assert!(text.contains("7 is committed twice, at 1 and at 2") && text.contains("Rules::puts_once"), "{text}");
 }

@@ -26,7 +26,8 @@ impl Raft for Lone {
     type Message = ();
     type Disk = State;
 
-    const RULES: Rules = Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().changes_members();
+    const RULES: Rules =
+        Rules::new(Duration::from_secs(1), Duration::from_secs(2)).without(&["election_timeout"]).changes_members();
 
     fn start(start: Start<'_, ()>, disk: &State) -> Self {
         let commits = disk.last_index().min(1);

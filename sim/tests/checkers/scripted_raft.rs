@@ -112,7 +112,7 @@ impl Disk for State {
 
 /// Apart from its script, it grants every pre-vote, and notes a vote for every candidate.
 #[derive(Default)]
-pub(crate) struct Actor<const IS_STRICT: bool = true, const PUTS_ONCE: bool = false> {
+pub(crate) struct Actor<const IS_STRICT: bool = true> {
     /// Its steps and their times, the next one last.
     steps: Vec<(u64, Vec<Deed>)>,
     state: State,
@@ -124,15 +124,15 @@ pub(crate) struct Actor<const IS_STRICT: bool = true, const PUTS_ONCE: bool = fa
     value: Option<u64>,
 }
 
-impl<const IS_STRICT: bool, const PUTS_ONCE: bool> Raft for Actor<IS_STRICT, PUTS_ONCE> {
+impl<const IS_STRICT: bool> Raft for Actor<IS_STRICT> {
     type Settings = ();
     type Message = (u64, Meaning);
     type Disk = State;
 
     const RULES: Rules = {
-        let rules =
-            Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().pre_vote().members_when_applied();
-        let rules = if PUTS_ONCE { rules.puts_once() } else { rules };
+        let rules = Rules::new(Duration::from_secs(1), Duration::from_secs(2))
+            .without(&["election_timeout"])
+            .members_when_applied();
         if IS_STRICT { rules.strict() } else { rules }
     };
 

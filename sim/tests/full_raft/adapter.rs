@@ -13,13 +13,28 @@ use super::raft::{Save, State, Store, Tuning};
 /// Added to the settings of a server that waits for its writes.
 pub(crate) const WAITS: usize = 1_000;
 
-/// The state machine. Its parameters choose the [`Rules`].
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Kv<const IS_STRICT: bool = true, const DECLARES_ALL: bool = false>([Option<u64>; 3]);
+/// What is unusual about a connection or a state machine.
+pub(crate) mod quirk {
+    pub(crate) const HIDES_VOTES: u8 = 1;
+    pub(crate) const HIDES_VALUES: u8 = 2;
+    pub(crate) const HIDES_MATCH_INDEXES: u8 = 3;
+    pub(crate) const DECLARES_NOTHING: u8 = 4;
+    pub(crate) const NEVER_COMPACTS: u8 = 5;
+    pub(crate) const REPORTS_NO_TICKS: u8 = 6;
+    pub(crate) const SKIPS_COPIES: u8 = 7;
+}
 
-impl<const IS_STRICT: bool, const DECLARES_ALL: bool> Machine for Kv<IS_STRICT, DECLARES_ALL> {
+/// The state machine. Its parameters choose the [`Rules`], and a [`quirk`].
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Kv<const IS_STRICT: bool = true, const DECLARES_ALL: bool = false, const QUIRK: u8 = 0>(
+    [Option<u64>; 3],
+    /// The values of all puts, if it skips copies.
+    BTreeSet<u64>,
+);
+
+impl<const IS_STRICT: bool, const DECLARES_ALL: bool, const QUIRK: u8> Machine for Kv<IS_STRICT, DECLARES_ALL, QUIRK> {
     fn apply(&mut self, put: Option<(u8, u64)>) {
-        if let Some((key, value)) = put {
+        if let Some((key, value)) = put.filter(|(_, value)| QUIRK != quirk::SKIPS_COPIES || self.1.insert(*value)) {
             self.0[usize::from(key)] = Some(value);
         }
     }
@@ -73,23 +88,32 @@ impl<M: Machine> raft::Disk for Store<M> {
     }
 }
 
-impl<const IS_STRICT: bool, const DECLARES_ALL: bool> raft::Raft for Raft<Kv<IS_STRICT, DECLARES_ALL>> {
+impl<const IS_STRICT: bool, const DECLARES_ALL: bool, const QUIRK: u8> raft::Raft
+    for Raft<Kv<IS_STRICT, DECLARES_ALL, QUIRK>>
+{
     /// The number of a mistake, or 0.
     type Settings = usize;
-    type Message = Message<Kv<IS_STRICT, DECLARES_ALL>>;
-    type Disk = Store<Kv<IS_STRICT, DECLARES_ALL>>;
+    type Message = Message<Kv<IS_STRICT, DECLARES_ALL, QUIRK>>;
+    type Disk = Store<Kv<IS_STRICT, DECLARES_ALL, QUIRK>>;
 
     const RULES: Rules = {
         let (shortest, longest) = (Duration::from_nanos(ELECTION.0), Duration::from_nanos(ELECTION.1));
-        let rules = Rules::new(shortest, longest).pre_vote().sticky_leaders().check_quorum(longest).read_index();
+        let plain = Rules::new(shortest, longest);
+        let rules = plain.sticky_leaders().check_quorum(longest);
         let rules = if IS_STRICT { rules.strict() } else { rules };
-        let all = rules.leader_hints().small_clusters().puts_once().retries_succeed().empty_when_idle(&["open reads"]);
+        let all = rules.leader_hints().empty_when_idle(&["open reads"]);
         let rules = if DECLARES_ALL { all } else { rules };
-        rules.heartbeats(Duration::from_nanos(HEARTBEAT)).fast_backtracking().snapshots().changes_members().learners()
+        let rules = rules.heartbeats(Duration::from_nanos(HEARTBEAT)).fast_backtracking();
+        match QUIRK {
+            quirk::DECLARES_NOTHING => plain,
+            quirk::REPORTS_NO_TICKS => plain.reports_ticks(Duration::from_millis(10)),
+            _ => rules.snapshots().changes_members().learners(),
+        }
     };
 
     fn start(start: raft::Start<'_, usize>, disk: &Self::Disk) -> Self {
         let (snapshot_every, batch) = (sim::knob("snapshot every", 20, 3), sim::knob("batch", 64, 2));
+        let snapshot_every = if QUIRK == quirk::NEVER_COMPACTS { u64::MAX } else { snapshot_every };
         let (bug, waits) = (ALL[start.settings % WAITS], *start.settings >= WAITS);
         let (tuning, mut random) = (Tuning { snapshot_every, batch, bug, waits }, start.random);
         let (first, now) = (config(start.voters, NodeSet::default()), start.now.as_nanos() as u64);
@@ -129,6 +153,7 @@ impl<const IS_STRICT: bool, const DECLARES_ALL: bool> raft::Raft for Raft<Kv<IS_
             Body::PreVote { last } => Meaning::AsksPreVote(last.0, last.1),
             Body::PreVoted { yes: true } => Meaning::GrantsPreVote,
             Body::Vote { last } => Meaning::AsksVote(last.0, last.1),
+            Body::Voted { yes: true } if QUIRK == quirk::HIDES_VOTES => Meaning::Other,
             Body::Voted { yes: true } => Meaning::GrantsVote,
             Body::PreVoted { .. } | Body::Voted { .. } | Body::Stale => Meaning::Refuses,
             Body::Append { prev, .. } => Meaning::Appends(prev.1),
@@ -156,7 +181,7 @@ impl<const IS_STRICT: bool, const DECLARES_ALL: bool> raft::Raft for Raft<Kv<IS_
     }
 
     fn value(&self, key: u8) -> Option<u64> {
-        self.machine.get(key)
+        self.machine.get(key).filter(|_| QUIRK != quirk::HIDES_VALUES)
     }
 
     fn members(&self) -> Option<Membership> {
@@ -164,7 +189,8 @@ impl<const IS_STRICT: bool, const DECLARES_ALL: bool> raft::Raft for Raft<Kv<IS_
     }
 
     fn match_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
-        self.peers.iter().map(|(id, peer)| (NodeId(*id), peer.matched))
+        let peers = self.peers.iter().filter(|_| QUIRK != quirk::HIDES_MATCH_INDEXES);
+        peers.map(|(id, peer)| (NodeId(*id), peer.matched))
     }
 
     fn next_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
@@ -175,14 +201,14 @@ impl<const IS_STRICT: bool, const DECLARES_ALL: bool> raft::Raft for Raft<Kv<IS_
         vec![("open reads", self.open_reads() as u64)]
     }
 
-    fn upgraded(_: &usize, _: &mut sim::Choice) -> Option<usize> {
-        Some(Bug::KeepsQueuedGrants as usize)
+    fn upgraded(settings: &usize, _: &mut sim::Choice) -> Option<usize> {
+        Some(if ALL[settings % WAITS] == Bug::None { settings + Bug::KeepsQueuedGrants as usize } else { *settings })
     }
 }
 
-fn drain<const IS_STRICT: bool, const DECLARES_ALL: bool>(
-    raft: &mut Raft<Kv<IS_STRICT, DECLARES_ALL>>,
-    out: &mut Outputs<Raft<Kv<IS_STRICT, DECLARES_ALL>>>,
+fn drain<const IS_STRICT: bool, const DECLARES_ALL: bool, const QUIRK: u8>(
+    raft: &mut Raft<Kv<IS_STRICT, DECLARES_ALL, QUIRK>>,
+    out: &mut Outputs<Raft<Kv<IS_STRICT, DECLARES_ALL, QUIRK>>>,
 ) {
     let id = RequestId::from_u64;
     for effect in raft.effects.drain(..) {

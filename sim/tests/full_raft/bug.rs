@@ -94,7 +94,7 @@ bugs! {
     /// A leader sends an entry again that its follower has acknowledged.
     RepeatsLastEntry,
 
-    // These are mistakes only if retries must succeed, and the first is none even then.
+    // These are about retries. The first is no mistake.
     /// A leader refuses three changes of members, and accepts the fourth.
     RefusesThreeChanges,
     /// A leader refuses each change of members.
@@ -103,4 +103,9 @@ bugs! {
     RefusesNewVoters,
     /// A follower passes a get to its leader, does not wait for the answer, and names the leader.
     RelaysInVain,
+
+    /// A server that grants a vote leaves its election timer as it is.
+    VoteKeepsTimer,
+    /// A server that refuses a vote restarts its election timer.
+    RefusalRestartsTimer,
 }

@@ -7,8 +7,9 @@ use sim::{Fault, FaultClass, Nemesis, Scenario};
 use super::Server;
 use super::bug::Bug;
 
-/// Those of the first 100 seeds that make all knobs small. Only the plans for a lost snapshot do that.
-fn aimed_seeds(scenario: &Scenario<Server>) -> Vec<u64> {
+/// Those of the first 100 seeds that make all knobs small. Apart from long runs, only the plans for a lost snapshot do.
+fn aimed_seeds(scenario: Scenario<Server>) -> Vec<u64> {
+    let scenario = scenario.with_long_runs(0);
     let small = Fault::SmallKnobs { groups: u64::MAX };
     (0..100).filter(|seed| scenario.plan(*seed).faults.iter().any(|timed| timed.fault == small)).collect()
 }
@@ -17,7 +18,9 @@ fn aimed_seeds(scenario: &Scenario<Server>) -> Vec<u64> {
 fn several_of_a_hundred_seeds_find_a_snapshot_that_is_never_resent() {
     let [right, wrong] = [Bug::None, Bug::SnapshotNeverResent].map(|bug| scenario(Nemesis::raft(), bug as usize));
     let checker = |scenario: &Scenario<Server>, seed| Some(run_seed(scenario, seed).expect("a plan").failure?.checker);
-    let stalls = aimed_seeds(&wrong).into_iter().filter(|seed| checker(&wrong, *seed).as_deref() == Some("liveness"));
+    let stalls = aimed_seeds(scenario(Nemesis::raft(), Bug::SnapshotNeverResent as usize))
+        .into_iter()
+        .filter(|seed| checker(&wrong, *seed).as_deref() == Some("liveness"));
     assert_eq!(Vec::from_iter(stalls.take(4).map(|seed| checker(&right, seed))), [None, None, None, None]);
 }
 
@@ -26,11 +29,11 @@ fn no_snapshot_is_lost_by_a_fault_that_the_nemesis_lacks() {
     for lacking in [FaultClass::Partition, FaultClass::OneWayPartition, FaultClass::Ambush] {
         let mut nemesis = Nemesis::raft();
         nemesis.faults.retain(|class| *class != lacking);
-        assert!(aimed_seeds(&scenario(nemesis, Bug::None as usize)).is_empty(), "{lacking:?}");
+        assert!(aimed_seeds(scenario(nemesis, Bug::None as usize)).is_empty(), "{lacking:?}");
     }
 }
 
 #[test]
 fn a_scenario_without_fault_points_keeps_its_knobs() {
-    assert!(aimed_seeds(&scenario(Nemesis::raft(), Bug::None as usize).without_buggify()).is_empty());
+    assert!(aimed_seeds(scenario(Nemesis::raft(), Bug::None as usize).without_buggify()).is_empty());
 }

@@ -5,6 +5,7 @@ mod bug;
 mod busy_operator;
 mod classics;
 mod declared;
+mod defaults;
 pub(crate) mod lone_voter;
 mod lost_snapshots;
 mod raft;
@@ -54,11 +55,9 @@ fn the_defaults_find_each_of_these_mistakes() {
 }
 
 #[test]
-fn writes_can_be_torn_and_servers_upgraded() {
+fn writes_are_torn_and_servers_upgraded_without_a_declaration() {
     let classes = [FaultClass::TornWrite, FaultClass::RollingUpgrade];
-    let nemesis =
-        Nemesis { faults: [Nemesis::raft().faults, classes.into()].concat(), about: classes.into(), ..Nemesis::raft() };
-    let faults = sim::check(&scenario::<Server>(nemesis, Bug::None as usize), 12).totals.faults;
+    let faults = sim::check(&scenario::<Server>(Nemesis::raft(), Bug::None as usize), 30).totals.faults;
     assert!(classes.iter().all(|class| faults[*class] > 0), "{faults:?}");
 }
 

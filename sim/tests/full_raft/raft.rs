@@ -469,6 +469,9 @@ impl<M: Machine> Raft<M> {
                 if yes {
                     self.set_hard(term, Some(from));
                     self.state = State::Follower;
+                }
+                let restarts = if yes { !self.is(Bug::VoteKeepsTimer) } else { self.is(Bug::RefusalRestartsTimer) };
+                if restarts {
                     self.arm();
                 }
                 self.send(from, Body::Voted { yes });

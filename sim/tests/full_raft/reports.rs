@@ -38,10 +38,10 @@ fn count(report: &str, title: &str, words: &[&str]) -> usize {
 #[test]
 fn a_lost_snapshot_or_reply_is_shown_apart_from_the_heartbeats() {
     // The seeds choose what is lost: the snapshot, or its reply.
-    for (from, lost) in [(1, [1, 0]), (0, [0, 1])] {
-        let report = report(Bug::SnapshotNeverResent, from);
+    for lost in [[1, 0], [0, 1]] {
+        let has_loss = |report: &String| ["Install", "Ack"].map(|kind| count(report, STOPPED, &["──✗", kind])) == lost;
+        let report = (0..20).map(|tenth| report(Bug::SnapshotNeverResent, 10 * tenth)).find(has_loss).expect("a loss");
         assert_eq!(count(&report, STOPPED, &["Install"]), 1, "{report}");
-        assert_eq!(["Install", "Ack"].map(|kind| count(&report, STOPPED, &["──✗", kind])), lost, "{report}");
         assert_eq!((count(&report, STOPPED, &["Ping"]), count(&report, CYCLE, &["Ping"])), (0, 1), "{report}");
     }
 }
@@ -49,7 +49,7 @@ fn a_lost_snapshot_or_reply_is_shown_apart_from_the_heartbeats() {
 #[test]
 fn an_endless_exchange_is_shown_once() {
     // This mistake is rare, so the search begins at a seed that shows it.
-    let report = report(Bug::RejectsBelowSnapshot, 14_644);
+    let report = report(Bug::RejectsBelowSnapshot, 18_446);
     for kind in ["Append", "Nack", "Ping", "Pong"] {
         assert_eq!(count(&report, CYCLE, &["──▶", kind, "times)"]), 1, "{kind}: {report}");
     }

@@ -23,7 +23,7 @@ fn checkers(bug: Bug, seeds: u64) -> impl Iterator<Item = String> {
 
 #[test]
 fn the_correct_raft_passes() {
-    assert_eq!(checkers(Bug::None, 30).next(), None);
+    sim::check(&scenario::<Waiting>(Nemesis::raft(), WAITS), 30);
     Story::new::<Waiting>(WAITS, Waiting::RULES).check_classics();
 }
 

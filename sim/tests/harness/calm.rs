@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use sim::checkers::{About, CALM};
 use sim::linearizability::{Access, Verb};
 use sim::{
-    Choice, Input, LogEntry, NodeId, Observation, Options, Outputs, RequestId, Response, Role, Setup, Subject,
-    TermAndVote, run_plan,
+    Choice, Input, LogEntry, NodeId, Observation, Outputs, RequestId, Response, Role, Setup, Subject, TermAndVote,
+    run_plan,
 };
 
 use crate::harness::healed::{MS, plan};
@@ -52,7 +52,6 @@ impl<const IS_STRICT: bool> Subject for Hermit<IS_STRICT> {
 
     const NAME: &'static str = "hermit";
     const CHECKERS: &'static [About] = if IS_STRICT { &[CALM] } else { &[] };
-    const OPTIONS: Options = Options::new().with_lasting_faults();
 
     fn start(setup: Setup<'_, Habit>, _: &NoDisk) -> Result<Self, String> {
         Ok(Self { habit: *setup.settings, term: 0, log: Vec::new(), waiting: Vec::new() })

@@ -163,7 +163,7 @@ fn one_of_the_core_would_be_elected_by_the_others() {
     let n5 = NodeId(4);
     let cores_without_n5 = |states: &[State]| {
         let core = |seed| core_of(states.to_vec(), &[Outside::Down], seed).0;
-        (0..40).filter(|seed| !core(*seed).contains(n5)).count()
+        (0..80).filter(|seed| !core(*seed).contains(n5)).count()
     };
     let mut states = learners_hold_what_their_leader_lost();
     assert_eq!(cores_without_n5(&states), 0);

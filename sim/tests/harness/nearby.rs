@@ -144,6 +144,8 @@ type Subject = Process<Register>;
 /// The shrunk tapes of the first failing seeds.
 fn tapes(count: usize) -> Vec<Tape<()>> {
     let scenario = Scenario::<Subject>::from_nemesis("register", Nemesis::crashes(), (), (100_000_000, 200_000_000));
+    // These tests are about the crash after an answer. A failed write would stop the node too.
+    let scenario = scenario.without(&["io_error", "disk_full"]);
     let shrunk = |seed| sim::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan");
     (0..).filter_map(shrunk).map(|shrunk| shrunk.tape).take(count).collect()
 }

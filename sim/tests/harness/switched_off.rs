@@ -32,7 +32,9 @@ fn a_run_that_no_checker_objects_to_is_the_same_without_any_of_them() {
 
 #[test]
 fn names_that_cannot_be_switched_off_are_refused() {
-    for (name, words) in [("two_votes", "there is no checker 'two_votes'"), ("runaway", "cannot be switched off")] {
+    for (name, words) in
+        [("two_votes", "there is no checker or fault class 'two_votes'"), ("runaway", "cannot be switched off")]
+    {
         let problem = run_seed(&usurpers().without(&["one_vote", name]), 1).expect_err("it is refused");
         assert!(problem.to_string().contains(words), "{problem}");
     }
@@ -62,5 +64,5 @@ fn a_tape_that_names_an_unknown_checker_is_refused() {
         decisions: sim::tape::Decisions::default(),
     };
     let problem = replay_tape::<Toy>(&tape.without(&["two_votes"]).write::<Toy>()).expect_err("it is refused");
-    assert!(problem.to_string().contains("there is no checker 'two_votes'"), "{problem}");
+    assert!(problem.to_string().contains("there is no checker or fault class 'two_votes'"), "{problem}");
 }

@@ -101,7 +101,8 @@ fn a_test_lists_all_distinct_failures_and_shows_the_gravest() {
     // All these runs cost about the same.
     let (runs, tries) = (number_after(&text, "of the first "), number_after(&text, "found in "));
     assert!((tries..tries + tries / 2).contains(&runs), "further seeds get as much work as shrinking: {text}");
-    assert_eq!(sim::check(&two_bugs().with_known_failures(&[BREAKS, STOPS]), 40).failures.len(), 40);
+    let text = failure_of(&two_bugs().with_known_failures(&[BREAKS, STOPS]), 40);
+    assert!(text.contains("every run has ended in a known failure"), "{text}");
 }
 
 #[test]

@@ -44,11 +44,12 @@ fn only_an_ordinary_subject_is_probed_with_rare_commands_from_the_time_of_the_fa
 }
 
 #[test]
-fn only_an_ordinary_subject_must_not_keep_refusing_requests() {
+fn a_machine_must_not_keep_refusing_requests_either() {
     let plan = plan_with_crash(Behaviour::RefusesWritesAfterRestart);
-    assert_eq!((failure(&machine(&plan)), plan.settings.take_runs()), (None, 1));
-    let detail = failure(&ordinary(&plan)).unwrap().detail;
-    assert!(detail.contains("refuses Write(") && detail.contains("without faults"), "{detail}");
+    for detail in [failure(&machine(&plan)), failure(&ordinary(&plan))].map(|failure| failure.unwrap().detail) {
+        assert!(detail.contains("refuses Write(") && detail.contains("without faults"), "{detail}");
+    }
+    assert_eq!(failure(&machine(&plan).without(&["rounds"])), None);
 }
 
 #[test]

@@ -36,7 +36,7 @@ impl Program for Store {
     type View = ();
 
     const NAME: &'static str = "store";
-    const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();
+    const OPTIONS: sim::Options = sim::Options::new().without(&["rounds"]);
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let (habit, mut locked, mut has_compacted) = (*node.settings(), None, false);

@@ -44,7 +44,7 @@ impl<const MAY_FAIL: bool> Program for Shop<MAY_FAIL> {
     type View = ();
 
     const NAME: &'static str = "shop";
-    const OPTIONS: Options = if MAY_FAIL { Options::new().may_fail_requests() } else { Options::new() };
+    const OPTIONS: Options = if MAY_FAIL { Options::new().without(&["rounds"]) } else { Options::new() };
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let (habit, backup) = (*node.settings(), node.clone());
@@ -108,7 +108,7 @@ fn scenario(habit: Habit) -> Scenario<Process<Shop>> {
 #[test]
 fn a_kind_of_command_that_is_refused_for_good_fails() {
     for habit in [Habit::RefusesSalesAfterLoss, Habit::SellsOut] {
-        fails_with(&scenario(habit), &["refuse one kind", "n1 refuses Buy(", "may_fail_requests"]);
+        fails_with(&scenario(habit), &["refuse one kind", "n1 refuses Buy(", r#"without(&["rounds"])"#]);
     }
 }
 
@@ -137,7 +137,7 @@ fn the_shrunk_tape_of_a_refusal_keeps_a_fault_and_passes_with_the_fix() {
 }
 
 #[test]
-fn a_service_that_says_so_may_fail_requests() {
+fn a_service_that_opts_out_may_fail_requests() {
     for habit in [Habit::SellsOut, Habit::AlwaysIgnoresHalf, Habit::RefusesOneInTwenty] {
         passes(&of_shop::<true>(habit));
     }
@@ -151,12 +151,18 @@ fn a_service_may_refuse_or_ignore_requests_for_a_while() {
 
 #[test]
 fn a_node_may_stay_silent() {
-    sim::check(&scenario(Habit::HasSilentNode), 5);
+    sim::check(&scenario(Habit::HasSilentNode).without(&["linearizability"]), 5);
 }
 
 #[test]
 fn a_service_that_serves_everything_passes() {
-    sim::check(&scenario(Habit::Sells), 20);
+    sim::check(&scenario(Habit::Sells).without(&["linearizability"]), 20);
+}
+
+#[test]
+#[should_panic(expected = "no checker reads the answers to clients")]
+fn a_test_that_reads_no_answer_must_say_that_it_checks_only_progress() {
+    sim::check(&scenario(Habit::Sells), 2);
 }
 
 /// The two tests above run in a process of their own, which captures their output as `cargo test` does.

@@ -132,7 +132,7 @@ fn a_slow_service_is_not_flooded_with_probes() {
 
 #[test]
 fn a_service_that_refuses_one_kind_of_command_is_told_how_to_allow_that() {
-    fails_with(&scenario(Habit::RefusesWithdrawals), &["refuses Withdraw(", "may_fail_requests"]);
+    fails_with(&scenario(Habit::RefusesWithdrawals), &["refuses Withdraw(", r#"without(&["rounds"])"#]);
 }
 
 #[test]

@@ -474,12 +474,18 @@ impl Subject for Raft {
                     self.durable = length;
                     promises.into_iter().for_each(|(to, message)| out.send(to, message));
                 }
+                // A lone voter wins as soon as its vote is durable.
+                if self.nodes == 1 && self.unfinished.is_empty() {
+                    self.count_vote(now_ns, self.node, self.saved.term, out);
+                }
                 if self.role == Role::Leader {
                     self.advance_commit(out);
                 }
             }
             Input::DeadlineReached if self.role == Role::Leader => self.send_heartbeats(now_ns, out),
-            Input::DeadlineReached if self.mistake.has_pre_vote() => self.ask_for_pre_votes(now_ns, out),
+            Input::DeadlineReached if self.mistake.has_pre_vote() && self.nodes > 1 => {
+                self.ask_for_pre_votes(now_ns, out)
+            }
             Input::DeadlineReached => self.campaign(now_ns),
             Input::Operate { .. } => {}
         }

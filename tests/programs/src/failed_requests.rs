@@ -30,7 +30,7 @@ fn client(name: &str, fails: fn(u64, Duration, u32) -> bool) -> sim::Scenario<Pr
 
 #[test]
 fn errors_that_go_on_fail_the_run_and_are_shown() {
-    let words = ["liveness", "requests keep failing", "fails: internal error", "may_fail_requests"];
+    let words = ["liveness", "requests keep failing", "fails: internal error", r#"without(&["rounds"])"#];
     assert_fails(&client("four in five", |number, _, _| number % 5 > 0), 1, &words);
     assert_fails(&client("one in fifty", |number, _, _| number % 50 == 0), 20, &words);
     assert_fails(&client("busy", |_, _, others| others > 0), 1, &words);

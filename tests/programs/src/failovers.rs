@@ -87,6 +87,8 @@ fn hits(bug: Bug, has_facts: bool) -> usize {
             async |(): &(), key: String| call(&key, "").await,
         )
         .faults(Nemesis::plain(&[FaultClass::Isolation, FaultClass::Ambush]))
+        // Its leader is fixed.
+        .without(&["failover"])
         .timeout(TIMEOUT);
     let scenario = if has_facts { test.raft_facts() } else { test }.scenario("failovers");
     let failures = (0..SEEDS).filter_map(|seed| sim::run_seed(&scenario, seed).unwrap().failure);

@@ -99,28 +99,28 @@ fn the_subscriber_of_the_user_does_not_repeat_the_lines() {
 }
 
 #[test]
-fn a_campaign_formats_nothing_and_leaves_logging_as_it_was() {
+fn a_campaign_formats_no_debug_line_and_leaves_logging_as_it_was() {
     static FORMATTED: AtomicU32 = AtomicU32::new(0);
     struct LogsAtTheEnd;
     impl Drop for LogsAtTheEnd {
         fn drop(&mut self) {
-            tracing::error!("{}", Counted(&FORMATTED));
+            tracing::debug!("at the end: {}", Counted(&FORMATTED));
         }
     }
     let scenario = case("quiet", |_: Plain| async {
         let _end = LogsAtTheEnd;
-        tracing::error!("{}", Counted(&FORMATTED));
-        log::error!("{}", Counted(&FORMATTED));
+        tracing::debug!(field = %Counted(&FORMATTED), "raft-{}", "term");
+        log::debug!("logged: {}", Counted(&FORMATTED));
         pending().await
     });
     let (code, text) = in_child(60, || {
+        log::set_logger(&Prints).unwrap();
+        log::set_max_level(log::LevelFilter::Debug);
         sim::check(&scenario, 2);
         tracing::subscriber::set_global_default(tracing_subscriber::fmt().finish()).unwrap();
-        log::set_logger(&Prints).unwrap();
-        log::set_max_level(log::LevelFilter::Info);
         sim::check(&scenario, 2);
         sim::Campaign { seeds: 0..4, jobs: 2, fail_fast: false }.run(&scenario, |_| true).unwrap();
-        assert_eq!((FORMATTED.load(Relaxed), log::max_level()), (0, log::LevelFilter::Info));
+        assert_eq!((FORMATTED.load(Relaxed), log::max_level()), (0, log::LevelFilter::Debug));
         tracing::info!("AFTERWARDS");
     });
     assert!(code == Some(77) && text.contains("AFTERWARDS"));
@@ -192,7 +192,7 @@ fn lines_that_differ_do_not_make_runs_differ() {
 fn lines_that_would_change_the_run_are_left_out() {
     let scenario = case_under(calm(), "side-effects", |_: Plain| async {
         let mut numbers = 0..;
-        tracing::info!("DRAWN {:?}", numbers.next());
+        tracing::trace!("DRAWN {:?}", numbers.next());
         Err(format!("the next is {:?}", numbers.next()))
     });
     let text = verdict(&scenario, 1).expect("a failure");

@@ -8,7 +8,7 @@ use std::time::Duration;
 use sim::fs::blocking::File;
 use sim::script::PerRun;
 use sim::trace::{Change, Length, Slice, timeline};
-use sim::{FaultClass, Nemesis, Options, Test};
+use sim::{FaultClass, Nemesis, Test};
 use tokio::time::sleep;
 
 /// Each of two servers calls `log` with its number.
@@ -33,6 +33,18 @@ fn two_leaders_fail_through_tracing_and_through_log() {
 }
 
 #[test]
+fn facts_need_no_declaration() {
+    let loggers: [fn(u8); 3] = [
+        |_| tracing::debug!(id = 5, "raft-fact: leader term={} :end", 2),
+        |host| log::debug!("{}-fact: leader term={} :end", "raft".to_owned(), host / host),
+        |host| log::info!("host {host}: raft-fact: leader term=2 :end"),
+    ];
+    for log in loggers {
+        assert_eq!(servers(log).expect_failure(1).checker, "election_safety");
+    }
+}
+
+#[test]
 fn one_host_may_run_several_servers_and_clusters() {
     let two_leaders = |host| {
         tracing::info!("raft-fact: leader term={host} server=a :end raft-fact: leader term={host} server=b :end");
@@ -40,7 +52,7 @@ fn one_host_may_run_several_servers_and_clusters() {
     let failure = servers(two_leaders).raft_facts().expect_failure(1);
     assert!(failure.detail.starts_with("two leaders in term 1: a and b, both on db-1"), "{}", failure.detail);
     let correct = |host| {
-        for fact in ["voted for=a server=a", "voted for=b server=b", "voted for=c", "leader server=a"] {
+        for fact in ["voted for=a server=a", "voted for=b server=b", "voted for=c server=c", "leader server=a"] {
             tracing::info!("raft-fact: {fact} term={host} :end");
         }
         tracing::info!("raft-fact: new-cluster :end raft-fact: leader term={host} server=b :end");
@@ -102,11 +114,11 @@ fn a_timeline_has_roles_and_logs() {
 }
 
 #[test]
-fn a_server_that_stays_behind_fails_only_on_request() {
+fn a_server_that_stays_behind_fails_unless_the_test_opts_out() {
     let test =
         servers(|last| (1..=last).for_each(|index| log::info!("raft-fact: applied index={index} digest=a :end")));
-    test.clone().raft_facts().check(2);
-    let failure = test.raft_facts().options(Options::new().catches_up_when_idle()).expect_failure(5);
+    test.clone().without(&["catch_up", "follow"]).check(2);
+    let failure = test.expect_failure(5);
     assert!(failure.detail.contains("db-1 stays at index 1, although db-2 has applied 2"), "{}", failure.detail);
 }
 
@@ -121,7 +133,7 @@ fn a_server_that_restarts_from_an_old_snapshot_and_stays_there_fails() {
         Ok(())
     };
     let test = Test::new().hosts("db", 2, serve).eventually("idle", async || Ok(())).faults(Nemesis::crashes());
-    let failure = test.raft_facts().options(Options::new().catches_up_when_idle()).expect_failure(20);
+    let failure = test.raft_facts().expect_failure(20);
     assert!(failure.detail.contains("db-1 stays at index 2"), "{}", failure.detail);
 }
 

@@ -1,7 +1,6 @@
 //! Timers fire on time whatever subscribers a program has, and those that stand for "never" do not fire.
 
 use std::future::pending;
-use std::sync::Once;
 use std::time::Duration;
 
 use sim::program::Process;
@@ -107,9 +106,7 @@ fn a_timer_that_was_missed_fails_the_run_with_the_cause() {
 
 #[test]
 fn a_node_may_install_the_global_subscriber() {
-    static INSTALLED: Once = Once::new();
     let scenario = case_under(calm(), "installs", |_: Tokio| async {
-        INSTALLED.call_once(|| tracing_subscriber::fmt().init());
         let _ = tracing_subscriber::fmt().try_init();
         sleeps().await
     });

@@ -20,8 +20,7 @@ impl Raft for Kv {
     type Disk = log::Saved;
 
     const NAME: &'static str = "noraft-kv";
-    const RULES: Rules =
-        Rules::new(ELECTION_TIMEOUT.0, ELECTION_TIMEOUT.1).small_clusters().retries_succeed().puts_once();
+    const RULES: Rules = Rules::new(ELECTION_TIMEOUT.0, ELECTION_TIMEOUT.1);
 
     fn start(mut start: Start<'_, ()>, disk: &log::Saved) -> Self {
         let server = Server::new(server_id(start.id), start.voters.iter().map(server_id).collect(), disk.0.clone());

@@ -22,20 +22,15 @@ impl Raft for Server {
     const NAME: &'static str = "raft-rs-all-features";
     const RULES: Rules = Rules::new(TIMEOUT, TIMEOUT.saturating_mul(2))
         .reports_ticks(TICK)
-        .pre_vote()
         .check_quorum(TIMEOUT)
         .sticky_leaders()
         .leader_hints()
         .fast_backtracking()
-        .read_index()
         .snapshots()
         .changes_members()
         .learners()
         .members_when_applied()
         .transfers_leadership()
-        .small_clusters()
-        .retries_succeed()
-        .puts_once()
         .empty_when_idle(&[READS, UNCOMMITTED]);
 
     fn start(start: Start<'_, ()>, disk: &Saved) -> Self {

@@ -35,18 +35,13 @@ impl Raft for Kv {
     const NAME: &'static str = "raft-rs-kv";
     const RULES: Rules = Rules::new(TIMEOUT, TIMEOUT.saturating_mul(2))
         .reports_ticks(TICK)
-        .pre_vote()
         .check_quorum(TIMEOUT)
         .sticky_leaders()
         .leader_hints()
-        .read_index()
         .snapshots()
         .changes_one_member()
         .members_when_applied()
-        .transfers_leadership()
-        .small_clusters()
-        .retries_succeed()
-        .puts_once();
+        .transfers_leadership();
 
     fn start(start: Start<'_, ()>, disk: &log::Saved) -> Self {
         let voters = start.voters.iter().map(server_id).collect();

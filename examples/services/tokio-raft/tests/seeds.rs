@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use sim::{Nemesis, Options, Test};
+use sim::{Nemesis, Test};
 use tokio_raft::Client;
 
 const MEMBERS: [&str; 3] = ["raft-1:7000", "raft-2:7000", "raft-3:7000"];
@@ -18,18 +18,12 @@ fn cluster(serve: impl AsyncFn(u8) -> io::Result<()> + Send + Sync + 'static) ->
         .workload(|| Client::new(&MEMBERS), Client::put, Client::get)
         .faults(Nemesis::raft())
         .raft_facts()
-        .all_voters(true)
         .timeout(Duration::from_millis(300))
 }
 
 #[test]
 fn the_rules_of_raft_hold() {
     cluster(serve).check(10);
-}
-
-#[test]
-fn each_server_catches_up_without_new_requests() {
-    cluster(serve).options(Options::new().catches_up_when_idle()).check(5);
 }
 
 /// The planted bug: a server that starts finds its term and its log, but no vote.

@@ -241,7 +241,7 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
 
 /// What most scenarios have in common. Each overrides what makes it special.
 fn usual(is_paced: bool) -> Nemesis {
-    let nemesis = Nemesis { faults: Vec::new(), ..Nemesis::raft() };
+    let nemesis = Nemesis { faults: Vec::new(), ..Nemesis::network() };
     if is_paced { Nemesis { duration: (10, 25), clients: (2, 6), heal_ppm: 500_000, ..nemesis } } else { nemesis }
 }
 

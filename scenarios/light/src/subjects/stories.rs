@@ -11,13 +11,7 @@ use super::raft_core_subject::{RaftCore, Settings};
 
 const SHORTEST: Duration = Duration::from_millis(150);
 const LONGEST: Duration = Duration::from_millis(300);
-const RULES: Rules = Rules::new(SHORTEST, LONGEST)
-    .snapshots()
-    .changes_members()
-    .learners()
-    .transfers_leadership()
-    .small_clusters()
-    .retries_succeed();
+const RULES: Rules = Rules::new(SHORTEST, LONGEST).snapshots().changes_members().learners().transfers_leadership();
 
 /// The defaults, with reads, and with batches and snapshots that a story can fill.
 fn settings() -> Settings {
@@ -26,7 +20,7 @@ fn settings() -> Settings {
 
 #[test]
 fn raft_core_passes_the_classics() {
-    Story::new::<RaftCore>(settings(), RULES.pre_vote().sticky_leaders().check_quorum(LONGEST)).check_classics();
+    Story::new::<RaftCore>(settings(), RULES.sticky_leaders().check_quorum(LONGEST)).check_classics();
 }
 
 #[test]

@@ -213,11 +213,8 @@ impl Subject for KvstoreServer {
     const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
     const FEATURES: &'static [&'static str] = &super::names::<{ DEFINITIONS.len() }>(&DEFINITIONS);
     const MARKS: &'static [&'static str] = &super::names::<{ limits::DEFINITIONS.len() }>(limits::DEFINITIONS);
-    const OPTIONS: Options = Options::new()
-        .empty_when_idle(&EMPTY_WHEN_IDLE)
-        .keeps_next_above_match()
-        .with_lasting_faults()
-        .defining(&DEFINITIONS);
+    const OPTIONS: Options =
+        Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match().defining(&DEFINITIONS);
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
     const CHECKERS: &'static [About] = checkers::ALL;
     const ENDS_REQUESTS: bool = true;

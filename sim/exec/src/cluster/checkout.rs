@@ -27,6 +27,9 @@ impl Cluster {
                 cluster.missing = Some(problem);
                 return Ok(Self(Arc::new(cluster)));
             }
+        } else if !Path::new(&cluster.dir).is_dir() {
+            // Machines see the folder of the file. No command needs its contents, so any folder will do.
+            cluster.move_to(&named.map_or_else(|| folder_of(Path::new(".")), Ok)?)?;
         }
         cluster.set_view();
         for change in cluster.changed_programs().chain(cluster.origin.changes(&cluster.moved)) {

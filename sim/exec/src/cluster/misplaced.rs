@@ -1,7 +1,7 @@
 //! Finds the keys of a cluster file that stand below the wrong table.
 //!
-//! TOML gives a key to the last table above it. Most tables refuse a key that they do not know, but `[env]` and
-//! `[files]` take any.
+//! TOML gives a key to the last table above it. Most tables refuse a key that they do not know, but `[env]`,
+//! `[files]` and `headers` take any.
 
 use serde::de::value::Error;
 use serde::de::{Error as _, Visitor};
@@ -14,7 +14,7 @@ use super::raft::Raft;
 use super::{Description, Faults, Goal, OwnCheck, OwnOperation, Role, Workload};
 
 /// The tables that take any key.
-const OPEN_TABLES: [&str; 2] = ["env", "files"];
+const OPEN_TABLES: [&str; 3] = ["env", "files", "headers"];
 
 /// A key that another table knows.
 pub(super) struct Misplaced {

@@ -46,7 +46,7 @@ use self::template::short_command;
 use crate::kernel::Moved;
 
 /// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
-const MODEL: u32 = 6;
+const MODEL: u32 = 7;
 /// The default of `storm_after`.
 const STORM_AFTER: u64 = 10_000;
 
@@ -120,15 +120,16 @@ pub(crate) struct Description {
     /// By default, two or what the seed of a dense run chooses.
     #[serde(skip_serializing_if = "Option::is_none")]
     cpus: Option<u8>,
-    #[serde(default)]
-    pub(crate) file_system: FileSystemKind,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file_system: Option<FileSystemKind>,
     /// True if a machine has a new address after each power failure.
     #[serde(default)]
     pub(crate) moves: bool,
     /// True if a server that ends by itself is started again.
     #[serde(default)]
     pub(crate) may_exit: bool,
-    /// False if an abort, an uncaught panic or a crash always fails the run, even after a disk error.
+    /// Only stored files have it. True if a recent disk error excuses any abort. False if nothing excuses an abort or a
+    /// crash, not even `may_exit`.
     #[serde(skip_serializing_if = "Option::is_none")]
     excuse_aborts: Option<bool>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -142,6 +143,9 @@ pub(crate) struct Description {
     pub(crate) goal: Vec<Goal>,
     #[serde(default)]
     pub(crate) faults: Faults,
+    /// What the file [opts out of](sim::Scenario::without).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) without: Vec<String>,
 
     /// The folder of the file. This and the following fields are in a tape, and not in the file.
     #[serde(default)]
@@ -197,10 +201,9 @@ fn default_peer() -> String {
     "{address}".to_owned()
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum FileSystemKind {
-    #[default]
     #[serde(alias = "journaling")]
     Journalling,
     Posix,
@@ -278,8 +281,13 @@ impl Description {
         self.storm_after.map_or(STORM_AFTER, u64::from)
     }
 
-    pub(crate) fn excuses_aborts(&self) -> bool {
-        self.excuse_aborts.unwrap_or(true)
+    pub(crate) fn file_system(&self) -> FileSystemKind {
+        self.file_system.unwrap_or(if self.model >= 7 { FileSystemKind::Ext4 } else { FileSystemKind::Journalling })
+    }
+
+    /// `None` if it depends on the abort. In early tapes, a disk error has excused all.
+    pub(crate) fn excuses_aborts(&self) -> Option<bool> {
+        self.excuse_aborts.or((self.model < 7).then_some(true))
     }
 
     pub(crate) fn cpus(&self) -> u8 {

@@ -24,9 +24,9 @@ pub(super) const DERIVED: [&str; 10] =
 
 const MOST_WORKLOADS: usize = 32;
 
-/// Returns a description for each workload, and warnings. An error is one line. It begins with the number of the line
-/// or with the key, if there is one.
-pub(super) fn parse(text: &str) -> Result<(Vec<Description>, Vec<String>), String> {
+/// Returns a description for each workload. An error is one line. It begins with the number of the line or with the
+/// key, if there is one.
+pub(super) fn parse(text: &str) -> Result<Vec<Description>, String> {
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let line_of = |error: &Error| error.span().filter(|span| span.end > 0).map(|span| line_at(span.start));
@@ -43,7 +43,7 @@ pub(super) fn parse(text: &str) -> Result<(Vec<Description>, Vec<String>), Strin
         }
         lowercase_choices(key.get_ref(), value.get_mut());
     }
-    let mut advice = misplaced.iter().map(|key| format!("line {}: {}", line_at(key.offset), key.advice));
+    let advice = misplaced.first().map(|key| format!("line {}: {}", line_at(key.offset), key.advice));
     let mut tables = vec![table.clone()];
     if let Some(workloads) = table.get_ref().get("workload").and_then(|value| value.get_ref().as_array()) {
         if !(1..=MOST_WORKLOADS).contains(&workloads.len()) {
@@ -55,8 +55,8 @@ pub(super) fn parse(text: &str) -> Result<(Vec<Description>, Vec<String>), Strin
         }
     }
     match tables.into_iter().map(|table| Description::deserialize(Deserializer::from(table))).collect() {
-        Ok(descriptions) => Ok((descriptions, advice.collect())),
-        Err(error) => Err(describe(&error) + &advice.next().map_or(String::new(), |advice| format!(". In {advice}"))),
+        Ok(descriptions) => advice.map_or(Ok(descriptions), Err),
+        Err(error) => Err(describe(&error) + &advice.map_or(String::new(), |advice| format!(". In {advice}"))),
     }
 }
 
@@ -79,35 +79,37 @@ mod tests {
     const TOP: &str = "nodes = 1\ncommand = 'a'\ntimeout = '1s'\n";
     const WORKLOAD: &str = "[workload]\nprotocol = 'redis'\nport = 1\n";
 
-    fn warnings(tables: &str) -> Vec<String> {
-        parse(&format!("{TOP}{tables}\n{WORKLOAD}")).expect("the file is valid").1
+    fn problem(tables: &str) -> Option<String> {
+        parse(&format!("{TOP}{tables}\n{WORKLOAD}")).err()
     }
 
     #[test]
-    fn a_known_key_below_a_table_that_takes_any_gets_a_warning() {
-        let quote = "If it belongs here, put its name in quotes";
-        assert_eq!(
-            warnings("[env]\nTZ = 'UTC'\nfile_system = 'ext4'\n[files]\n  duration = '2s'"),
-            [
-                format!(
-                    "line 6: file_system is in the table env, but has its meaning only above the first table. {quote}"
-                ),
-                format!("line 8: duration is in the table files, but has its meaning only below [faults]. {quote}"),
-            ]
-        );
-        assert_eq!(
-            warnings("[[role]]\nname = 'a'\ncommand = 'b'\n[role.env]\nstop_signal = 'INT'"),
-            [format!("line 8: stop_signal is in the table role.env, but has its meaning only below [[role]]. {quote}")]
-        );
+    fn a_known_key_below_a_table_that_takes_any_is_refused() {
+        for (tables, start, place) in [
+            (
+                "[env]\nTZ = 'UTC'\nfile_system = 'posix'",
+                "line 6: file_system is in the table env",
+                "above the first table",
+            ),
+            ("[files]\n  duration = '2s'", "line 5: duration is in the table files", "below [faults]"),
+            (
+                "[[role]]\nname = 'a'\ncommand = 'b'\n[role.env]\nstop_signal = 'INT'",
+                "line 8: stop_signal is in the table role.env",
+                "below [[role]]",
+            ),
+        ] {
+            let text = format!("{start}, but has its meaning only {place}. If it belongs here, put its name in quotes");
+            assert_eq!(problem(tables), Some(text));
+        }
     }
 
     #[test]
-    fn keys_that_are_meant_to_be_there_get_no_warning() {
+    fn keys_that_are_meant_to_be_there_are_accepted() {
         let tables = "files.setup = ''\nenv = { port = '1' }\n[[check]]\ncommand = 'a'\nnodes = [1]\n\
             [[faults.planned]]\nclass = 'crash'\nat = '1s'\nfor = '1s'\nnodes = [1]\nrole = 'a'";
-        assert_eq!(warnings(tables), [""; 0]);
-        assert_eq!(warnings("[raft.patterns]\nleader = 'leads'"), [""; 0]);
-        assert_eq!(warnings("[env]\n\"timeout\" = '5'\n'port' = '1'\nPORT = '1'\nmodel = 'a'"), [""; 0]);
+        assert_eq!(problem(tables), None);
+        assert_eq!(problem("[raft.patterns]\nleader = 'leads'"), None);
+        assert_eq!(problem("[env]\n\"timeout\" = '5'\n'port' = '1'\nPORT = '1'\nmodel = 'a'"), None);
     }
 
     #[test]

@@ -16,10 +16,11 @@ pub(crate) struct Raft {
     patterns: BTreeMap<String, Patterns>,
     /// A file of each server that is read besides its standard output and error.
     pub(crate) log_file: Option<String>,
-    catch_up: bool,
-    /// Whether all servers are voters that clients can use. `None` if the file does not say.
+    /// Only stored files have this key and the next. If one is false, the file opts out of its stages.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) all_voters: Option<bool>,
+    catch_up: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    all_voters: Option<bool>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -39,7 +40,13 @@ impl Raft {
                 Patterns::Several(all) => own.extend(all.iter().map(|pattern| [kind.as_str(), pattern])),
             }
         }
-        sim::__private::ask_for_raft_facts(deployment, &own, self.library.as_deref(), self.catch_up)
+        if self.catch_up == Some(false) {
+            sim::__private::skip_stages(deployment, &["catch_up"]);
+        }
+        if self.all_voters == Some(false) {
+            sim::__private::skip_stages(deployment, &["follow", "stable_leader", "failover"]);
+        }
+        sim::__private::ask_for_raft_facts(deployment, &own, self.library.as_deref())
             .map_err(|problem| format!("raft: {problem}"))
     }
 }

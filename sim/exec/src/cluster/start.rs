@@ -131,8 +131,7 @@ impl Cluster {
         deployment.ready_within =
             (cluster.start != Start::Timed).then(|| Duration::from_nanos(cluster.ready_within_ns()));
         sim::__private::look_for_livelocks(&mut deployment, cluster.storm_after());
-        let all_voters = cluster.raft.as_ref().and_then(|raft| raft.all_voters);
-        sim::__private::describe_voters(&mut deployment, all_voters, cluster.asked().len() < cluster.nodes.into());
+        sim::__private::describe_clients(&mut deployment, cluster.asked().len() < cluster.nodes.into());
         // No machine starts with a wrong pattern.
         cluster.raft.iter().for_each(|raft| _ = raft.add_to(&mut deployment));
         deployment.remark = match cluster.start {

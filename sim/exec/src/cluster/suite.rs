@@ -24,8 +24,7 @@ impl Suite {
             return Err(format!("a cluster file is a regular file of at most {} MiB", MOST_BYTES >> 20));
         }
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-        let (mut all, warnings) = parse::parse(&text)?;
-        warnings.iter().for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));
+        let mut all = parse::parse(&text)?;
         let file = std::fs::canonicalize(path).map_err(|error| error.to_string())?;
         let dir = file.parent().and_then(Path::to_str).ok_or("its path is not UTF-8")?;
         assign_commands(&mut all)?;

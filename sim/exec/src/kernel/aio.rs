@@ -386,8 +386,11 @@ impl Kernel {
     /// Called when the sync of the request `number` has ended.
     pub(super) fn end_request_sync(&mut self, number: u64, fails: bool) {
         let Some(&(Request { context, .. }, Awaited::Sync { result })) = self.aio.pending.get(&number) else { return };
+        // Like its transfers, it counts for the first thread of its process.
         if fails {
-            self.note_bad_disk(context.0);
+            self.note_bad_disk(context.0)
+        } else {
+            self.note_good_disk(context.0)
         }
         self.end_pending(number, if fails { -(Errno::EIO as i64) } else { result });
     }

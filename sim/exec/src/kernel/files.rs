@@ -163,7 +163,7 @@ impl Kernel {
         self.status(&self.locate(call, name, true)?, true)?;
         self.free_unmapped();
         if self.disk.free_bytes().is_some() {
-            self.note_bad_disk(call.process);
+            self.note_bad_disk(call.thread);
         }
         let free = self.disk.free_bytes().unwrap_or_else(|| DISK_BYTES.saturating_sub(self.disk.used_bytes())) / BLOCK;
         let (kind, inodes, longest_name) = (libc::EXT4_SUPER_MAGIC as u64, 1 << 24, 255);
@@ -319,6 +319,9 @@ impl Kernel {
                 self.read_back(inode, pages).map(|()| self.disk.path_of(inode))
             }
         }?;
+        if let Synced::File(inode) | Synced::Data(inode) | Synced::Part(inode, _) = synced {
+            self.note_sync_of(call.thread, inode);
+        }
         let sync = match synced {
             Synced::All => self.disk.begin_sync(None),
             Synced::File(inode) => self.disk.begin_sync(Some(inode)),
@@ -363,7 +366,9 @@ impl Kernel {
         // The process may have been killed meanwhile.
         if let Some(&On::Sync { result }) = self.threads.get(&id).and_then(|thread| thread.waits_on()) {
             if fails {
-                self.note_bad_disk(self.threads[&id].process);
+                self.note_bad_disk(id)
+            } else {
+                self.note_good_disk(id)
             }
             self.finish(id, if fails { -(Errno::EIO as i64) } else { result });
         }

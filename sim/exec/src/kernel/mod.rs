@@ -3,14 +3,14 @@
 //! | Concern | Files |
 //! |---|---|
 //! | Which thread runs, and what each call leads to | `scheduler.rs`, `calls.rs`, `busy_waits.rs` |
-//! | Faults | `sites.rs` (at calls), `backlog.rs` (after a pause), `damage.rs` (in files) |
+//! | Faults | `sites.rs` (at calls), `backlog.rs` (after a pause), `damage.rs` (in files), `disk_errors.rs` (who has met one) |
 //! | Threads and processes | `processes.rs`, `signals.rs`, `senders.rs` (pending signals), `futex.rs` |
 //! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes), `named_pipes.rs`, `aio.rs` |
 //! | Files | `paths.rs`, `moved.rs`, `real_files.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
 //! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `option_table.rs`, `packet_info.rs`, `interfaces.rs` |
 //! | Clocks, and other facts about the machine | `time.rs`, `alarms.rs`, `facts.rs`, `proc.rs` |
 //! | Stacks and debuggers | `threads.rs`, `observer.rs`, `inspection.rs` |
-//! | The summary of a campaign | `accounting.rs` |
+//! | The summary of a campaign | `accounting.rs`, `contacts.rs` |
 
 mod accounting;
 mod aio;
@@ -19,9 +19,11 @@ mod backlog;
 mod busy_waits;
 mod calls;
 mod channels;
+mod contacts;
 mod copies;
 mod damage;
 mod descriptors;
+mod disk_errors;
 mod facts;
 mod files;
 mod futex;
@@ -61,6 +63,7 @@ use sim::choices::Choices;
 use sim::os::{FileSystem, Network, PendingSync};
 
 pub(crate) use self::accounting::read_stopwatch;
+pub(crate) use self::disk_errors::DiskError;
 pub(crate) use self::moved::Moved;
 pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
@@ -130,6 +133,8 @@ pub(crate) enum Notice {
     Refused { job: Id, what: String },
     /// A sync of `path` has begun. [`Kernel::end_sync`] must follow.
     Sync { path: String },
+    /// A job that is no server has got data from a server's machine, or has given data to the one that it runs on.
+    Contact { job: Id },
     /// A server has changed a name below [`DATA`]. `made` is the path from there, unless it was removed.
     DataName { job: Id, made: Option<String>, held_data: bool },
 }

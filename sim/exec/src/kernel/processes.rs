@@ -12,6 +12,7 @@ use syscalls::Sysno;
 use super::alarms::{Alarm, REAL};
 use super::calls::{Answer, Call, OK, Outcome, unsupported};
 use super::descriptors::{Descriptor, FileId, Object};
+use super::disk_errors::{DiskError, FileCalls};
 use super::paths::{DATA, Directory, Place, is_below, read_path};
 use super::scheduler::{NEVER, On, State, Thread};
 use super::senders::{Pending, Sender};
@@ -58,7 +59,7 @@ pub(super) struct Job {
     pub(super) calls: u64,
     /// The last call that has failed because the simulator lacks a feature, its number among the `calls`, and its time.
     pub(super) refusal: Option<(&'static str, u64, u64)>,
-    pub(super) bad_disk_ns: Option<u64>,
+    pub(super) file_calls: FileCalls,
     /// `None` unless it is a server.
     pub(super) role: Option<String>,
 }
@@ -69,8 +70,7 @@ pub(crate) struct JobEnd {
     pub(crate) ending: Ending,
     /// The call that the simulator has refused just before.
     pub(crate) refusal: Option<&'static str>,
-    /// How long ago it was last told that the disk has failed or is full.
-    pub(crate) since_bad_disk_ns: Option<u64>,
+    pub(crate) disk_error: Option<DiskError>,
     /// True if other processes of the job still ran. They were killed.
     pub(crate) has_left_processes: bool,
 }
@@ -119,12 +119,6 @@ impl Kernel {
         self.jobs.get_mut(&self.processes.get(&process)?.job)
     }
 
-    /// Called when a process is told that the disk has failed or is full.
-    pub(super) fn note_bad_disk(&mut self, process: Id) {
-        let now_ns = self.now_ns;
-        self.job_of(process).into_iter().for_each(|job| job.bad_disk_ns = Some(now_ns));
-    }
-
     /// Stops all threads of a job, or lets them go on. Their sockets still send and receive.
     pub(crate) fn set_paused(&mut self, job: Id, is_paused: bool) {
         let threads = self.threads.values_mut().filter(|thread| self.processes[&thread.process].job == job);
@@ -165,10 +159,8 @@ impl Kernel {
         self.thread(id).state = State::Ready(None);
         self.after_exec(id, &command[0])?;
         let input = self.create_channel();
-        self.jobs.insert(
-            id,
-            Job { input, unfinished: Default::default(), calls: 0, refusal: None, bad_disk_ns: None, role: None },
-        );
+        let (unfinished, file_calls) = Default::default();
+        self.jobs.insert(id, Job { input, unfinished, calls: 0, refusal: None, file_calls, role: None });
         let streams = [
             (Object::Stream { from: Some(input), to: None }, libc::O_RDONLY),
             (Object::Output { job: id, is_error: false }, libc::O_WRONLY),
@@ -372,17 +364,20 @@ impl Kernel {
                 self.end_process(other, Ending::Signal(libc::SIGKILL))?;
             }
             self.print_rest(job);
-            if let Some(Job { input, calls, refusal, bad_disk_ns, .. }) = self.jobs.remove(&job) {
+            if let Some(Job { input, calls, refusal, file_calls, .. }) = self.jobs.remove(&job) {
                 self.close_channel(input, false);
                 let is_recent = |call: u64, at_ns: u64| {
                     calls - call <= CALLS_TO_GIVE_UP && self.now_ns - at_ns <= TIME_TO_GIVE_UP_NS
                 };
                 let refusal = refusal.filter(|&(_, call, at_ns)| is_recent(call, at_ns)).map(|(name, ..)| name);
-                let since_bad_disk_ns = bad_disk_ns.map(|at_ns| self.now_ns - at_ns);
-                let end = JobEnd { ending, refusal, since_bad_disk_ns, has_left_processes };
+                let disk_error = file_calls.last_error(self.current, self.now_ns);
+                let end = JobEnd { ending, refusal, disk_error, has_left_processes };
                 self.notices.push(Notice::Ended { job, end });
             }
         } else if let Some(process) = self.processes.get_mut(&parent) {
+            if let Some(job) = self.jobs.get_mut(&job).filter(|_| threads.contains(&self.current)) {
+                job.file_calls.pass_on(self.current, parent);
+            }
             if !process.actions.get(&libc::SIGCHLD).is_some_and(|action| action.is_ignored()) {
                 process.ended_children.push((id, group, ending));
             }

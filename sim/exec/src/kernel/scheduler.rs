@@ -370,7 +370,7 @@ impl Kernel {
     /// Notes the errors that may explain why a job ends.
     pub(super) fn note_error(&mut self, call: &Call, code: Errno) {
         let what = match (code, call.number) {
-            (Errno::ENOSPC, _) => return self.note_bad_disk(call.process),
+            (Errno::ENOSPC, _) => return self.note_bad_disk(call.thread),
             // The C library tries these in every program, and does without them.
             (_, Sysno::rseq | Sysno::clone3 | Sysno::statx) => return,
             (Errno::ENOSYS | Errno::EOPNOTSUPP, number) | (Errno::EAFNOSUPPORT, number @ Sysno::socket) => {

@@ -183,7 +183,9 @@ impl Kernel {
         let ([_, at, length, ..], file) = (call.arguments, self.socket_of(call)?);
         let (id, is_udp, was_connecting) = match self.file(file).object {
             Object::Socket { id, is_udp, is_connecting } => (id, is_udp, is_connecting),
-            Object::Unix { .. } | Object::Datagrams { .. } => return self.connect_unix(call, file),
+            Object::Unix { .. } | Object::Datagrams { .. } => {
+                return self.connect_unix(call, file).inspect(|_| self.note_local_contact(call));
+            }
             _ => return Err(Errno::EISCONN.into()),
         };
         // glibc resets a socket like this while it sorts addresses.

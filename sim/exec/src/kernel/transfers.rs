@@ -179,6 +179,10 @@ impl Kernel {
             Err(Error::Code(_)) if progress > 0 => return Self::transferred(call, progress),
             other => other?,
         };
+        self.inode_of(transfer.file).inspect(|inode| self.note_transfer(call.thread, *inode));
+        if !bytes.is_empty() {
+            self.note_data_from(call, transfer.file);
+        }
         let is_short = !has(libc::MSG_PEEK) && sender.is_none() && files.is_empty() && (1..most).contains(&bytes.len());
         let goes_on = has(libc::MSG_WAITALL) && is_short;
         let is_control_cut = match transfer.header.filter(|_| !messages.is_empty()) {
@@ -335,6 +339,7 @@ impl Kernel {
         let count = self.put_with_files(call, transfer, bytes, files.clone())?;
         files.into_iter().for_each(|file| self.file(file).holders += 1);
         self.fold(xxh3_64(&bytes[..count]));
+        self.note_data_to(call, transfer.file);
         Ok(count)
     }
 
@@ -381,7 +386,9 @@ impl Kernel {
                 }?;
                 self.write_through(inode, at, &bytes[..count])?;
                 if count < bytes.len() {
-                    self.note_bad_disk(call.process);
+                    self.note_bad_disk(call.thread)
+                } else {
+                    self.note_transfer(call.thread, inode)
                 }
                 self.written_bytes += count as u64;
                 if self.written_bytes > MOST_WRITTEN {

@@ -48,6 +48,7 @@ pub(super) struct Clients {
     /// For each client of a workload with sessions: the index of its server, and its last request if that has not succeeded. After such
     /// a request, the client turns to the next server.
     sessions: BTreeMap<u16, (usize, Option<u32>)>,
+    outcomes: coverage::Outcomes,
     choice: Choice,
 }
 
@@ -64,6 +65,7 @@ impl Clients {
             last_error,
             next_servers,
             sessions,
+            outcomes: coverage::Outcomes::default(),
             choice,
         }
     }
@@ -179,7 +181,7 @@ impl Clients {
                 self.end_probe(machine, (result.is_ok(), has_replied), now_ns);
                 continue;
             };
-            coverage::note_request(&request.asked, result.as_ref().ok());
+            self.outcomes.note(&request, result.as_ref().ok(), workload);
             if let Some(note) = &request.note {
                 log::info!(target: "client", "note of c{} #{}: {note}", u32::from(id.client) + 1, id.number + 1);
                 sim::subject::note_on_request(id, note);

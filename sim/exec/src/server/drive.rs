@@ -128,7 +128,7 @@ pub(super) fn fail_power(disk: &mut FileSystem, has_failed_sync: bool, choice: &
 /// The files with which a machine starts. `old` is what a power failure has left, if it was up before.
 pub(super) fn boot_disk(place: &Place, old: Option<FileSystem>, wall_ns: u64) -> Result<FileSystem, String> {
     let is_new = old.is_none();
-    let mut disk = old.unwrap_or_else(match place.cluster.0.file_system {
+    let mut disk = old.unwrap_or_else(match place.cluster.0.file_system() {
         FileSystemKind::Journalling => FileSystem::journalling,
         FileSystemKind::Posix => FileSystem::posix,
         FileSystemKind::Ext4 => FileSystem::ext4,

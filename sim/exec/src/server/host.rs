@@ -12,7 +12,7 @@ use sim::{Choice, Input, NodeId, Outputs, Response};
 use super::assertions::{self, ASSERTIONS};
 use super::clients::Clients;
 use super::commands::Commands;
-use super::coverage::Coverage;
+use super::coverage::{CONTACT, Coverage};
 use super::drive::{Drive, Sync, given_files};
 use super::leader::LeaderProbe;
 use super::milestones::{self, Fact};
@@ -502,6 +502,8 @@ impl Host {
                     .unwrap_or_else(|problem| out.violate(ASSERTIONS.name, problem));
             }
             Notice::DataName { .. } => {}
+            Notice::Contact { job } if self.clients.programs.has(job) => sometimes_named(true, CONTACT),
+            Notice::Contact { .. } => {}
             Notice::Refused { job, what } => {
                 role_of(job).inspect(|role| self.drive.0.borrow_mut().note_refusal(role, &what));
                 self.output_of(job).into_iter().for_each(|output| output.add_refusal(what.clone()));

@@ -3,12 +3,13 @@
 //! | Concern | Files |
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `boot.rs`, `drive.rs` |
-//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `last_errors.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs`, `raft_lines.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `last_errors.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `aborts.rs`, `assertions.rs`, `raft_lines.rs` |
 //! | Requests | `clients.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
 //! | What a campaign has tested, and what it has cost | `coverage.rs`, `profile.rs`, `storms.rs` |
 
+mod aborts;
 mod assertions;
 mod boot;
 mod causes;
@@ -156,7 +157,7 @@ impl Server {
             has_all_files: cluster.is_portable(),
             busy_wait_step_ns: cluster.busy_wait_step_ns(),
             longest_computation_ns: cluster.longest_computation.map_or(LONGEST_COMPUTATION_NS, |time| time.0),
-            has_write_back: cluster.file_system == FileSystemKind::Ext4,
+            has_write_back: cluster.file_system() == FileSystemKind::Ext4,
         };
         let mut kernel = Kernel::boot(hardware, disk, (self.boot.uptime_ns, wall_ns), choice.below(u64::MAX))?;
         kernel.sites.counts = site_counts;

@@ -56,8 +56,11 @@ pub(super) struct Cause {
     pub(super) name: String,
     /// The name with the whole message, for the summary of a campaign.
     pub(super) kind: String,
+    /// The message as it was printed, without the stack.
+    pub(super) message: String,
     /// Further lines for a report.
     pub(super) quoted: String,
+    pub(super) is_of_go: bool,
     pub(super) is_fatal: bool,
     pub(super) is_assertion: bool,
     /// When it was printed.
@@ -69,7 +72,8 @@ impl Cause {
     pub(super) fn of(trace: &Trace, lines: &[&str], at_ns: u64) -> Self {
         let quoted = quoted(lines[trace.lines.clone()].iter().copied().take(SHOWN_OF_CAUSE));
         let (is_fatal, is_assertion) = (trace.is_fatal, trace.is_assertion());
-        Self { name: trace.name(), kind: trace.kind(), quoted, is_fatal, is_assertion, at_ns }
+        let (message, is_of_go) = (trace.message().to_owned(), trace.is_of_go);
+        Self { name: trace.name(), kind: trace.kind(), message, quoted, is_of_go, is_fatal, is_assertion, at_ns }
     }
 }
 
@@ -123,7 +127,8 @@ impl Output {
         let trace = find(&texts)?;
         let whole: Vec<&str> = lines.iter().map(|line| line.whole()).collect();
         let cause = Cause::of(&trace, &whole, lines[trace.lines.clone()].last()?.at_ns);
-        Some(Cause { kind: find(&whole).unwrap_or(trace).kind(), ..cause })
+        let trace = find(&whole).unwrap_or(trace);
+        Some(Cause { kind: trace.kind(), message: trace.message().to_owned(), ..cause })
     }
 
     /// Further lines with the last panic of a process that has not ended of it. `name` stands for the process.

@@ -4,6 +4,7 @@ use nix::sys::signal::Signal;
 use sim::faults::Fault;
 use sim::subject::count_exit;
 
+use super::aborts;
 use super::coverage::EXCUSED_ABORT;
 use super::host::Stop;
 use super::output::Output;
@@ -217,9 +218,10 @@ impl Service {
         (now_ns, cluster): (u64, &Description),
         harmless: Option<&[String]>,
     ) -> Result<(), Stop> {
-        let JobEnd { ending, refusal, since_bad_disk_ns, has_left_processes } = end;
+        let JobEnd { ending, refusal, disk_error, has_left_processes } = end;
         let timeout_ns = cluster.timeout.0;
-        let has_met_bad_disk = since_bad_disk_ns.is_some_and(|ns| ns <= EXCUSE_IN_TIMEOUTS * timeout_ns);
+        let disk_error = disk_error.filter(|error| error.ago_ns <= EXCUSE_IN_TIMEOUTS * timeout_ns);
+        let has_met_bad_disk = disk_error.is_some();
         let (name, text) = (&self.role.name, format!("{} has ended {ending}", self.role.name));
         log::warn!(target: "machine", "{text}");
         self.job = None;
@@ -232,12 +234,13 @@ impl Service {
         }
         let is_crash = matches!(ending, Ending::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE));
         let (has_aborted, may_exit) = (self.has_aborted(ending), self.role.may_exit == Some(true));
-        if has_aborted && !cluster.excuses_aborts() && (may_exit || has_met_bad_disk) {
+        if has_aborted && cluster.excuses_aborts() == Some(false) && (may_exit || has_met_bad_disk) {
             let text = self.output.after_end(&text, ending, crash);
             return Err(Stop::Failure(text + "\nThis end is not excused, since the file has excuse_aborts = false."));
         }
-        let is_excused = may_exit || has_met_bad_disk && !is_crash;
-        // A user who has set `may_exit` needs no warning.
+        let excuses_abort = |error| cluster.excuses_aborts().unwrap_or_else(|| aborts::is_excused(error, &self.output));
+        let is_excused = may_exit || !is_crash && disk_error.is_some_and(|error| !has_aborted || excuses_abort(error));
+        let way_out = if has_met_bad_disk && !is_crash { aborts::NOT_EXCUSED } else { "" };
         sim::count_feature(has_aborted && is_excused && !may_exit, EXCUSED_ABORT);
         // A server may abort if its disk fails, but not because it is asked to shut down.
         if let Some(since_ns) = self.stopping_since_ns.take()
@@ -246,7 +249,7 @@ impl Service {
         {
             if !is_excused && self.output.cause().is_some_and(|cause| cause.is_fatal && cause.at_ns >= since_ns) {
                 let text = self.output.after(&text);
-                return Err(Stop::Failure(format!("{text}\nIt was shutting down after {}.", self.signal())));
+                return Err(Stop::Failure(format!("{text}\nIt was shutting down after {}.{way_out}", self.signal())));
             }
             return Ok(());
         }
@@ -255,7 +258,7 @@ impl Service {
         if is_excused {
             return Ok(());
         }
-        let text = self.output.after_end(&text, ending, crash) + self.advice();
+        let text = self.output.after_end(&text, ending, crash) + self.advice() + way_out;
         Err(match refusal.filter(|call| harmless.is_none_or(|harmless| harmless.iter().all(|other| other != call))) {
             Some(call) => Limit(format!("{name} needs a use of {call} that is not simulated\n{text}")).into(),
             None if harmless.is_none() => Stop::Failure(text + &self.output.refusals()),

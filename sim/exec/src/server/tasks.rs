@@ -56,7 +56,7 @@ impl Tasks {
             let Some(result) = fetch.advance(&mut kernel.network, now_ns).or(late) else { return true };
             kernel.network.close(fetch.socket);
             let (ending, is_error) = (Ending::Code(result.is_err().into()), result.is_err());
-            let end = JobEnd { ending, refusal: None, since_bad_disk_ns: None, has_left_processes: false };
+            let end = JobEnd { ending, refusal: None, disk_error: None, has_left_processes: false };
             let text = result.unwrap_or_else(|problem| problem);
             kernel.notices.extend([Notice::Line { job, is_error, text, is_cut: false }, Notice::Ended { job, end }]);
             false

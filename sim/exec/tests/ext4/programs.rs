@@ -10,8 +10,7 @@ const LATE_CRASH: &str = "{ class = 'crash', at = '7s', for = '1s' }";
 
 /// For each argument, the different files that `durability.c` prints in some seeds.
 fn files<const N: usize>(arguments: [&str; N], planned: &str) -> [BTreeSet<String>; N] {
-    let mut program = CProgram::compile("simulated/durability.c");
-    program.keys = "file_system = 'ext4'";
+    let program = CProgram::compile("simulated/durability.c");
     arguments
         .map(|argument| (0..12).map(|seed| program.simulate_once(argument, planned, seed).output().concat()).collect())
 }

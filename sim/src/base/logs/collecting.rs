@@ -3,7 +3,9 @@
 use std::fmt::{self, Write};
 use std::sync::LazyLock;
 
-use super::{COLLECTED, Heard, LEVELS, LISTENS, Line, MachineFact, NODE, VARIABLE, parse_levels};
+use super::{
+    COLLECTED, FACT_BEGINS, Heard, LEVELS, LISTENS, Line, Listening, MachineFact, NODE, VARIABLE, parse_levels,
+};
 use crate::base::{Aside, NodeId};
 
 /// A longer text is cut.
@@ -34,13 +36,43 @@ pub(super) const HEARD_LEVELS: usize = 4;
 
 /// True if the running node's lines of this level are read for facts.
 pub(super) fn hears(level: usize) -> bool {
-    level < HEARD_LEVELS && LISTENS.get()
+    level < HEARD_LEVELS && LISTENS.get() != Listening::Not
+}
+
+/// True if `message` begins with a fact of Raft. Only its beginning is formatted.
+pub(super) fn begins_with_fact(message: fmt::Arguments<'_>) -> bool {
+    /// The part of the marker that must still come.
+    struct Rest(&'static [u8]);
+
+    impl Write for Rest {
+        fn write_str(&mut self, text: &str) -> fmt::Result {
+            match self.0.strip_prefix(text.as_bytes()) {
+                Some(rest) => self.0 = rest,
+                None if text.as_bytes().starts_with(self.0) => self.0 = &[],
+                None => return Err(fmt::Error),
+            }
+            if self.0.is_empty() { Err(fmt::Error) } else { Ok(()) }
+        }
+    }
+
+    let mut rest = Rest(FACT_BEGINS.as_bytes());
+    // An error only ends the formatting.
+    let _ = rest.write_fmt(message);
+    rest.0.is_empty()
 }
 
 /// Takes a line if it is heard or collected. `line` gives its target, message and fields, and `spans` its start.
-pub(super) fn take_line(level: usize, module: Option<&str>, spans: &dyn Fn() -> Text, line: &dyn Fn() -> Text) {
+/// `is_fact` says whether its message [begins with a fact](begins_with_fact).
+pub(super) fn take_line(
+    level: usize,
+    module: Option<&str>,
+    is_fact: &dyn Fn() -> bool,
+    spans: &dyn Fn() -> Text,
+    line: &dyn Fn() -> Text,
+) {
     let node = collects(level, module);
-    if node.is_none() && !hears(level) {
+    let is_heard = hears(level) && (level + 1 < HEARD_LEVELS || LISTENS.get() == Listening::Fully || is_fact());
+    if node.is_none() && !is_heard {
         return;
     }
     let line = line();
@@ -49,7 +81,7 @@ pub(super) fn take_line(level: usize, module: Option<&str>, spans: &dyn Fn() -> 
         text.append(&line);
         add(node, level, text);
     }
-    if hears(level) {
+    if is_heard {
         Heard::Line { process: 0, text: line.kept, is_cut: line.cut_bytes > 0 }.tell();
     }
 }

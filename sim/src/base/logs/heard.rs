@@ -22,9 +22,19 @@ pub enum Heard {
     Unblocks,
 }
 
+/// Which lines of `tracing` and `log` are heard.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Listening {
+    #[default]
+    Not,
+    /// The test declares no facts. Libraries log much at the level debug, so such a line is formatted only if its
+    /// message begins with a fact.
+    InPassing,
+    Fully,
+}
+
 thread_local! {
-    /// True while the lines of `tracing` and `log` are heard.
-    pub(super) static LISTENS: Cell<bool> = const { Cell::new(false) };
+    pub(super) static LISTENS: Cell<Listening> = const { Cell::new(Listening::Not) };
     pub(super) static HEARD: RefCell<Vec<Heard>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -36,13 +46,13 @@ impl Heard {
 
     /// Like [`tell`](Self::tell), if what the node logs is heard.
     pub(crate) fn tell_listener(self) {
-        if LISTENS.get() {
+        if LISTENS.get() != Listening::Not {
             self.tell();
         }
     }
 
-    /// Called before a node runs. With `to_loggers`, what it logs is heard too.
-    pub(crate) fn listen(to_loggers: bool) {
+    /// Called before a node runs. What it prints is always heard.
+    pub(crate) fn listen(to_loggers: Listening) {
         // A step that has panicked has left its lines.
         HEARD.take();
         LISTENS.set(to_loggers);
@@ -50,7 +60,7 @@ impl Heard {
 
     /// Ends [`listen`](Self::listen).
     pub(crate) fn take() -> Vec<Self> {
-        LISTENS.set(false);
+        LISTENS.set(Listening::Not);
         HEARD.take()
     }
 }

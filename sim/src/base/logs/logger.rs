@@ -6,7 +6,7 @@
 //! | one that passes lines on to `tracing` | our subscriber gets them | our subscriber refuses them |
 //! | any other | it gets the lines | the level is switched off |
 //!
-//! Ours is installed only for a timeline or for facts of Raft, since the user can install none after it.
+//! Ours is installed only for a timeline or for a run that may have facts of Raft: the user can install none after it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -52,10 +52,12 @@ impl Needed {
         let need = match need {
             Need::Collecting if collecting::levels() == 0 => Need::Usual,
             Need::Collecting | Need::Hearing if install() || leads_to_subscriber() => need,
+            // The route of the run has said what another logger gets.
+            Need::Hearing => return None,
             _ if is_off || IS_OURS.load(Ordering::SeqCst) => return None,
             Need::Silence if leads_to_subscriber() => return None,
             Need::Silence => Need::Silence,
-            Need::Usual | Need::Collecting | Need::Hearing => Need::Usual,
+            Need::Usual | Need::Collecting => Need::Usual,
         };
         count(need, 1);
         Some(Self(need))
@@ -110,7 +112,8 @@ impl Log for Logger {
     }
 
     fn log(&self, record: &Record<'_>) {
-        collecting::take_line(record.level() as usize - 1, record.module_path(), &subscriber::current_spans, &|| {
+        let (level, is_fact) = (record.level() as usize - 1, || collecting::begins_with_fact(*record.args()));
+        collecting::take_line(level, record.module_path(), &is_fact, &subscriber::current_spans, &|| {
             let mut text = collecting::Text::default();
             text.push(format_args!("{}: {}", record.target(), record.args()));
             text

@@ -9,6 +9,8 @@ mod heard;
 #[cfg(feature = "logs")]
 mod logger;
 #[cfg(feature = "logs")]
+mod overhearing;
+#[cfg(feature = "logs")]
 mod route;
 #[cfg(feature = "logs")]
 mod subscriber;
@@ -24,7 +26,11 @@ pub(crate) use without_feature::Route;
 
 pub use self::heard::Heard;
 use self::heard::LISTENS;
+pub(crate) use self::heard::Listening;
 use super::NodeId;
+
+/// Each fact of Raft begins with this.
+pub(crate) const FACT_BEGINS: &str = "raft-fact:";
 
 /// The environment variable with the least severe level that timelines show.
 pub(crate) const VARIABLE: &str = "RAFT_SIM_LOG";
@@ -122,7 +128,7 @@ pub(crate) fn take() -> Option<Lines> {
 
 /// The part of [`Carried`](crate::context::carried::Carried) for log lines.
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
-pub(crate) struct CarriedLines(Option<NodeId>, Option<Lines>, bool, Vec<Heard>);
+pub(crate) struct CarriedLines(Option<NodeId>, Option<Lines>, Listening, Vec<Heard>);
 
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
 impl CarriedLines {
@@ -139,7 +145,7 @@ impl CarriedLines {
 }
 
 /// While this exists, what is logged comes from no node.
-pub(crate) struct OutsideNodes(Option<NodeId>, bool);
+pub(crate) struct OutsideNodes(Option<NodeId>, Listening);
 
 impl OutsideNodes {
     #[inline]

@@ -8,6 +8,7 @@ use tracing_core::dispatcher::{self, DefaultGuard, Dispatch};
 use tracing_core::subscriber::NoSubscriber;
 
 use super::logger::{Need, Needed};
+use super::overhearing::Overhearing;
 use super::{IS_SINGLE, OutsideNodes, subscriber};
 
 /// Where the log lines of a run go.
@@ -19,7 +20,14 @@ pub(crate) enum Route {
     Timeline,
     /// To the user's logger, and to this subscriber. It is that of the thread that asked for the run, which need not be the
     /// one that executes it.
-    Caller(Option<Arc<AssertUnwindSafe<Dispatch>>>),
+    Caller(Option<Arc<AssertUnwindSafe<Subscribers>>>),
+}
+
+/// The user's subscriber, and one that reads facts of Raft before it passes each event on to that.
+#[derive(Debug)]
+pub(crate) struct Subscribers {
+    own: Dispatch,
+    hearing: Dispatch,
 }
 
 thread_local! {
@@ -31,7 +39,9 @@ impl Route {
     /// The route of a run that is created now.
     pub(crate) fn of_new_run() -> Self {
         match IS_SINGLE.get() {
-            true => Self::Caller(current().map(|dispatch| Arc::new(AssertUnwindSafe(dispatch)))),
+            true => Self::Caller(current().map(|own| {
+                Arc::new(AssertUnwindSafe(Subscribers { hearing: Dispatch::new(Overhearing(own.clone())), own }))
+            })),
             false => Self::Nowhere,
         }
     }
@@ -47,7 +57,7 @@ impl Route {
             Self::Nowhere if current().is_none() => (None, Need::Silence),
             Self::Nowhere => (Some(subscriber::silent()), Need::Silence),
             Self::Timeline => (Some(subscriber::collecting()), Need::Collecting),
-            Self::Caller(caller) => (caller.as_ref().map(|caller| &caller.0), Need::Usual),
+            Self::Caller(caller) => (caller.as_ref().map(|caller| &caller.own), Need::Usual),
         };
         let default = dispatch.map(dispatcher::set_default);
         Some(Open {
@@ -58,10 +68,13 @@ impl Route {
         })
     }
 
-    /// Called after [`open`](Self::open), for a run that reads facts of Raft. Its lines never reach the user's
-    /// subscriber. Drop the result first.
+    /// Called after [`open`](Self::open), for a run that reads facts of Raft. Drop the result first.
     pub(crate) fn open_for_facts(&self) -> Open {
-        let default = (!matches!(self, Self::Timeline)).then(|| dispatcher::set_default(subscriber::hearing()));
+        let default = match self {
+            Self::Timeline => None,
+            Self::Caller(Some(caller)) => Some(dispatcher::set_default(&caller.hearing)),
+            Self::Nowhere | Self::Caller(None) => Some(dispatcher::set_default(subscriber::hearing())),
+        };
         Open {
             was_muted: IS_MUTED.replace(false),
             _logger: Needed::begin(Need::Hearing),

@@ -172,7 +172,14 @@ impl Subscriber for Listener {
 
     fn event(&self, event: &Event<'_>) {
         let (metadata, spans) = (event.metadata(), || path_to(parent(event.is_contextual(), event.parent())));
-        collecting::take_line(level_of(metadata), metadata.module_path(), &spans, &|| {
+        let is_fact = || {
+            let mut is_fact = false;
+            event.record(&mut |field: &Field, value: &dyn Debug| {
+                is_fact |= field.name() == "message" && collecting::begins_with_fact(format_args!("{value:?}"));
+            });
+            is_fact
+        };
+        collecting::take_line(level_of(metadata), metadata.module_path(), &is_fact, &spans, &|| {
             let (mut text, mut values) = (Text::default(), Values::default());
             event.record(&mut values);
             let space = if values.message.is_empty() { "" } else { " " };

@@ -27,6 +27,10 @@ fn explained(doubt: Doubt) -> &'static str {
             "lost lines. No line names the leader of this term, and a second vote for a server that has already won is \
              harmless"
         }
+        Doubt::LateWin => {
+            "a late line. A second vote for a server that has already won is harmless, but here the vote comes before \
+             the win. If the file joins the logs of several servers, check them as separate files"
+        }
         Doubt::GuessedId => {
             "a wrong id. A second vote for the leader is harmless, and the leader's id was taken from the name of its \
              file or prefix. Add server=ID to its lines"

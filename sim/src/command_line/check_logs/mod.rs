@@ -127,7 +127,7 @@ impl Report {
             servers.extend(own);
         }
         report.servers = servers.len();
-        report.conclude(&patterns, has_several, order.reversed());
+        report.conclude(&patterns, has_several, &order, &skipped);
         let Self { conclusion: Conclusion { warnings, .. }, raft_facts, .. } = &mut report;
         if !silent.is_empty() && raft_facts.facts > 0 {
             warnings.push(format!("no fact was found in {}", listed(&silent)));
@@ -138,7 +138,6 @@ impl Report {
                 "several files have the prefix {prefix}, which was taken for a server. If it is none, add server=ID"
             )
         }));
-        warnings.extend((!skipped.is_empty()).then(|| format!("these files were not read: {}", listed(&skipped))));
         Ok(report)
     }
 
@@ -177,21 +176,28 @@ impl Report {
         self.raft_facts.add(&checker.results.counts);
     }
 
-    fn conclude(&mut self, patterns: &Patterns, has_several_servers: bool, reversed: Option<&str>) {
+    fn conclude(&mut self, patterns: &Patterns, has_several_servers: bool, order: &Order, skipped: &[String]) {
         let Self { raft_facts: counts, conclusion, violations, without, .. } = self;
         let is_tested = RULES.iter().any(|rule| !without.contains(&rule.checker) && (rule.evidence)(counts) > 0);
         let why = counts.why_untested(patterns).or((!has_several_servers).then_some(ONE_SERVER));
         let why = why.or((!is_tested).then_some("only the rules that are switched off have facts"));
-        if let Some(why) = why.filter(|_| violations.is_empty()) {
-            conclusion.add_gap(Cause::NothingTested, why.to_owned());
+        let mut gaps = Vec::from_iter(why.map(|why| (Cause::NothingTested, why.to_owned())));
+        gaps.extend(counts.gaps(patterns).into_iter().map(|text| (Cause::NoVerdict, text)));
+        if let Some(source) = order.reversed(patterns.depend_on_order() || counts.has_second_votes()) {
+            let text = format!("the lines of {source} seem to be in reverse order. Put the oldest line first");
+            gaps.push((Cause::NoVerdict, text));
+        }
+        if !skipped.is_empty() {
+            let text =
+                format!("these files were not read: {}. If they are no logs, name only the others", listed(skipped));
+            gaps.push((Cause::NoVerdict, text));
         }
         conclusion.warnings = counts.warnings();
-        conclusion.warnings.extend(counts.idle_patterns(patterns).filter(|_| conclusion.gaps.is_empty()));
-        if let Some(source) = reversed {
-            let text = format!("the lines of {source} seem to be in reverse order. Put the oldest line first");
-            match patterns.depend_on_order() && violations.is_empty() {
-                true => conclusion.add_gap(Cause::NoVerdict, text),
-                false => conclusion.warnings.push(text),
+        for (cause, text) in gaps {
+            match cause {
+                _ if violations.is_empty() => conclusion.add_gap(cause, text),
+                Cause::NothingTested => {}
+                _ => conclusion.warnings.push(text),
             }
         }
     }

@@ -160,7 +160,6 @@ impl<'a> Reporter<'a> {
             has_all_counts: !tally.lacks_evidence || tally.requests.0 > 0,
             is_cut: tally.next_seed() < self.seeds.end && !tally.is_endless(),
             is_replay: self.is_replay,
-            needs_verdict: self.seeds.end - self.seeds.start > 1,
         }
         .conclude();
         let has_open_tapes = earlier.is_some_and(|earlier| earlier.ways.iter().any(|way| !way.is_fixed()));

@@ -175,14 +175,30 @@ impl Nemesis {
         Ok(())
     }
 
+    /// The sizes of clusters with their weights. Small ones stay if there are no others.
+    fn sizes(&self, lacks_small: bool) -> impl Iterator<Item = (u8, u64)> + Clone {
+        let is_large = |(nodes, weight): &(u8, u64)| *nodes > 2 && *weight > 0;
+        let keeps_all = !lacks_small || !self.nodes.iter().any(is_large);
+        self.nodes.iter().copied().filter(move |size| keeps_all || is_large(size))
+    }
+
+    /// Removes what a test opts out of with these `names`.
+    #[cfg(feature = "proptest")]
+    pub(crate) fn remove(&mut self, names: &[&str]) {
+        self.nodes = self.sizes(names.contains(&crate::schedule::without::SMALL_CLUSTERS)).collect();
+        self.faults.retain(|class| !class.is_removed_by(names));
+        self.outside.retain(|state| !state.is_removed_by(names));
+    }
+
     /// Draws the size of the cluster.
     pub fn draw_nodes(&self, choice: &mut Choice) -> u8 {
         if let Some(nodes) = choice.fixed.nodes {
             return nodes;
         }
-        let total = self.nodes.iter().fold(0, |total: u64, (_, weight)| total.saturating_add(*weight));
+        let sizes = self.sizes(choice.fixed.lacks_small_clusters);
+        let total = sizes.clone().fold(0, |total: u64, (_, weight)| total.saturating_add(weight));
         let mut drawn = choice.below(total);
-        for &(nodes, weight) in &self.nodes {
+        for (nodes, weight) in sizes {
             if drawn < weight {
                 return nodes;
             }
@@ -331,7 +347,7 @@ impl Nemesis {
             _ => usual_ppm,
         };
         let mut on = self.faults.clone();
-        on.retain(|class| !class.needs_sockets());
+        on.retain(|class| !class.needs_sockets() && !choice.fixed.removes(*class));
         on.retain(|class| choice.chance_ppm(on_ppm(*class)) || self.about.contains(class));
         on.retain(|class| class.least_nodes() <= nodes);
         on

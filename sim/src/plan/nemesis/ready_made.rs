@@ -49,8 +49,8 @@ impl Nemesis {
     /// Everything that a Raft must survive: the faults of [`crashes`](Self::crashes), and clocks that are wrong. In most
     /// runs the faults end at some point, and a quorum must then [recover](crate::plan::Heal).
     ///
-    /// It has no faults that need help from the subject, such as [`TornWrite`](FaultClass::TornWrite), and no operations
-    /// of operators. Add to `faults` and `operations` what your protocol supports.
+    /// One run in six has a cluster of one or two servers. It has no operations of operators: add to `operations` what
+    /// your protocol supports.
     ///
     /// ```
     /// use sim::{Nemesis, OperationClass};
@@ -59,7 +59,8 @@ impl Nemesis {
     /// ```
     #[must_use]
     pub fn raft() -> Self {
-        Self { faults: [&MESSAGES[..], &CUTS, &NODES, &CLOCKS].concat(), ..Self::network() }
+        let nodes = [Self::network().nodes, vec![(1, 1), (2, 1)]].concat();
+        Self { nodes, faults: [&MESSAGES[..], &CUTS, &NODES, &CLOCKS].concat(), ..Self::network() }
     }
 
     /// What every protocol with a disk must survive: the faults of [`network`](Self::network), crashes at any moment, and

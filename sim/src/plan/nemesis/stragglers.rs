@@ -1,5 +1,4 @@
-//! Leaves a follower behind when the faults end, for a Raft that [catches up when
-//! idle](crate::Options::catches_up_when_idle).
+//! Leaves a follower behind when the faults end, so that a Raft has something to catch up on.
 
 use crate::base::{Choice, NodeId, NodeSet};
 use crate::plan::{Clients, Fault, Plan, TimedFault};

@@ -39,12 +39,13 @@ impl File {
     }
 }
 
-pub(super) fn list(paths: &[PathBuf]) -> Result<Vec<Log>, String> {
-    let (mut files, mut seen) = (Vec::new(), BTreeSet::new());
+/// Also returns the links in folders that lead to nothing that is read, each with the reason.
+pub(super) fn list(paths: &[PathBuf]) -> Result<(Vec<Log>, Vec<String>), String> {
+    let (mut files, mut links, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
     for path in paths {
         let mut found = Vec::new();
         match path.is_dir() && path != Path::new("-") {
-            true => add_files_in(path, &mut found)?,
+            true => add_files_in(path, &mut found, &mut links)?,
             false => found.push(File::new(path.clone(), false)),
         }
         if found.is_empty() {
@@ -58,18 +59,26 @@ pub(super) fn list(paths: &[PathBuf]) -> Result<Vec<Log>, String> {
             }
         }
     }
-    Ok(joined(files))
+    let named: Vec<PathBuf> = paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
+    let unread = |link: File| match link.path.canonicalize() {
+        Ok(target) if !target.is_dir() || named.iter().any(|path| target.starts_with(path)) => None,
+        Ok(_) => Some(format!("{} (it is a link to a folder; name it too)", link.name)),
+        Err(_) => Some(format!("{} (it is a link to nothing)", link.name)),
+    };
+    Ok((joined(files), links.into_iter().filter_map(unread).collect()))
 }
 
-/// Leaves out hidden files, and follows no link to a folder.
-fn add_files_in(folder: &Path, all: &mut Vec<File>) -> Result<(), String> {
+/// Leaves out hidden files, and Jepsen's binary record of a test. Links that lead to no file go to `links`.
+fn add_files_in(folder: &Path, all: &mut Vec<File>, links: &mut Vec<File>) -> Result<(), String> {
     let entries = fs::read_dir(folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
     let mut entries = entries.map_err(|error| format!("{}: {error}", visible(&folder.to_string_lossy())))?;
     sorting::sort_by_key(&mut entries, fs::DirEntry::file_name);
     for entry in entries.iter().filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b".")) {
         match entry.path() {
-            path if entry.file_type().is_ok_and(|kind| kind.is_dir()) => add_files_in(&path, all)?,
+            path if entry.file_type().is_ok_and(|kind| kind.is_dir()) => add_files_in(&path, all, links)?,
+            path if path.extension().is_some_and(|extension| extension == "jepsen") => {}
             path if path.is_file() => all.push(File::new(path, true)),
+            path if path.is_symlink() => links.push(File::new(path, true)),
             _ => {}
         }
     }

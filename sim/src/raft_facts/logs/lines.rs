@@ -15,6 +15,20 @@ use crate::workload::TextStream;
 /// The limit for the lines that are kept.
 pub(super) const MOST_FACTS: usize = 10_000_000;
 
+/// The first bytes of further formats in which logs are stored: lz4, snappy, lzip, lzma, compress, lzop, 7z, rar and
+/// the journal of systemd.
+const PACKED: [&[u8]; 9] = [
+    b"\x04\x22\x4d\x18",
+    b"\xff\x06\0\0sNaPpY",
+    b"LZIP\x01",
+    b"\x5d\0\0",
+    b"\x1f\x9d",
+    b"\x89LZO",
+    b"7z\xbc\xaf",
+    b"Rar!\x1a",
+    b"LPKSHHRH",
+];
+
 #[derive(PartialEq)]
 pub(super) enum Content {
     /// With the part of the line that reports quote.
@@ -81,7 +95,10 @@ pub(super) fn read(logs: &[Log], patterns: &Patterns, copy: &mut dyn Write, most
 /// The number of the first lines of `newer` with which `older` ends, by the algorithm of Knuth, Morris and Pratt.
 fn overlap(older: &[Line], newer: &[Line]) -> usize {
     // The older part may end in the middle of a line.
-    let is_cut = matches!(older.last(), Some(Line { content: Content::Fact(Err(_), _), .. }));
+    let is_cut = older.last().is_some_and(|line| match &line.content {
+        Content::Fact(fact, _) => !fact.as_ref().is_ok_and(|fact| fact.kind.cut().is_none()),
+        Content::Test(_) => false,
+    });
     let older = &older[..older.len() - usize::from(is_cut)];
     let length = older.len().min(newer.len());
     let (older, newer, mut borders) = (&older[older.len() - length..], &newer[..length], vec![0; length]);
@@ -107,6 +124,9 @@ impl Lines {
         most: usize,
     ) -> io::Result<()> {
         let TextStream { start, mut all } = TextStream::of(input)?;
+        if PACKED.iter().any(|first| start.starts_with(first)) {
+            return Err(io::Error::new(io::ErrorKind::Unsupported, "it is compressed or binary; convert it to text"));
+        }
         records::read(&start, &mut all, &mut |record| {
             if record.text.starts_with(b"\x1f\x8b\x08") {
                 let problem = "a part of it is compressed; name the rotated files, or join them with `zcat -f`";

@@ -24,7 +24,7 @@ use std::sync::Arc;
 pub(crate) use self::order::{Order, first_fall};
 use super::{Fact, Patterns, Quote};
 
-/// A fact or why it cannot be read, and its line.
+/// A fact or why it is malformed, and its line.
 pub(crate) struct Statement {
     pub(crate) fact: Result<Box<Fact>, String>,
     pub(crate) quote: Arc<Quote>,
@@ -45,7 +45,8 @@ impl Cluster {
         let (mut names, mut seen, mut first, mut are_several) = (BTreeSet::new(), BTreeSet::new(), None, false);
         for Statement { fact, quote, .. } in &self.statements {
             let (Ok(fact), speaker) = (fact, &quote.speaker) else { continue };
-            if speaker.server.is_some() && seen.insert((speaker.source, speaker.server, &fact.group)) {
+            let is_of_server = speaker.server.is_some() && fact.kind.cut().is_none();
+            if is_of_server && seen.insert((speaker.source, speaker.server, &fact.group)) {
                 let (source, group, name) = first.get_or_insert_with(|| (speaker.source, &fact.group, speaker.shown()));
                 are_several |= *name != speaker.shown() && (*source != speaker.source || **group == fact.group);
                 names.insert(speaker.shown());
@@ -60,7 +61,7 @@ pub(crate) struct Logs {
     pub(crate) files: usize,
     /// The names of the files in which no line has a fact, and neither in their rotated parts.
     pub(crate) silent: Vec<String>,
-    /// The files in folders that are no text, each with the reason.
+    /// The files and links in folders that may be logs but were not read, each with the reason.
     pub(crate) skipped: Vec<String>,
     /// A prefix that was taken for one server, although two logs have it.
     pub(crate) shared_prefix: Option<String>,
@@ -72,7 +73,7 @@ impl Logs {
     /// # Errors
     /// One line that names the file.
     pub(crate) fn read(paths: &[PathBuf], patterns: &Patterns, copy: &mut dyn Write) -> Result<Self, String> {
-        let logs = files::list(paths)?;
+        let (logs, links) = files::list(paths)?;
         let lines::Lines { mut all, silent, skipped, .. } = lines::read(&logs, patterns, copy, lines::MOST_FACTS)?;
         let sources = speakers::Sources::of(&logs, &mut all);
         let files = logs.iter().map(|log| log.parts.len()).sum::<usize>() - skipped.len();
@@ -81,7 +82,7 @@ impl Logs {
             clusters: clusters::split(all, sources),
             files,
             silent,
-            skipped,
+            skipped: [skipped, links].concat(),
         })
     }
 }

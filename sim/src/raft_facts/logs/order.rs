@@ -7,9 +7,17 @@ use super::{Cluster, Statement};
 use crate::base::Role;
 use crate::raft_facts::{Fact, Kind, Quote};
 
-/// The steps forwards and backwards in each source, by its number.
+/// By the number of the source.
 #[derive(Default)]
-pub(crate) struct Order(BTreeMap<usize, (String, [u64; 2])>);
+pub(crate) struct Order(BTreeMap<usize, Steps>);
+
+/// Each pair has the steps forwards and backwards.
+#[derive(Default)]
+struct Steps {
+    source: String,
+    of_one_server: [u64; 2],
+    between_winners: [u64; 2],
+}
 
 /// Something that rises in the lines of a source.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +55,9 @@ impl Order {
             for (counter, value) in counters(fact).into_iter().flatten() {
                 let key = (speaker.source, speaker.server.filter(|_| counter != Counter::Wins), counter, &fact.group);
                 if let Some(before) = latest.insert(key, value).filter(|before| *before != value) {
-                    let (_, steps) = self.0.entry(speaker.source).or_insert_with(|| (speaker.source_name(), [0; 2]));
+                    let new = || Steps { source: speaker.source_name(), ..Steps::default() };
+                    let Steps { of_one_server, between_winners, .. } = self.0.entry(speaker.source).or_insert_with(new);
+                    let steps = if counter == Counter::Wins { between_winners } else { of_one_server };
                     steps[usize::from(value < before)] += 1;
                 }
             }
@@ -55,8 +65,15 @@ impl Order {
     }
 
     /// The name of the first source whose lines seem to be in reverse order.
-    pub(crate) fn reversed(&self) -> Option<&str> {
-        self.0.values().find(|(_, [forwards, backwards])| backwards > forwards).map(|(name, _)| name.as_str())
+    ///
+    /// The terms of winners also fall in a file that has one server's log after another. So they count only if
+    /// `order_matters` to some rule.
+    pub(crate) fn reversed(&self, order_matters: bool) -> Option<&str> {
+        let is_reversed = |steps: &&Steps| {
+            let count = |way: usize| steps.of_one_server[way] + u64::from(order_matters) * steps.between_winners[way];
+            count(1) > count(0)
+        };
+        self.0.values().find(is_reversed).map(|steps| steps.source.as_str())
     }
 }
 

@@ -9,18 +9,21 @@ mod elections;
 mod lone_voter;
 mod members;
 mod members_and_snapshots;
+mod needs;
 mod reads;
 mod replication;
 mod snapshots;
 mod transfers;
 
+use self::needs::{Abilities, Need};
 use super::playing::{SEED, failure_text};
 use super::script::Ending;
 use super::{Script, Story, Transcript};
 use crate::base::Environment;
 use crate::cargo_test;
 use crate::cargo_test::screen::{LINES, folded};
-use crate::raft::{Connected, Feature, Rules};
+use crate::raft::Connected;
+use crate::report::unchecked::is_about_copy;
 use crate::run::Judged;
 
 /// The report of a failing test lists the stories that have failed in so many lines.
@@ -34,7 +37,7 @@ pub enum Verdict {
     Passed,
     /// Where and why it has failed. A story that cannot be played has failed.
     Failed(String),
-    /// What it needs: features that the [`Rules`] do not declare, or something that the Raft may refuse, and has.
+    /// What it needs: features that the Raft neither shows nor [declares](crate::raft::Rules), or something that the Raft may refuse, and has.
     NotApplicable(String),
 }
 
@@ -45,23 +48,6 @@ struct Classic {
     servers: (u8, u8),
     needs: &'static [Need],
     source: &'static str,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Need {
-    PreVote,
-    CheckQuorum,
-    StickyLeaders,
-    Snapshots,
-    Members,
-    /// Changes of several members at once.
-    LargeChanges,
-    Learners,
-    Transfers,
-    SmallClusters,
-    Retries,
-    /// Not a feature.
-    SmallKnobs,
 }
 
 macro_rules! classics {
@@ -142,26 +128,6 @@ const CLASSICS: &[Classic] = classics! {
     lone_voter::leader_leaves_a_lone_voter, 2 of 2, [SmallClusters, Members], "dissertation, Figure 4.6";
 };
 
-impl Need {
-    /// The declaration that `rules` lack for it.
-    fn lacking_in(self, rules: Rules) -> Option<&'static str> {
-        let (is_declared, name) = match self {
-            Self::PreVote => (rules.has(Feature::PreVote), "Rules::pre_vote"),
-            Self::CheckQuorum => (rules.has(Feature::CheckQuorum), "Rules::check_quorum"),
-            Self::StickyLeaders => (rules.is_sticky, "Rules::sticky_leaders"),
-            Self::Snapshots => (rules.has(Feature::Snapshots), "Rules::snapshots"),
-            Self::Members => (rules.has(Feature::Members), "Rules::changes_members"),
-            Self::LargeChanges => (rules.has(Feature::Members) && !rules.changes_one_member, "changes of any size"),
-            Self::Learners => (rules.has(Feature::Learners), "Rules::learners"),
-            Self::SmallClusters => (rules.has_small_clusters, "Rules::small_clusters"),
-            Self::Retries => (rules.retries_succeed, "Rules::retries_succeed"),
-            Self::Transfers => (rules.has(Feature::Transfers), "Rules::transfers_leadership"),
-            Self::SmallKnobs => return None,
-        };
-        (!is_declared).then_some(name)
-    }
-}
-
 /// Plays all classic stories on a Raft with its default settings, and prints the table of their verdicts. Each kind of
 /// advice is one warning.
 ///
@@ -188,11 +154,12 @@ impl Story {
     /// The name and the verdict of each classic story. For a test that accepts a known failure.
     #[must_use]
     pub fn classics(&self) -> Vec<(&'static str, Verdict)> {
-        CLASSICS.iter().map(|classic| (classic.name, self.play_classic(classic).0)).collect()
+        let abilities = Abilities::of(self);
+        CLASSICS.iter().map(|classic| (classic.name, self.play_classic(classic, &abilities).0)).collect()
     }
 
-    fn play_classic(&self, classic: &Classic) -> (Verdict, Option<Transcript>) {
-        let lacking = Vec::from_iter(classic.needs.iter().filter_map(|need| need.lacking_in(self.rules)));
+    fn play_classic(&self, classic: &Classic, abilities: &Abilities) -> (Verdict, Option<Transcript>) {
+        let lacking = Vec::from_iter(classic.needs.iter().filter_map(|need| abilities.lack(*need)));
         if !lacking.is_empty() {
             return (Verdict::NotApplicable(lacking.join(" and ")), None);
         }
@@ -217,9 +184,9 @@ impl Story {
         let environment = Environment::read()?;
         let mut table = format!("The classic stories on {}:\n", self.settings.subject.name);
         let (mut counts, mut first, mut failed_rows) = ([0; 3], String::new(), Vec::new());
-        let mut advised = Vec::new();
+        let (mut advised, abilities) = (Vec::new(), Abilities::of(self));
         for classic in CLASSICS {
-            let (verdict, transcript) = self.play_classic(classic);
+            let (verdict, transcript) = self.play_classic(classic, &abilities);
             let (column, word, remark) = match &verdict {
                 Verdict::Passed => (0, "passed", classic.source.to_owned()),
                 Verdict::Failed(_) => (1, "FAILED", classic.source.to_owned()),
@@ -227,7 +194,7 @@ impl Story {
             };
             counts[column] += 1;
             for advice in transcript.iter().flat_map(|it| Judged::of(&it.world, SEED).totals.features.advice) {
-                if !advised.contains(&advice.code) {
+                if !advised.contains(&advice.code) && !is_about_copy(&advice) {
                     cargo_test::tapes::warn(&advice.in_words(&format!("the story {}", classic.name)));
                     advised.push(advice.code);
                 }

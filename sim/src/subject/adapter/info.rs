@@ -9,12 +9,12 @@ use serde::Serialize;
 
 use super::{Adapter, AnyAdapter};
 use crate::base::logs::Route;
-use crate::base::{About, Failure, Names, NodeId, NodeSet};
+use crate::base::{About, Choice, Choices, Failure, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
 use crate::raft_facts::Patterns;
 use crate::schedule::{Clients, ProcessRole, Wording};
 use crate::subject::{Deployment, Disk, Layout, Options, Platform, Subject, TapePaths, has_values};
-use crate::workload::{Kind, Rules};
+use crate::workload::Rules;
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
 #[derive(Clone, Debug)]
@@ -66,6 +66,8 @@ pub(crate) struct SubjectInfo {
     pub(crate) name_in_hints: fn(&str) -> Option<String>,
     pub(crate) check_model: fn(&[Op<String, String>]) -> Verdict,
     read_settings: fn(&Self, &str) -> serde_json::Result<AnySettings>,
+    stores_votes: fn() -> bool,
+    can_upgrade: fn(&AnySettings) -> bool,
     trusts_clocks: fn(&AnySettings) -> bool,
     is_bounded: fn(&AnySettings) -> bool,
     promises_timing: fn(&AnySettings, NodeId) -> bool,
@@ -129,6 +131,10 @@ impl SubjectInfo {
                 read_settings: |subject, json| {
                     Ok(AnySettings::new(subject, serde_json::from_str::<S::Settings>(json)?))
                 },
+                stores_votes: || !S::Disk::HAS_FILES && S::Disk::default().term_and_vote().is_some(),
+                can_upgrade: |settings| {
+                    asks_for_upgrades(&|node, choice| S::upgraded(settings.get(), node, choice).is_some())
+                },
                 trusts_clocks: |settings| S::trusts_clocks(settings.get()),
                 is_bounded: |settings| S::is_bounded(settings.get()),
                 promises_timing: |settings, node| {
@@ -190,9 +196,14 @@ impl SubjectInfo {
         self.has_eventually || self.has_at_end || self.workload.is_some()
     }
 
-    /// True if a healthy service may fail requests. Transactions that run at once may abort each other.
-    pub(crate) fn may_fail_requests(&self) -> bool {
-        self.options.may_fail_requests || self.workload.is_some_and(|rules| rules.kind == Kind::ListAppend)
+    /// True if its disk shows a term and a vote. That tells a Raft from other protocols before any run.
+    pub(crate) fn stores_votes(&self) -> bool {
+        (self.stores_votes)()
+    }
+
+    /// True if the log lines of its nodes are read for facts of Raft. A Raft that shows its state needs none.
+    pub(crate) fn reads_facts(&self) -> bool {
+        self.options.has_raft_facts || self.platform.has_kernel || cfg!(feature = "logs") && !self.stores_votes()
     }
 
     /// True if [`Subject::CHECKERS`] has a checker of this name.
@@ -209,6 +220,12 @@ impl SubjectInfo {
     pub(crate) fn message_name(&self, kind: u8) -> &'static str {
         self.message_kinds.get(usize::from(kind)).copied().unwrap_or("message")
     }
+}
+
+/// True if `upgrades` returns true for some node and some random numbers.
+fn asks_for_upgrades(upgrades: &dyn Fn(NodeId, &mut Choice) -> bool) -> bool {
+    let mut choice = Choices::new(0).plan();
+    (0..32).any(|_| NodeId::all(3).any(|node| upgrades(node, &mut choice)))
 }
 
 /// The settings of some subject, together with that subject. So a plan with such settings is all that a run needs.
@@ -248,11 +265,7 @@ impl AnySettings {
             (subject.client_hosts, subject.workload) = (*client_hosts, workload.map(|workload| workload.rules));
             subject.workload.iter_mut().for_each(|rules| rules.has_watches = *has_watches);
         }
-        if let Some(Deployment { raft_patterns: Some(_), catches_up_when_idle, all_voters, .. }) = deployment.as_deref()
-        {
-            (subject.options.has_raft_facts, subject.options.catches_up_when_idle) = (true, *catches_up_when_idle);
-            subject.options.all_voters = *all_voters;
-        }
+        subject.options.has_raft_facts |= deployment.as_ref().is_some_and(|it| it.raft_patterns.is_some());
         Self { subject: Arc::new(subject), value: AssertUnwindSafe(value), deployment }
     }
 
@@ -337,6 +350,11 @@ impl AnySettings {
 
     pub(crate) fn trusts_clocks(&self) -> bool {
         (self.subject.trusts_clocks)(self)
+    }
+
+    /// True if [`Subject::upgraded`] can return other settings.
+    pub(crate) fn can_upgrade(&self) -> bool {
+        (self.subject.can_upgrade)(self)
     }
 
     pub(crate) fn is_bounded(&self) -> bool {

@@ -26,11 +26,13 @@ impl AnySchedule {
 }
 
 impl AnyPlan {
-    /// The schedule of its run with these checkers switched off.
-    pub(crate) fn schedule(self, checkers_off: &[&'static str]) -> Result<AnySchedule, PlanError> {
+    /// The schedule of its run with these checkers and stages switched off, and with those that its subject names.
+    pub(crate) fn schedule(self, without: &[&'static str]) -> Result<AnySchedule, PlanError> {
         self.check_faults()?;
         let roles = self.settings.roles().len();
-        Ok(Schedule { checkers_off: checkers_off.to_vec(), ..self.lower(roles) })
+        let skipped = self.settings.deployment.iter().flat_map(|deployment| &deployment.skipped_stages);
+        let without = without.iter().chain(skipped).copied().chain(self.subject().options.without.names()).collect();
+        Ok(Schedule { without, ..self.lower(roles) })
     }
 
     pub(crate) fn of<S: Subject>(plan: &Plan<S::Settings>) -> Self {

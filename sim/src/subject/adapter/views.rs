@@ -20,6 +20,7 @@ pub(crate) trait AnyNode {
     fn lease_vouchers(&self, now_ns: u64) -> NodeSet;
     fn decided(&self, from: u64) -> Box<dyn Iterator<Item = u64> + '_>;
     fn sizes(&self) -> Vec<(&'static str, u64)>;
+    fn names_sizes(&self) -> bool;
     fn status(&self) -> Option<String>;
     fn waiting_tasks(&self) -> Vec<String>;
     fn busy_tasks(&self, now_ns: u64) -> Option<(u64, u32, Vec<String>)>;
@@ -126,6 +127,10 @@ impl<S: Subject> AnyNode for S {
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         S::sizes(self)
+    }
+
+    fn names_sizes(&self) -> bool {
+        S::names_sizes(self)
     }
 
     fn status(&self) -> Option<String> {

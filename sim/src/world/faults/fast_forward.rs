@@ -38,8 +38,8 @@ impl<O: Observer> Simulator<O> {
         let until_ns = self.cluster.now_ns.saturating_add(for_ns);
         self.fast_forward.awaited = Some((milestone, until_ns));
         self.ends_ns += std::mem::take(&mut self.fast_forward.withheld_ns);
-        let is_required = milestone == Milestone::RequiredWrite
-            || milestone == Milestone::CaughtUp && self.cluster.subject.options.catches_up_when_idle;
+        let is_required =
+            milestone == Milestone::RequiredWrite || milestone == Milestone::CaughtUp && self.must_catch_up();
         if is_required && for_ns > 0 {
             self.fast_forward.withheld_ns = self.ends_ns.saturating_sub(until_ns);
             self.ends_ns -= self.fast_forward.withheld_ns;

@@ -48,6 +48,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Reports `message` to the observer if `node`, which was no leader, asks for a vote with it or claims to lead.
+    /// Also notes that it has PreVote.
     #[inline(never)]
     pub(crate) fn check_candidacy(&mut self, adapter: &dyn AnyAdapter, node: NodeId, message: &Handle) -> Checked {
         match adapter.leadership(message) {
@@ -55,6 +56,10 @@ impl<O: Observer> Simulator<O> {
                 self.observer.asks_for_votes(node, candidacy, adapter.disk(node))
             }
             Leadership::Says(LeadershipMessage::Leads(term)) => self.observer.claims_to_lead(&self.cluster, node, term),
+            Leadership::Says(LeadershipMessage::WouldCampaign(_)) => {
+                self.cluster.rules[node].has_pre_vote |= self.cluster.subject.options.infers_pre_vote;
+                Ok(())
+            }
             _ => Ok(()),
         }
     }

@@ -15,7 +15,7 @@ use crate::base::{Choice, catch_panic, ignore_panic};
 use crate::base::{Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
 use crate::context::{RunContext, Stall};
 use crate::findings::Finding;
-use crate::subject::{AnyAdapter, AnySettings, Setup, SubjectInfo};
+use crate::subject::{AnyAdapter, AnyNode, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
 
 /// A report names at most so many real paths.
@@ -297,8 +297,9 @@ pub(crate) fn drop_copies(adapter: &mut dyn AnyAdapter) {
 
 /// Starts a node outside of any run, to see whether it accepts `settings`. If it panics, or tries to use the real
 /// machine, the result is `Ok`: the run reports that.
-pub(crate) fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64) -> Result<(), String> {
-    let (mut setup, mut result) = (Some(setup), Ok(()));
+/// It is `Ok(true)` if the node names a size.
+pub(crate) fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64) -> Result<bool, String> {
+    let (mut setup, mut result) = (Some(setup), Ok(false));
     on_new_thread(seed, &mut || {
         let Some(setup) = setup.take() else { return };
         let (scope, node) = (Scope::of_run(settings.subject.name, seed, 0), setup.node);
@@ -306,9 +307,11 @@ pub(crate) fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64)
         settings.with_adapter(1, |adapter| {
             scope.pulse.beat(Doing::step(node));
             confine(&settings.subject);
-            let _ = catch_panic(|| result = adapter.start(setup));
+            let _ = catch_panic(|| {
+                result = adapter.start(setup).map(|()| adapter.node(node).is_some_and(AnyNode::names_sizes));
+            });
             if take_refused().is_some() {
-                result = Ok(());
+                result = Ok(false);
             }
             scope.pulse.beat(Doing::drop(node));
             drop_copies(adapter);

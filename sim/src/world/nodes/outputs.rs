@@ -74,6 +74,7 @@ impl<O: Observer> Driver for Simulator<O> {
         match claim {
             ImplicitClaim::GrantsPreVote { candidate, term } => self.claim(Claim::WouldVote { term, candidate }),
             ImplicitClaim::GetsPreVote { voter, term } => self.observer.got_pre_vote(node, voter, term),
+            ImplicitClaim::GetsOldPreVote { voter, term } => self.observer.got_old_pre_vote(node, voter, term),
             ImplicitClaim::Position { to, term, last } => {
                 if self.cluster.view.note_position(node, to, term, last) {
                     self.claim(Promise::Log { term, index: last.1 }.into());

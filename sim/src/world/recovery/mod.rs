@@ -28,7 +28,7 @@ pub(crate) use self::earlier::EarlierRequests;
 pub(crate) use self::prober::{Reply, Responders, ResponseKind};
 pub(crate) use self::quorum::{LEFTOVERS, MemberChanges, Traffic};
 pub(crate) use self::runner::Stage;
-pub(crate) use self::stages::stage_names;
+pub(crate) use self::stages::{optional_stages, stage_names};
 pub(crate) use self::work::Work;
 
 use self::prober::Prober;

@@ -7,9 +7,8 @@ use super::stages::StageId;
 use super::{Recovery, Reply};
 use crate::base::NodeId;
 use crate::context::RunContext;
-use crate::findings::{Class, Code, Finding};
+use crate::findings::Finding;
 use crate::subject::AnyAdapter;
-use crate::trace::advice::Advice;
 use crate::trace::stages::StageCounts;
 use crate::trace::{Source, What};
 use crate::world::{Checked, Observer, Simulator};
@@ -100,9 +99,6 @@ pub(super) struct Runner {
     deadline_ns: u64,
     /// Progress never moves the deadline before this time.
     earliest_deadline_ns: u64,
-    /// True while a stall is only a warning, and the stall that has ended the phase so.
-    only_warns: bool,
-    warning: Option<Box<Finding>>,
     counts: StageCounts,
 }
 
@@ -170,28 +166,12 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called with each finding that would fail the run. Returns it unless it is a stall that is only a warning.
-    pub(crate) fn unless_only_warning(&mut self, finding: Finding) -> Option<Finding> {
-        // A server may exit on purpose once it has lacked a leader for long.
-        let is_exit = finding.code() == Code::Stops && !self.recovery.stopped.is_empty();
-        let is_stall = finding.code().class() == Class::Liveness || finding.code() == Code::SetAside || is_exit;
-        if !(self.recovery.runner.only_warns && is_stall) {
-            return Some(finding);
-        }
-        self.trace.turning_point(|| format!("WARNING {}", finding.text().lines().next().unwrap_or_default()));
-        self.recovery.runner.warning.get_or_insert(finding.boxed());
-        self.end_recovery();
-        None
-    }
-
-    /// The warning of a run in which a stage has stalled that the user has not declared it for.
-    pub(crate) fn advice_on_stall(&self, seed: u64) -> Option<Advice> {
-        // The cluster may well have recovered.
-        let finding = match self.recovery.runner.warning.as_deref()? {
-            Finding::NotConverged { problem, .. } => problem,
-            finding => finding,
-        };
-        Some(Advice::of(finding, seed).with_remedy(self.how_to_declare_voters()))
+    /// The name that switches off the latest stage of the list. `None` outside the phase, and if there is no such name.
+    pub(crate) fn opt_out_of_stage(&self) -> Option<&'static str> {
+        let stage = *StageId::ALL.get(self.recovery.runner.next.checked_sub(1)?)?;
+        // Requests would not have helped a quorum that cannot elect a leader.
+        let lacks_leader = stage == StageId::CatchUp && self.exposes_raft() && self.quorum_leader().is_err();
+        stage.opt_out().filter(|_| !lacks_leader)
     }
 
     pub(crate) fn stage_counts(&self) -> StageCounts {
@@ -208,11 +188,9 @@ impl<O: Observer> Simulator<O> {
     ) {
         let Some(mut stage) = self.stage.take() else { return };
         let poll = hook(&mut *stage, self, adapter);
-        if self.recovery.runner.warning.is_none() {
-            self.stage = Some(stage);
-            if !matches!(poll, Poll::Waiting) {
-                self.follow(adapter, poll);
-            }
+        self.stage = Some(stage);
+        if !matches!(poll, Poll::Waiting) {
+            self.follow(adapter, poll);
         }
     }
 
@@ -239,7 +217,7 @@ impl<O: Observer> Simulator<O> {
                 Poll::Done | Poll::NotDue | Poll::LeftOut(_) => {}
             }
             let Some(id) = self.next_stage() else { return self.end_recovery() };
-            poll = id.begin(self, adapter);
+            poll = if self.is_off(id) { Poll::LeftOut("it is switched off") } else { id.begin(self, adapter) };
             match &poll {
                 Poll::NotDue => {}
                 Poll::Begins(stage, _) if !stage.is_counted(self) => {}
@@ -253,10 +231,9 @@ impl<O: Observer> Simulator<O> {
     fn next_stage(&mut self) -> Option<StageId> {
         let runner = &mut self.recovery.runner;
         self.stage = None;
-        if self.failure.is_some() || runner.warning.is_some() {
+        if self.failure.is_some() {
             return None;
         }
-        runner.only_warns = false;
         runner.put_back.take().or_else(|| {
             runner.next += 1;
             StageId::ALL.get(runner.next - 1).copied()
@@ -265,7 +242,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The run ends before its next event.
     fn end_recovery(&mut self) {
-        (self.stage, self.recovery.runner.only_warns) = (None, false);
+        self.stage = None;
         self.set_wake_up(self.cluster.now_ns.max(1));
     }
 
@@ -333,11 +310,6 @@ impl<O: Observer> Simulator<O> {
     /// The list goes on with the stage that is beginning now.
     pub(super) fn repeat_stage(&mut self) {
         self.recovery.runner.next -= 1;
-    }
-
-    /// The current stage takes all servers for voters. Unless the user has declared that, a stall is only a warning.
-    pub(super) fn assume_all_servers_vote(&mut self) {
-        self.recovery.runner.only_warns = self.cluster.subject.options.all_voters != Some(true);
     }
 
     /// Lets a stage act at a time when no event is under way.

@@ -16,7 +16,7 @@ impl<O: Observer> Simulator<O> {
 
     /// True if the servers are a Raft that is known only by its facts.
     pub(super) fn states_raft(&self) -> bool {
-        self.cluster.subject.options.has_raft_facts && !self.exposes_raft()
+        (self.cluster.subject.options.has_raft_facts || !self.stating_servers().is_empty()) && !self.exposes_raft()
     }
 
     /// True if the run has had clients, so that there are commands to probe with.
@@ -68,9 +68,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Why the facts of this run cannot be taken for those of one group of equal voters. `None` if they can.
     pub(super) fn why_voters_are_unknown(&self) -> Option<&'static str> {
-        if self.cluster.subject.options.all_voters == Some(false) {
-            Some("all_voters is false")
-        } else if self.stated_groups() > 1 {
+        if self.stated_groups() > 1 {
             Some("the servers have several Raft groups")
         } else if !self.hosts_broken_by_scripts().is_empty() {
             Some("a script has not ended its faults")
@@ -90,18 +88,5 @@ impl<O: Observer> Simulator<O> {
         };
         let roles = layout.roles.iter().filter(|role| !role.hosts.intersection(stating).is_empty());
         roles.fold(HostSet::NONE, |all, role| all.union(role.hosts))
-    }
-
-    /// The end of the warning about a stall in a stage that takes all servers for voters.
-    pub(super) fn how_to_declare_voters(&self) -> String {
-        let how = match self.cluster.schedule.settings.layout() {
-            _ if self.cluster.subject.platform.has_kernel => "write `all_voters = true` in the table `raft`",
-            Some(_) => "call `all_voters(true)` on the `Test`",
-            None => "call `all_voters(true)` on the `Options`",
-        };
-        format!(
-            "This is only a warning, since facts do not name the voters. If all servers are voters that clients can \
-             use, {how} to make such a run fail. With `false`, this is not checked"
-        )
     }
 }

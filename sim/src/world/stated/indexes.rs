@@ -97,6 +97,12 @@ impl<O: Observer> Simulator<O> {
         self.stated.as_ref().is_none_or(|stated| stated.indexes.groups.values().all(is_level))
     }
 
+    /// True if `node` has not reached the goal of some group.
+    pub(in crate::world) fn lags(&self, node: NodeId) -> bool {
+        let lags = |group: &Group| group.goal.zip(group.reached.get(&node)).is_some_and(|((goal, _), own)| *own < goal);
+        self.stated.as_ref().is_some_and(|stated| stated.indexes.groups.values().any(lags))
+    }
+
     pub(in crate::world) fn find_lagging_server(&self) -> Option<Finding> {
         let Indexes { groups, servers, .. } = &self.stated.as_ref()?.indexes;
         groups.values().find_map(|Group { goal, reached, .. }| {

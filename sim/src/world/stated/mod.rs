@@ -13,7 +13,7 @@ use std::sync::Arc;
 use self::indexes::Indexes;
 use self::lanes::Lane;
 use self::naming::Naming;
-use crate::base::logs::Heard;
+use crate::base::logs::{Heard, Listening};
 use crate::base::{HostSet, NodeId, PerHost, Role};
 use crate::context::RunContext;
 use crate::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Quote, Reader, Speaker};
@@ -65,10 +65,9 @@ impl Server {
 }
 
 impl Stated {
-    /// `None` if the run reads no facts. Real servers need not ask for that, since their lines are captured anyway.
+    /// `None` if the run reads no facts.
     pub(super) fn of(schedule: &AnySchedule) -> Option<Box<Self>> {
-        let subject = schedule.subject();
-        (subject.options.has_raft_facts || subject.platform.has_kernel).then(|| {
+        schedule.subject().reads_facts().then(|| {
             let patterns = schedule.settings.raft_patterns();
             let server = Server {
                 reader: Reader::new(&patterns),
@@ -98,7 +97,11 @@ impl<O: Observer> Simulator<O> {
     /// Called before `node` starts or is stepped, in a run that reads facts.
     #[cold]
     pub(super) fn listen_for_facts(&self) {
-        Heard::listen(self.hears_loggers());
+        Heard::listen(match self.hears_loggers() {
+            true if self.cluster.subject.options.has_raft_facts => Listening::Fully,
+            true => Listening::InPassing,
+            false => Listening::Not,
+        });
     }
 
     /// True if facts come through `tracing` and `log`. An exhaustive search cannot take a line back, and reads none.

@@ -63,7 +63,7 @@ fn each_bug_fails_liveness_behind_each_interface() {
     for (variant, change) in BUGS {
         let failures = [
             ("sim::raft", first_failure(&state_machine::scenario(variant), 0..SEEDS)),
-            ("Test", first_failure(&service::test(variant, PARTITIONS).all_voters(true).scenario("hosts"), 0..SEEDS)),
+            ("Test", first_failure(&service::test(variant, PARTITIONS).scenario("hosts"), 0..SEEDS)),
             ("real servers", first_failure(&real_servers(variant, change), REAL_SEEDS)),
         ];
         for (interface, failure) in failures {
@@ -76,46 +76,42 @@ fn each_bug_fails_liveness_behind_each_interface() {
 #[test]
 fn the_correct_raft_passes_behind_each_interface() {
     assert_eq!(first_failure(&state_machine::scenario(Variant::Correct), 0..SEEDS), None);
-    assert_eq!(failure_of_test(&service::test(Variant::Correct, PARTITIONS).all_voters(true), SEEDS), None);
+    assert_eq!(failure_of_test(&service::test(Variant::Correct, PARTITIONS), SEEDS), None);
     assert_eq!(first_failure(&real_servers(Variant::Correct, ["", ""]), REAL_SEEDS), None);
 }
 
 #[test]
-fn a_stall_fails_only_if_all_servers_are_declared_to_be_voters() {
-    let test = service::test(Variant::NoFailover, PARTITIONS);
-    assert_eq!([failure_of_test(&test, 1), failure_of_test(&test.clone().all_voters(false), 1)], [None, None]);
-    assert!(failure_of_test(&test.all_voters(true), 1).is_some_and(|it| it.contains("the loss of a minority")));
-}
-
-#[test]
-fn that_declaration_is_the_only_call_that_a_test_needs() {
-    let test = service::test_without_facts(Variant::NoFailover, PARTITIONS).all_voters(true);
-    assert!(failure_of_test(&test, 1).is_some_and(|it| it.contains("the loss of a minority")));
+fn a_failed_failover_needs_no_declaration_and_names_its_opt_out() {
+    let test = service::test_without_facts(Variant::NoFailover, PARTITIONS);
+    let failure = first_failure(&test.scenario("hosts"), 0..1).expect("it cannot fail over");
+    assert!(failure.signature.contains("the loss of a minority"), "{failure:?}");
+    assert!(failure.detail.ends_with("opt out: without(&[\"failover\"])"), "{failure:?}");
+    assert_eq!(failure_of_test(&test.without(&["failover"]), 1), None);
 }
 
 #[test]
 fn no_server_is_stopped_if_hosts_are_spared_or_no_fault_is_an_outage() {
     let spared = service::test(Variant::AllAcks, PARTITIONS).spare_majority("raft");
     for test in [spared, service::test(Variant::AllAcks, &[FaultClass::Loss])] {
-        assert_eq!(failure_of_test(&test.all_voters(true), 1), None);
+        assert_eq!(failure_of_test(&test, 1), None);
     }
 }
 
 #[test]
 fn a_handover_is_no_instability_if_the_leader_states_it() {
-    let failure = |says_so| failure_of_test(&service::test(Variant::TakesTurns(says_so), &[]).all_voters(true), 1);
+    let failure = |says_so| failure_of_test(&service::test(Variant::TakesTurns(says_so), &[]), 1);
     assert_eq!([failure(true), failure(false)], [None, Some("liveness: after the faults, no leader lasts".to_owned())]);
 }
 
 #[test]
 fn a_leader_that_steps_down_needs_a_successor() {
-    let failure = failure_of_test(&service::test(Variant::Abdicates, &[]).all_voters(true), 1);
+    let failure = failure_of_test(&service::test(Variant::Abdicates, &[]), 1);
     assert_eq!(failure.as_deref(), Some("liveness: after the faults, no leader lasts"));
 }
 
 #[test]
 fn the_checks_after_a_run_come_before_the_failover() {
-    let test = service::test(Variant::NoFailover, PARTITIONS).all_voters(true).after(|| Err("it is called".into()));
+    let test = service::test(Variant::NoFailover, PARTITIONS).after(|| Err("it is called".into()));
     let run = sim::run_seed(&test.scenario("hosts"), 0).expect("the plan is valid");
     assert!(run.failure.is_some_and(|failure| failure.detail.contains("it is called")));
 }
@@ -127,13 +123,13 @@ fn a_condition_is_not_called_while_a_server_is_stopped() {
         Ok(())
     };
     let test = service::test(Variant::Correct, PARTITIONS).eventually("all-answer", all_answer);
-    assert_eq!(failure_of_test(&test.all_voters(true), 5), None);
+    assert_eq!(failure_of_test(&test, 5), None);
 }
 
 /// So does the plan in a tape from before that stage.
 #[test]
 fn a_plan_that_does_not_ask_for_the_failover_has_none() {
-    let scenario = service::test(Variant::NoFailover, PARTITIONS).all_voters(true).scenario("hosts");
+    let scenario = service::test(Variant::NoFailover, PARTITIONS).scenario("hosts");
     let mut plan = scenario.plan(0);
     plan.heal.iter_mut().for_each(|heal| heal.outside = vec![Outside::Recovered]);
     fn run<S: Subject>(_: &Scenario<S>, plan: &Plan<S::Settings>) -> Option<Failure> {

@@ -160,7 +160,6 @@ impl Subject for RaftCore {
         .empty_when_idle(leftovers::EMPTY_WHEN_IDLE)
         .outpaces_stale_voters()
         .keeps_next_above_match()
-        .with_lasting_faults()
         .defining(Feature::DEFINITIONS);
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
 

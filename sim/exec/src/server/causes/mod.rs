@@ -28,6 +28,8 @@ pub(super) struct Trace {
     pub(super) lines: Range<usize>,
     /// False if the program may have caught it, and only logged it.
     pub(super) is_fatal: bool,
+    /// True for a trace of Go, whose goroutines move between threads.
+    pub(super) is_of_go: bool,
 }
 
 impl Trace {
@@ -43,6 +45,10 @@ impl Trace {
 
     fn site(&self) -> String {
         self.frame.as_deref().map_or(String::new(), in_crash_site)
+    }
+
+    pub(super) fn message(&self) -> &str {
+        &self.message
     }
 
     /// True if it is the exception of a failed `assert` in Python, Java or Node.

@@ -67,6 +67,7 @@ fn go(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: go_frame(&stack[origin..]),
         lines: head..first + stack.len(),
         is_fatal: matches!(ending, Ending::Code(2) | ABORTED) && !is_recovered,
+        is_of_go: true,
     })
 }
 
@@ -101,6 +102,7 @@ fn rust(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: Some(function.unwrap_or_else(|| file_of(place).to_owned())),
         lines: head..end,
         is_fatal: ending == Ending::Code(101),
+        is_of_go: false,
     })
 }
 
@@ -132,6 +134,7 @@ fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: frame.map(|(file, function)| format!("{function} ({})", file_of(file))),
         lines: head + last.saturating_sub(MESSAGE_LINES)..end,
         is_fatal: ending == Ending::Code(1) && is_from_top && end == lines.len() && !is_stop,
+        is_of_go: false,
     })
 }
 
@@ -193,6 +196,7 @@ fn java_or_node(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: lines[first..].iter().map_while(|line| frame_after_at(line)).find_map(own_frame),
         lines: head..end_of_indented(lines, first),
         is_fatal: ending == Ending::Code(1) && is_uncaught,
+        is_of_go: false,
     })
 }
 

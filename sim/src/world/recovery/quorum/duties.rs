@@ -27,7 +27,6 @@ impl Duties {
         leader: NodeId,
         write: u64,
     ) -> Self {
-        sim.recovery.quorum.backlog = sim.backlog_of(leader);
         let final_requests = FinalRequests::send(sim, adapter, leader);
         let serving = Serving::begin(sim, adapter, leader);
         Self { leader, write, final_requests, serving, leftovers: Leftovers::default() }
@@ -58,7 +57,7 @@ impl Duties {
     /// Called when the leader has lasted. Returns false if the members get one more timeout.
     ///
     /// # Errors
-    /// If they still owe something for which a backlog may be the cause. Other findings fail the run at once.
+    /// If they still owe an answer or a transfer. Other findings fail the run at once.
     pub(in crate::world::recovery) fn check<O: Observer>(
         &mut self,
         sim: &mut Simulator<O>,
@@ -74,7 +73,7 @@ impl Duties {
         }
         // If one failed transfer is only advice, the stage `retry` can still ask again.
         if let Some(problem) = sim.find_failed_transfer(leader)
-            && !(sim.cluster.subject.options.retries_succeed && sim.observer.tolerates(&problem))
+            && !sim.observer.tolerates(&problem)
         {
             return Err(problem.boxed());
         }
@@ -96,7 +95,7 @@ impl<O: Observer> Simulator<O> {
     ///
     /// This is about the working voters, which keep up with a leader that commits, and so must know the outcome. It is
     /// also about connected nodes that know that they were removed: nobody will tell them.
-    fn find_unended(&self, leader: NodeId) -> Option<Finding> {
+    pub(in crate::world::recovery) fn find_unended(&self, leader: NodeId) -> Option<Finding> {
         let is_removed = |node: &NodeId| !self.cluster.membership_of(*node).members().contains(*node);
         let removed = self.recovery.quorum.bystanders.iter().filter(is_removed);
         self.working_voters(leader).chain(removed).filter(|_| self.cluster.subject.ends_requests).find_map(|node| {

@@ -64,7 +64,9 @@ impl<O: Observer> Simulator<O> {
     /// Called after an operator has asked the leader for a vote for `node`. From now on, a client writes all the time,
     /// or none does.
     pub(in crate::world::recovery) fn begin_growing(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Newcomer {
-        let (client, is_idle) = (self.add_client(), self.draw_other_load(Draw::LoadAtPromotion));
+        // Many Rafts promote a learner that has all committed entries. Under load, a lone voter always has more.
+        let is_lone = self.current_leader().is_some_and(|leader| self.cluster.membership_of(leader).voters.len() == 1);
+        let (client, is_idle) = (self.add_client(), is_lone || self.draw_other_load(Draw::LoadAtPromotion));
         let newcomer = Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, short_rounds: 0 };
         if !is_idle {
             self.send_busy_write(adapter, &newcomer, client);
@@ -84,7 +86,6 @@ impl<O: Observer> Simulator<O> {
         let last = |node| self.cluster.seen(node).last_index;
         let least = self.working_voters(leader).map(last).fold(last(newcomer.node), u64::min);
         if last(leader).saturating_sub(least) <= MOST_LACKING {
-            self.recovery.quorum.backlog += 1;
             let probe = self.write_probe(adapter, client);
             self.send_probe(adapter, probe, leader, 0);
         }

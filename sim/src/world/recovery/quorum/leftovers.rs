@@ -43,8 +43,8 @@ impl Leftovers {
             .retain(|now| self.looks == 0 || self.sizes.iter().any(|earlier| (earlier.0, earlier.1) == (now.0, now.1)));
         (self.sizes, self.looks) = (sizes, self.looks + 1);
         let Some(&(node, name, size)) = self.sizes.first() else { return false };
-        // With lasting faults, work for a broken member counts too. A leader may give that up only after a long time.
-        if self.looks < STABLE_FOR * (1 + u64::from(sim.cluster.subject.options.has_lasting_faults)) {
+        // Work for a broken member counts too. A leader may give that up only after a long time.
+        if self.looks < 2 * STABLE_FOR {
             return true;
         }
         sim.fail(Finding::Leftovers { node, size, name: name.to_owned() });

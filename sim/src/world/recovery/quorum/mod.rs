@@ -44,6 +44,7 @@ use super::stages::Operated;
 use super::status::Leadership;
 use crate::base::{NodeId, NodeSet};
 use crate::findings::Finding;
+use crate::schedule::OutsideState;
 use crate::subject::{AnyAdapter, Role};
 use crate::world::{Checked, Observer, Simulator};
 
@@ -53,11 +54,13 @@ const READS_FIRST_PPM: u32 = 250_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quorum {
     pub(super) members: NodeSet,
-    /// Nodes without a vote that are no members, and [work normally](crate::schedule::OutsideState::Connected) too.
+    /// Nodes without a vote that are no members, and [work normally](OutsideState::Connected) too.
     bystanders: NodeSet,
-    /// Other voters that are connected and whose [disk hangs](crate::schedule::OutsideState::HungDisk). One of them may
+    /// Other voters that are connected and whose [disk hangs](OutsideState::HungDisk). One of them may
     /// lead at first.
     pub(super) hung: NodeSet,
+    /// Other nodes that send, but [receive nothing](OutsideState::Deaf).
+    deaf: NodeSet,
     /// The number of [membership changes](crate::world::view::View::membership_changes) that `members` reflects.
     membership_changes: u64,
     /// True while a change of members that was not chosen for this quorum may go on.
@@ -68,9 +71,6 @@ pub(super) struct Quorum {
     pub(super) has_stalled: bool,
     /// True once the writer has asked again because a new leader had not committed its write.
     pub(super) has_asked_again: bool,
-    /// How many uncommitted entries the leader had when the quorum settled. During a promotion, the number of busy
-    /// writes: a leader may hold them back, and append them all after the load.
-    pub(super) backlog: u64,
     /// The node that the operator wants to lead. `None` as soon as it does.
     pub(super) transfer_to: Option<NodeId>,
     /// `None` before the first operation, and once the stage `retry` is done with it.
@@ -87,7 +87,7 @@ impl<O: Observer> Simulator<O> {
     /// Chooses the quorum, lets it work normally, and puts all other nodes into their states.
     pub(super) fn repair_quorum(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         let members = self.recover_quorum(adapter)?;
-        let Others { words, bystanders, hung } = self.break_others(adapter, members)?;
+        let Others { words, bystanders, hung, deaf } = self.break_others(adapter, members)?;
         self.links.calm(members.union(bystanders).union(hung).into());
         self.trace.turning_point(|| format!("RECOVERY PHASE, healthy quorum {members:?}{words}"));
         self.trace.fold(u64::from(members.0));
@@ -103,6 +103,7 @@ impl<O: Observer> Simulator<O> {
             members,
             bystanders,
             hung,
+            deaf,
             membership_changes: self.cluster.view.membership_changes(),
             has_earlier_change: members.union(hung).iter().any(may_hide_change),
             leaderless: self.cluster.subject.asks_for(SPLIT_VOTES).then(Default::default),
@@ -214,13 +215,19 @@ impl<O: Observer> Simulator<O> {
         seen.last_index.saturating_sub(seen.commit_index)
     }
 
-    /// Requests may queue behind entries from the time of the faults, or from the load of a promotion. As long as such
-    /// a backlog shrinks, the quorum gets more time. Returns until when.
-    pub(super) fn wait_for_backlog(&mut self) -> Option<u64> {
-        let (before, left) = (self.recovery.quorum.backlog, self.backlog_of(self.quorum_leader().ok()?.0));
-        (before > MOST_UNCOMMITTED && left < before).then(|| {
-            self.recovery.quorum.backlog = left;
-            self.end_of_stable_time()
-        })
+    /// The work that new requests would queue behind: the uncommitted entries of the leader, or the open requests of the
+    /// members. A leader may hold those back, and append them one by one. Only a subject that ends all requests shows
+    /// which are open.
+    pub(super) fn backlog(&self) -> u64 {
+        let members = self.recovery.quorum.members.iter().filter(|_| self.cluster.subject.ends_requests);
+        let requests: usize = members.map(|node| self.hosts[node].requests.len()).sum();
+        self.current_leader().map_or(0, |leader| self.backlog_of(leader)).max(requests as u64)
+    }
+
+    /// Whether a server outside the quorum is deaf, and whether one works normally.
+    pub(crate) fn outside_servers(&self) -> (bool, bool) {
+        let Quorum { deaf, bystanders, .. } = self.recovery.quorum;
+        let may_connect = self.recovery.plan.outside.contains(&OutsideState::Connected);
+        (!deaf.is_empty(), may_connect && !bystanders.is_empty())
     }
 }

@@ -20,6 +20,7 @@ pub(super) struct Others {
     pub(super) bystanders: NodeSet,
     /// Those that are connected and whose disk hangs.
     pub(super) hung: NodeSet,
+    pub(super) deaf: NodeSet,
 }
 
 impl<O: Observer> Simulator<O> {
@@ -41,6 +42,7 @@ impl<O: Observer> Simulator<O> {
             match state {
                 OutsideState::Connected => others.bystanders = others.bystanders.with(node),
                 OutsideState::HungDisk => others.hung = others.hung.with(node),
+                OutsideState::Deaf => others.deaf = others.deaf.with(node),
                 _ => {}
             }
         }
@@ -62,8 +64,12 @@ impl<O: Observer> Simulator<O> {
             // normally. It must also elect a leader of its own.
             OutsideState::Connected => !has_vote && !is_foreign && !self.may_lead_without_vote(node),
             // What a learner sends could still make the leader turn it into a voter. Then the healthy quorum might be
-            // no quorum any more.
-            OutsideState::Deaf => !is_learner && !is_foreign,
+            // no quorum any more. Without PreVote, its rising term would disturb every election.
+            OutsideState::Deaf => {
+                let may_lack_pre_vote =
+                    self.cluster.subject.options.infers_pre_vote && !self.cluster.rules[node].has_pre_vote;
+                !is_learner && !is_foreign && !may_lack_pre_vote
+            }
             // As leader, it could still turn a learner into a voter, with the same effect.
             OutsideState::HungDisk => {
                 !is_foreign && memberships.iter().all(|membership| membership.learners.is_empty())

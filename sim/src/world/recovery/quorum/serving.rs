@@ -1,7 +1,6 @@
 //! The checker [`MEMBERS_SERVE`]: a client asks each member of the settled healthy quorum for each kind of request, one
 //! after the other.
 
-use super::load::MOST_UNCOMMITTED;
 use crate::base::{About, NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Command, RequestId, Response};
@@ -12,8 +11,8 @@ use crate::world::{Observer, Simulator};
 ///
 /// Once the cluster has recovered, each voter and each learner that works gets a write, a [confirmed
 /// read](crate::Subject::is_confirmed_read) and another read, if the subject has them. It must carry each out, or name
-/// the leader in [`Response::NotLeader`]. It has five attempts, of two election timeouts each, or ten if the
-/// leader has had a backlog of uncommitted entries. A follower that has relayed a request in vain should answer
+/// the leader in [`Response::NotLeader`]. It has five attempts, of two election timeouts each.
+/// A follower that has relayed a request in vain should answer
 /// [`Response::NoEffect`], which does not count. If the leader shows an
 /// [`applied_index`](crate::Observation::applied_index), each member must also apply what is committed.
 pub const MEMBERS_SERVE: About = About {
@@ -54,12 +53,6 @@ pub(super) struct Serving {
     /// The attempts at that one, and the time of the last.
     attempts: Vec<RequestId>,
     asked_ns: u64,
-    /// How many uncommitted entries the leader had at the start, or when the last attempt was over.
-    backlog: u64,
-    /// The sum of the leader's commit index and its followers' last indexes, when the last attempt was over.
-    replicated: u64,
-    /// True once an attempt has waited behind a backlog. The server may have given up on it, so attempts are doubled.
-    was_queued: bool,
 }
 
 /// Its functions return false once nothing is left to ask.
@@ -74,10 +67,9 @@ impl Serving {
             return None;
         }
         let open = sim.working_members(leader).flat_map(|node| Kind::ALL.map(|kind| (node, kind))).collect();
-        let (client, asked_ns, backlog) = (sim.add_client(), sim.cluster.now_ns, sim.backlog_of(leader));
+        let (client, asked_ns) = (sim.add_client(), sim.cluster.now_ns);
         sim.wake_client(client, TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns());
-        let mut serving =
-            Self { leader, client, open, attempts: Vec::new(), asked_ns, backlog, replicated: 0, was_queued: false };
+        let mut serving = Self { leader, client, open, attempts: Vec::new(), asked_ns };
         serving.ask(sim, adapter).then_some(serving)
     }
 
@@ -141,24 +133,13 @@ impl Serving {
             sim.wake_client(client, attempt_ns - waited_ns);
             return true;
         }
-        // The request may wait behind entries from the time of the faults: the backlog.
-        let before = std::mem::replace(&mut self.backlog, sim.backlog_of(self.leader));
-        // It shrinks only later if the leader has held back requests, or if a follower lacks older entries.
-        let followers = sim.working_members(self.leader).filter(|node| *node != self.leader);
-        let stored: u64 = followers.map(|node| sim.cluster.seen(node).last_index).sum();
-        let earlier = std::mem::replace(&mut self.replicated, stored + sim.cluster.seen(self.leader).commit_index);
-        let still_works = self.backlog > MOST_UNCOMMITTED && self.replicated > earlier;
-        let is_queued =
-            before > MOST_UNCOMMITTED && self.backlog < before || still_works && self.attempts.len() >= ATTEMPTS;
-        self.was_queued |= is_queued;
-        let most = if self.was_queued { 2 * ATTEMPTS } else { ATTEMPTS };
-        if is_queued || self.attempts.len() < most || !sim.has_working_quorum(self.leader) {
+        if self.attempts.len() < ATTEMPTS || !sim.has_working_quorum(self.leader) {
             sim.wake_client(client, attempt_ns);
-            return is_queued || self.ask(sim, adapter);
+            return self.ask(sim, adapter);
         }
         let requests = if kind == Kind::Write { "writes" } else { "reads" }.to_owned();
         let role = if sim.cluster.membership_of(node).is_learner(node) { "learner" } else { "voter" }.to_owned();
-        let (attempts, client) = (most as u64, u64::from(client) + 1);
+        let (attempts, client) = (ATTEMPTS as u64, u64::from(client) + 1);
         sim.fail(Finding::MemberDoesNotServe { role, node, attempts, requests, client });
         false
     }

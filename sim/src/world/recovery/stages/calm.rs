@@ -1,5 +1,4 @@
-//! A long time under load near the end of the phase, for a subject with [lasting
-//! faults](crate::Options::with_lasting_faults), and the checker [`CALM`].
+//! A long time under load near the end of the phase, and the checker [`CALM`].
 //!
 //! The nodes outside the healthy quorum stay broken. If the quorum can spare a follower, that one is down or has a hung
 //! disk for a while, and then catches up. Clients ask in rounds. A round begins only when the last one is answered, so
@@ -14,8 +13,7 @@ use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, Traffic};
 use crate::world::{FOR_GOOD, Observer, Simulator};
 
-/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft with [lasting
-/// faults](crate::Options::with_lasting_faults).
+/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
 ///
 /// A cluster is calm if it has a settled leader, a healthy quorum, no open operation, and less load than it can take.
 /// `docs/raft.md` has the rules for that time. Unless this checker is named, its findings are only advice.
@@ -66,8 +64,7 @@ struct Calm {
 
 /// It follows the first operation, so that a server may have been removed.
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-    let is_drawn = sim.cluster.subject.options.has_lasting_faults
-        && (sim.stream_for(Draw::Calm).chance_ppm(CALM_PPM) || sim.draw_obstacles());
+    let is_drawn = sim.exposes_raft() && (sim.stream_for(Draw::Calm).chance_ppm(CALM_PPM) || sim.draw_obstacles());
     let Some((leader, term)) = sim.settled_leader().filter(|_| is_drawn) else { return Poll::NotDue };
     if !sim.has_working_quorum(leader) {
         return Poll::LeftOut("a change of members has left no working quorum");
@@ -77,7 +74,9 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     let can_spare = |node: &NodeId| *node != leader && membership.is_quorum(working.without(*node));
     let spare: Vec<NodeId> = sim.working_members(leader).filter(can_spare).collect();
     let allows = |state| sim.recovery.plan.outside.contains(&state);
-    let (may_crash, may_hang) = (allows(OutsideState::Down), allows(OutsideState::HungDisk));
+    // The straggler restarts, so it needs a disk.
+    let may_crash = allows(OutsideState::Down) && sim.cluster.subject.has_disk;
+    let may_hang = allows(OutsideState::HungDisk);
     let straggler = (!spare.is_empty()).then(|| *choice.pick(&spare)).filter(|_| may_crash || may_hang);
     let (burst, is_hung) = (*choice.pick(&BURSTS), choice.chance_ppm(333_333) && may_hang || !may_crash);
     let returns_ns = sim.cluster.now_ns + choice.within(AWAY) * timeout_ns;

@@ -1,7 +1,10 @@
-//! Servers must catch up before any new request, if the subject [promises that](crate::Options::catches_up_when_idle).
+//! Servers must catch up before any new request.
 //!
 //! A new write can free a follower that is stuck: it makes the leader send entries again, or compact its log and send a
 //! snapshot. Here the faults and the load stop at once, and the work that is open must end without such help.
+//!
+//! A new leader need not begin its term with an entry, and then commits nothing before the next request (§5.4.2). Facts
+//! do not show that. So with facts, the stage ends if the leader itself stays behind.
 
 use crate::base::HostSet;
 use crate::findings::Finding;
@@ -24,7 +27,13 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, _: &mut dyn AnyAdapter)
     if !sim.exposes_raft() {
         sim.use_bound_of_service();
     }
-    Poll::begins(CatchUp, sim.recovery_deadline_ns())
+    Poll::begins(CatchUp, next_look_ns(sim))
+}
+
+/// When the stage next asks whether it should still wait.
+fn next_look_ns<O: Observer>(sim: &Simulator<O>) -> u64 {
+    let deadline_ns = sim.recovery_deadline_ns();
+    if sim.exposes_raft() { deadline_ns } else { deadline_ns.min(sim.end_of_stable_time()) }
 }
 
 impl<O: Observer> Stage<O> for CatchUp {
@@ -35,15 +44,17 @@ impl<O: Observer> Stage<O> for CatchUp {
             // Hosts are told in an event of its own.
             None => return Poll::WakeAt(sim.cluster.now_ns + 1),
             Some(_) if sim.take_advance() => sim.note_progress(),
-            Some(_) => {}
+            Some(_) => return Poll::Waiting,
         }
-        Poll::Waiting
+        Poll::WakeAt(next_look_ns(sim))
     }
 
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         match sim.find_lag() {
             None => Poll::Done,
             Some(problem) if sim.exposes_raft() => sim.fail_to_settle(adapter, problem),
+            Some(_) if sim.stated_leader().is_some_and(|leader| sim.lags(leader)) => Poll::Done,
+            Some(_) if sim.cluster.now_ns < sim.recovery_deadline_ns() => Poll::WakeAt(next_look_ns(sim)),
             Some(problem) => {
                 let (bound, stall) = (sim.bound_in_words(), sim.stall_in_words(adapter, HostSet::NONE));
                 let more = format!("\nThat is still so after {bound} without faults.{stall}");
@@ -60,12 +71,12 @@ impl<O: Observer> Stage<O> for CatchUp {
 impl<O: Observer> Simulator<O> {
     /// Whether a healthy quorum is to begin with this stage.
     pub(in crate::world::recovery) fn draw_quiet(&self) -> bool {
-        self.cluster.subject.options.catches_up_when_idle && self.stream_for(Draw::Quiet).chance_ppm(QUIET_PPM)
+        self.must_catch_up() && self.stream_for(Draw::Quiet).chance_ppm(QUIET_PPM)
     }
 
     /// Called once all hosts work. Returns true if requests must wait for a server whose facts show that it lags.
     pub(super) fn must_catch_up_by_facts(&mut self) -> bool {
-        if !self.cluster.subject.options.catches_up_when_idle {
+        if !self.must_catch_up() || !self.states_raft() {
             return false;
         }
         let connected = self.recovery.working.difference(self.links.cut_by_scripts());

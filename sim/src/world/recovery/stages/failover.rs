@@ -4,7 +4,7 @@ use super::settle::Settle;
 use super::stable_leader::{NO_LEADER, OTHER_SEEDS};
 use crate::base::{HostSet, NodeId};
 use crate::findings::Finding;
-use crate::schedule::{AskedStages, OutsideState};
+use crate::schedule::OutsideState;
 use crate::subject::AnyAdapter;
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, ResponseKind};
@@ -20,13 +20,11 @@ struct Failover {
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-    if !sim.recovery.plan.asks_for.failover {
-        return match sim.recovery.plan.asks_for {
-            AskedStages { following: true, stable_leader, .. } if sim.states_raft() => {
-                Poll::LeftOut(if stable_leader { "the fault classes have no outage" } else { OTHER_SEEDS })
-            }
-            _ => Poll::NotDue,
-        };
+    let asked = sim.recovery.plan.asks_for;
+    // With facts, only the runs with a stable leader have a failover.
+    if !asked.failover || sim.states_raft() && !asked.stable_leader {
+        let why = if asked.stable_leader { "the fault classes have no outage" } else { OTHER_SEEDS };
+        return if asked.following && sim.states_raft() { Poll::LeftOut(why) } else { Poll::NotDue };
     }
     let minority = match sim.settled_leader() {
         Some((leader, _)) => sim.spare_leader(adapter, leader),
@@ -39,9 +37,6 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     };
     sim.check_nodes(adapter, stopped);
     (sim.recovery.stopped, sim.recovery.working) = (stopped, sim.recovery.working.difference(stopped));
-    if !sim.exposes_raft() {
-        sim.assume_all_servers_vote();
-    }
     sim.in_turning_point(&format!("FAILOVER, which stops {stopped:?} for good"), |sim| {
         sim.stop_for_good(adapter, state)
     });
@@ -111,9 +106,8 @@ impl<O: Observer> Simulator<O> {
         let obstacle = obstacles.iter().find_map(|(is_there, why)| is_there.then_some(*why));
         self.why_voters_are_unknown().or(obstacle).map_or(Ok(()), Err)?;
         let (leader, _) = self.latest_stated_leadership().ok_or(NO_LEADER)?;
-        // Without the declaration, a host without facts may be no server of the Raft.
-        let servers = if self.cluster.subject.options.all_voters.is_some() { voters } else { self.stating_servers() };
-        let mut followers: Vec<NodeId> = servers.without(leader).iter().collect();
+        // A host without facts may be no server of the Raft.
+        let mut followers: Vec<NodeId> = self.stating_servers().without(leader).iter().collect();
         let mut choice = self.stream_for(Draw::Failover);
         let size = choice.within((1, (followers.len() as u64 / 2).max(1))) as usize;
         let has_leader = choice.chance_ppm(LEADER_PPM) || followers.is_empty();

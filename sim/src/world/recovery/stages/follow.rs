@@ -28,7 +28,6 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, _: &mut dyn AnyAdapter)
     if sim.find_lagging_server().is_none() {
         return Poll::Done;
     }
-    sim.assume_all_servers_vote();
     sim.note_progress();
     sim.add_writer(false);
     sim.start_writer();

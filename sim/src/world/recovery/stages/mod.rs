@@ -29,7 +29,9 @@ pub(super) use self::serve::Served;
 pub(super) use self::stable_leader::STABLE_FOR;
 
 use super::runner::Poll;
+use crate::base::About;
 use crate::subject::AnyAdapter;
+use crate::workload::Kind;
 use crate::world::{Observer, Simulator};
 
 /// Declares [`StageId`] from lines with a variant, the name in summaries, and the function that begins the stage.
@@ -78,6 +80,56 @@ stages! {
     Follow "follow" follow::begin,
     StableLeader "stable leader" stable_leader::begin,
     Failover "failover" failover::begin,
+}
+
+/// The stages that a test can [opt out of](crate::Scenario::without), with the names for that.
+const OPTIONAL: &[(&[StageId], About)] = {
+    use StageId::*;
+    &[
+        (&[CatchUp], About { name: "catch_up", property: "followers of a Raft catch up while clients are idle" }),
+        (
+            &[Operate, Readmit],
+            About { name: "operate", property: "a Raft recovers from a transfer or a change of members" },
+        ),
+        (
+            &[Retry, RetryReadmit],
+            About { name: "retry", property: "one of five attempts at such an operation succeeds" },
+        ),
+        (&[Calm], About { name: CALM.name, property: "a Raft works under load while a minority stays broken" }),
+        (&[Rounds], About { name: "rounds", property: "requests to a service stop failing" }),
+        (&[Follow], About { name: "follow", property: "each server that states `applied` follows the writes" }),
+        (&[StableLeader], About { name: "stable_leader", property: "one leader stays in office for ten timeouts" }),
+        (&[Failover], About { name: "failover", property: "a Raft serves a write after the loss of a minority" }),
+    ]
+};
+
+pub(crate) fn optional_stages() -> impl Iterator<Item = &'static About> {
+    OPTIONAL.iter().map(|(_, about)| about)
+}
+
+impl StageId {
+    /// The name that switches it off. `None` if a recovery phase cannot do without it.
+    pub(super) fn opt_out(self) -> Option<&'static str> {
+        OPTIONAL.iter().find(|(stages, _)| stages.contains(&self)).map(|(_, about)| about.name)
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    pub(super) fn is_off(&self, stage: StageId) -> bool {
+        let without = &self.cluster.schedule.without;
+        !without.is_empty() && stage.opt_out().is_some_and(|name| without.contains(&name))
+    }
+
+    /// True if the servers must catch up while clients are idle.
+    pub(crate) fn must_catch_up(&self) -> bool {
+        !self.is_off(StageId::CatchUp)
+    }
+
+    /// True if a healthy service may fail requests. Transactions that run at once may abort each other.
+    pub(super) fn may_fail_requests(&self) -> bool {
+        self.is_off(StageId::Rounds)
+            || self.cluster.subject.workload.is_some_and(|rules| rules.kind == Kind::ListAppend)
+    }
 }
 
 /// The names of all stages, each once, in the order of the list.

@@ -64,7 +64,7 @@ impl<O: Observer> Simulator<O> {
         if newcomer.is_none_or(|newcomer| !newcomer.is_idle) {
             self.send_next_write(adapter);
         }
-        Settle { load, newcomer }
+        Settle { load, newcomer, backlog: None }
     }
 
     /// An operation that the settled quorum can carry out: a transfer of leadership to another of its voters, or the

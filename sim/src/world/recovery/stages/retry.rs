@@ -1,5 +1,5 @@
-//! If the subject [promises it](crate::Options::retries_succeed), the operator repeats an operation until it has taken
-//! effect. The healthy quorum settles after each attempt, so nothing is under way at the next one.
+//! The operator repeats an operation until it has taken effect. The healthy quorum settles after each attempt, so
+//! nothing is under way at the next one.
 
 use crate::base::NodeId;
 use crate::findings::Finding;
@@ -19,7 +19,7 @@ pub(in crate::world::recovery) struct Operated {
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-    let operated = sim.recovery.quorum.operated.take().filter(|_| sim.cluster.subject.options.retries_succeed);
+    let operated = sim.recovery.quorum.operated.take();
     let (Some((leader, _)), Some(operated)) = (sim.settled_leader(), operated) else { return Poll::NotDue };
     let (attempts, now) = (operated.attempts as u64, sim.cluster.membership_of(leader));
     let problem = match operated.operation {

@@ -1,4 +1,4 @@
-//! A service that has recovered must not keep failing requests. Real servers do not have this stage.
+//! A service that has recovered must not keep failing requests.
 //!
 //! Requests are sent in rounds. The service passes once [enough](SUCCESSES) in a row have succeeded. After two failed
 //! rounds, it gets the rest of its bound. Four failed rounds after that fail the run. If a failed round was slow, the
@@ -74,12 +74,10 @@ struct FailedRound {
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-    let subject = &sim.cluster.subject;
-    let Some(served) = sim.recovery.served.as_mut().filter(|_| subject.platform.has_long_recovery) else {
-        return Poll::NotDue;
-    };
-    if subject.may_fail_requests() {
-        return Poll::LeftOut("the service may fail requests");
+    let may_fail = sim.may_fail_requests();
+    let Some(served) = sim.recovery.served.as_mut() else { return Poll::NotDue };
+    if may_fail {
+        return Poll::LeftOut("transactions may abort each other");
     }
     let mut rounds = Rounds {
         first_client: served.first_client,
@@ -253,11 +251,6 @@ impl Rounds {
                 (None, Some(_)) => write!(detail, "\n- {node} refuses {command}"),
             };
         }
-        detail += "\nIf a healthy service may refuse or drop requests, say so: ";
-        detail += match sim.script {
-            Some(_) => "`.options(sim::Options::new().may_fail_requests())`",
-            None => "`const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();`",
-        };
         let more = detail + &sim.stall_in_words(adapter, HostSet::NONE);
         match last.response {
             _ if sim.cluster.subject.client_hosts > 0 => Finding::KeepsFailing { more },

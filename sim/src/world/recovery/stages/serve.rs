@@ -360,7 +360,7 @@ impl Serve {
             self.note_kind(&kind, is_done);
         }
         let is_accepted = is_done || is_refused && kind.may_be_refused;
-        let is_allowed_error = response == ResponseKind::GivenUp && sim.cluster.subject.may_fail_requests();
+        let is_allowed_error = response == ResponseKind::GivenUp && sim.may_fail_requests();
         let is_met = |goal: &Goal| (is_accepted || is_allowed_error && goal.word.is_some()) && goal.is_met_by(&kind);
         self.goals.retain(|goal| !is_met(goal));
         self.recalled.retain(|goal| !is_met(goal));

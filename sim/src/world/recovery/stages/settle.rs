@@ -1,12 +1,12 @@
 //! A healthy quorum must settle within its bound: after the faults, and again after each stage that disturbs it.
 //!
-//! It has settled when one of its members leads, the others agree on the term, a new write is answered, and all members
-//! have committed that. Its leader must then [last](super::stable_leader).
+//! It has settled when one of its members leads, the others agree on the term, a new write is answered, all members have
+//! committed that, and no backlog is left. Its leader must then [last](super::stable_leader).
 
 use super::StageId;
 use crate::findings::Finding;
 use crate::subject::AnyAdapter;
-use crate::world::recovery::quorum::{Load, Newcomer};
+use crate::world::recovery::quorum::{Load, MOST_UNCOMMITTED, Newcomer};
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::{Observer, Simulator};
 
@@ -16,6 +16,8 @@ pub(super) struct Settle {
     pub(super) load: Option<Load>,
     /// The node that an operator has asked a vote for. `None` as soon as it votes.
     pub(super) newcomer: Option<Newcomer>,
+    /// The backlog when the load ended, or when the quorum last got more time for it. `None` before the first event.
+    pub(super) backlog: Option<u64>,
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
@@ -27,15 +29,18 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     sim.unsettle();
     sim.send_next_write(adapter);
     let load = if was_quiet { None } else { sim.load_recovery() };
-    Poll::begins(Settle { load, newcomer: None }, sim.recovery_deadline_ns())
+    Poll::begins(Settle { load, ..Settle::default() }, sim.recovery_deadline_ns())
 }
 
 impl<O: Observer> Stage<O> for Settle {
     fn after_event(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter) -> Poll<O> {
         self.newcomer = self.newcomer.and_then(|newcomer| sim.watch_newcomer(newcomer));
         sim.count_leaderless_terms();
-        let may_settle = sim.answered_write().is_some() && self.load.is_none() && self.newcomer.is_none();
-        if !may_settle || self.waits_for(sim).is_some() {
+        let has_load = self.load.is_some() || self.newcomer.is_some();
+        if has_load || self.backlog.is_none() {
+            self.backlog = Some(sim.backlog());
+        }
+        if has_load || sim.answered_write().is_none() || self.waits_for(sim).is_some() {
             return Poll::Waiting;
         }
         sim.recovery.quorum.settled_under = sim.leadership();
@@ -62,10 +67,13 @@ impl<O: Observer> Stage<O> for Settle {
             sim.in_own_event(|sim| sim.send_next_write(adapter));
             return Poll::Waiting;
         }
-        match self.newcomer.is_none().then(|| sim.wait_for_backlog()).flatten() {
-            Some(until_ns) => Poll::WakeAt(until_ns),
-            None => sim.fail_to_settle(adapter, problem),
+        // The bound is for a quorum without a backlog. So it begins anew as long as one shrinks.
+        let left = sim.backlog();
+        if self.backlog.replace(left).is_some_and(|before| before > MOST_UNCOMMITTED.max(left)) {
+            sim.note_progress();
+            return Poll::Waiting;
         }
+        sim.fail_to_settle(adapter, problem)
     }
 
     fn waits_for(&self, sim: &Simulator<O>) -> Option<Finding> {
@@ -92,15 +100,24 @@ impl<O: Observer> Stage<O> for Settle {
         if last < write {
             return Some(Finding::WriteNotCommitted { leader, committed: last, write });
         }
-        let behind = sim.working_members(leader).find(|node| committed(*node) != last);
-        behind.map(|node| Finding::FollowerBehind { node, own: committed(node), leader, committed: last })
+        if let Some(node) = sim.working_members(leader).find(|node| committed(*node) != last) {
+            return Some(Finding::FollowerBehind { node, own: committed(node), leader, committed: last });
+        }
+        if sim.backlog_of(leader) > MOST_UNCOMMITTED {
+            return Some(Finding::WriteNotCommitted {
+                leader,
+                committed: last,
+                write: sim.cluster.seen(leader).last_index,
+            });
+        }
+        (sim.backlog() > MOST_UNCOMMITTED).then(|| sim.find_unended(leader))?
     }
 }
 
 impl<O: Observer> Simulator<O> {
     /// The healthy quorum must settle anew, and for that answer another write. The caller sends or schedules it.
     pub(super) fn unsettle(&mut self) {
-        (self.recovery.quorum.settled_under, self.recovery.quorum.backlog) = (None, 0);
+        self.recovery.quorum.settled_under = None;
         self.start_writer();
     }
 

@@ -56,7 +56,6 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
         sim.speed_up();
     }
     let Some(leadership) = sim.latest_stated_leadership() else { return Poll::LeftOut(NO_LEADER) };
-    sim.assume_all_servers_vote();
     sim.note_progress();
     sim.in_turning_point("RECOVERED: now a leader must last", |_| Ok(()));
     Poll::begins(StableLeader { leadership, duties: None, changes: 0, is_vacant: false }, sim.end_of_stable_time())
@@ -113,10 +112,7 @@ impl<O: Observer> Stage<O> for StableLeader {
         match duties.check(sim, adapter) {
             Ok(true) => Poll::Done,
             Ok(false) => Poll::WakeAt(sim.cluster.now_ns + sim.timeout_ns().max(1)),
-            Err(problem) => match sim.wait_for_backlog() {
-                Some(until_ns) => Poll::WakeAt(until_ns),
-                None => sim.fail_to_settle(adapter, *problem),
-            },
+            Err(problem) => sim.fail_to_settle(adapter, *problem),
         }
     }
 }

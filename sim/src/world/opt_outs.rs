@@ -1,0 +1,38 @@
+//! A failure that a correct system could cause names what its test can [opt out of](crate::Scenario::without).
+
+use crate::findings::{Class, Code, Finding, OPT_OUT};
+use crate::schedule::Effect;
+use crate::schedule::without::{CONNECTED_SERVERS, DEAF_SERVERS, SHUTDOWNS, SMALL_CLUSTERS};
+use crate::world::{Observer, Simulator};
+
+impl<O: Observer> Simulator<O> {
+    /// The last line of the report of `finding`. `None` if only a bug can cause that.
+    pub(super) fn how_to_opt_out(&self, finding: &Finding) -> Option<String> {
+        let (cause, names) = match finding.code().correct_cause() {
+            Some(cause) => (cause, vec![finding.checker()]),
+            None => ("your system is not meant to pass this", self.optional_parts(finding.code())),
+        };
+        let spelled = |name: &&str| match self.cluster.subject.platform.has_kernel {
+            true => format!(" = [\"{name}\"]"),
+            false => format!("(&[\"{name}\"])"),
+        };
+        let calls = Vec::from_iter(names.iter().map(spelled)).join(", or without");
+        (!names.is_empty()).then(|| format!("If {cause}{OPT_OUT}{calls}"))
+    }
+
+    /// The names of what this run has, and a system that fails with `code` may not be meant for.
+    fn optional_parts(&self, code: Code) -> Vec<&'static str> {
+        let (schedule, stalls) = (&self.cluster.schedule, code.class() == Class::Liveness);
+        // A server may exit on purpose once it has lacked a leader for long, or if its cluster is too small.
+        let gives_up = stalls || matches!(code, Code::Stops | Code::CannotStart);
+        let (has_deaf, has_connected) = self.outside_servers();
+        let parts = [
+            (SMALL_CLUSTERS, self.cluster.view.shows_roles && schedule.nodes <= 2 && gives_up),
+            (SHUTDOWNS, gives_up && schedule.has(|effect| *effect == Effect::Terminate)),
+            (DEAF_SERVERS, stalls && has_deaf),
+            (CONNECTED_SERVERS, stalls && has_connected),
+        ];
+        let stage = self.opt_out_of_stage().filter(|_| gives_up);
+        stage.into_iter().chain(parts.into_iter().filter_map(|(name, is_there)| is_there.then_some(name))).collect()
+    }
+}
