@@ -139,7 +139,7 @@ fn a_campaign_without_any_verdict_is_incomplete() {
     fs::write(project.folder.join("chatty.toml"), text).unwrap();
     fs::write(project.folder.join("jobs.py"), QUEUE).unwrap();
     assert_has(&fuzz(&project, "--count 2", 6), "the workload jobs (2 without a verdict)…no run has a verdict");
-    assert_has(&fuzz(&project, "--count 1", 0), "Warning: runs or keys without a verdict: 1.");
+    assert_has(&fuzz(&project, "--count 1", 6), "no run has a verdict");
     assert_has(&project.run("./raft-sim replay 0 --cluster chatty.toml", 0), "history has no verdict");
     fs::write(project.folder.join("jobs.py"), QUEUE.replace("'info'", "")).unwrap();
     assert!(!fuzz(&project, "--count 2", 0).contains("may hide"));
@@ -222,7 +222,7 @@ fn a_loop_without_facts_fails_at_the_deadline_with_its_lines_and_matches_an_old_
     assert_has(&text, "the service is stalled after the faults…times like n1: …sends snapshot 7");
     let old = "liveness: after the faults, servers repeat the same work without progress";
     fs::write(project.folder.join("known.txt"), old).expect("the folder is writable");
-    assert_has(&fuzz(&project, "--count 1 --known known.txt", 0), "known");
+    assert_has(&fuzz(&project, "--count 1 --known known.txt", 6), "known");
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn unwrapped(text: &str) -> String {
 fn a_campaign_warns_of_empty_replies_without_a_length() {
     let Some(project) = project() else { return };
     for (ailment, warns) in [("empty", true), ("none", false)] {
-        project.describe(1, ailment, "");
+        project.describe(1, ailment, "without = ['rounds']");
         assert_eq!(fuzz(&project, "", 0).contains("send Content-Length"), warns, "{ailment}");
     }
 }

@@ -102,7 +102,7 @@ fn the_keys_that_only_tapes_have_are_neither_accepted_nor_offered() {
     }
     assert_refused(&[(at_top("dir = 'elsewhere'"), "dir: "), (at_top("programs = {}"), "programs: ")]);
     let problem = problem_of(at_top("node = 3")).expect("the key is unknown");
-    assert!(problem.ends_with("`faults`"), "{problem}");
+    assert!(problem.ends_with("`faults`, `without`") && !problem.contains("excuse_aborts"), "{problem}");
 }
 
 #[test]

@@ -155,7 +155,7 @@ fn a_write_that_is_answered_with_303_has_happened_even_if_its_result_cannot_be_f
     if !sim_exec::is_available() {
         return;
     }
-    assert_clean(&deployed("points-to-a-closed-port points-to-the-value", [""; 3]));
+    assert_clean(&deployed("points-to-a-closed-port points-to-the-value", ["without = ['rounds']", "", ""]));
 }
 
 #[test]

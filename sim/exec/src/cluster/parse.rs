@@ -33,7 +33,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Description>, String> {
     let describe = |error: &Error| {
         let line = line_of(error).map_or(String::new(), |line| format!("line {line}: "));
         let message = error.message().replace('\n', "; ");
-        DERIVED.iter().fold(line + &message, |text, key| text.replace(&format!(", `{key}`"), ""))
+        let not_offered = DERIVED.iter().chain(&["excuse_aborts"]);
+        not_offered.fold(line + &message, |text, key| text.replace(&format!(", `{key}`"), ""))
     };
     let mut table = DeTable::parse(&text).map_err(|error| describe(&error))?;
     let misplaced = misplaced::find(table.get_ref(), &text);
