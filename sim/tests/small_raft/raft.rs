@@ -484,7 +484,7 @@ impl Subject for Raft {
             }
             Input::DeadlineReached if self.role == Role::Leader => self.send_heartbeats(now_ns, out),
             Input::DeadlineReached if self.mistake.has_pre_vote() && self.nodes > 1 => {
-                self.ask_for_pre_votes(now_ns, out)
+                self.ask_for_pre_votes(now_ns, out);
             }
             Input::DeadlineReached => self.campaign(now_ns),
             Input::Operate { .. } => {}

@@ -160,7 +160,7 @@ fn facts_alone_are_a_check_and_the_report_has_whole_names() {
     };
     sim::do_not_remember();
     leads_in(|number| number).check(2);
-    let panic = catch_unwind(AssertUnwindSafe(|| leads_in(|_| 1).check(1))).expect_err("two leaders");
+    let panic = catch_unwind(AssertUnwindSafe(|| leads_in(|_| 1).check(4))).expect_err("two leaders");
     let text = panic.downcast_ref::<String>().expect("a text");
     assert!(text.contains("two leaders in term 1") && text.contains("event   server-1 server-2 "), "{text}");
 }

@@ -88,7 +88,7 @@ fn a_fault_on_a_group_is_shrunk_to_the_host_that_matters() {
     };
     let test = Test::new().hosts("store", 30, forgets).eventually("nothing", async || Ok(()));
     let test = test.faults(Nemesis::plain(&[sim::FaultClass::Crash]));
-    failure_of(&test, 50, &["store-29: panic: it cannot restart", "steps to 1 in", "crash of {store-29},"]);
+    failure_of(&test, 50, &["store-29: panic: it cannot restart", "steps to 1 in", " of {store-29}, down"]);
 }
 
 #[test]

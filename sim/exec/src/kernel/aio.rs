@@ -388,9 +388,9 @@ impl Kernel {
         let Some(&(Request { context, .. }, Awaited::Sync { result })) = self.aio.pending.get(&number) else { return };
         // Like its transfers, it counts for the first thread of its process.
         if fails {
-            self.note_bad_disk(context.0)
+            self.note_bad_disk(context.0);
         } else {
-            self.note_good_disk(context.0)
+            self.note_good_disk(context.0);
         }
         self.end_pending(number, if fails { -(Errno::EIO as i64) } else { result });
     }

@@ -366,9 +366,9 @@ impl Kernel {
         // The process may have been killed meanwhile.
         if let Some(&On::Sync { result }) = self.threads.get(&id).and_then(|thread| thread.waits_on()) {
             if fails {
-                self.note_bad_disk(id)
+                self.note_bad_disk(id);
             } else {
-                self.note_good_disk(id)
+                self.note_good_disk(id);
             }
             self.finish(id, if fails { -(Errno::EIO as i64) } else { result });
         }

@@ -386,9 +386,9 @@ impl Kernel {
                 }?;
                 self.write_through(inode, at, &bytes[..count])?;
                 if count < bytes.len() {
-                    self.note_bad_disk(call.thread)
+                    self.note_bad_disk(call.thread);
                 } else {
-                    self.note_transfer(call.thread, inode)
+                    self.note_transfer(call.thread, inode);
                 }
                 self.written_bytes += count as u64;
                 if self.written_bytes > MOST_WRITTEN {
