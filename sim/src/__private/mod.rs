@@ -1,5 +1,6 @@
 //! What only the other crates of raft-sim call. It is no promise: any version may change or remove it.
 
+pub use crate::base::last_words::{names_disk_error, names_other_bug};
 pub use crate::base::logs::{Heard, MachineFact};
 pub use crate::base::outputs::{Reason, named_file, new_folder};
 use crate::base::{Choice, NodeId, RequestId};

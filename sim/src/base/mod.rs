@@ -13,6 +13,7 @@ pub(crate) mod hermetic;
 pub(crate) mod hosts;
 mod interest;
 pub(crate) mod json_path;
+pub(crate) mod last_words;
 pub(crate) mod logs;
 pub(crate) mod membership;
 pub(crate) mod node;

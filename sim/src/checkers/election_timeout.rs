@@ -347,7 +347,11 @@ impl Checker {
         let is_decided = cluster.view.leader_contacts.last(node).is_some_and(|(led, _)| led == request.candidacy.term);
         let is_of_leader =
             is_decided && request.candidacy.term == now.term || cluster.seen(request.candidate).role == Role::Leader;
-        (request.before == now && !request.is_granted(now) && !is_of_leader).then_some(request.candidate)
+        // A granted pre-vote changes nothing either, and its answer may come later.
+        let must_refuse = request.candidacy.last < request.own_last
+            || request.candidacy.term < now.term
+            || request.candidacy.term == now.term && now.voted_for.is_some();
+        (request.before == now && must_refuse && !request.is_granted(now) && !is_of_leader).then_some(request.candidate)
     }
 
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
@@ -444,7 +448,12 @@ impl Observer for Checker {
             let is_first = self.started_ns[node].is_some();
             self.started_ns[node].take_if(|started_ns| *started_ns < now_ns);
             if let Some(candidate) = Self::refused_candidate(cluster, node).filter(|_| !is_first) {
-                self.refusals[node] = Some((candidate, now_ns));
+                // Unless it counts ticks, a restart shows as a new deadline that is a timeout away.
+                let (shortest_ns, _) = self.timeouts.timers[node].range_ns.unwrap_or_default();
+                let is_far = deadline_ns >= Some(now_ns + shortest_ns - shortest_ns / DELAY_PART);
+                if options.tick_ns.is_some() || is_far && self.alarms[node].0 != deadline_ns {
+                    self.refusals[node] = Some((candidate, now_ns));
+                }
             } else if !is_woken && !options.has_exact_timer {
                 self.timeouts.may_wait(node, now_ns);
             }

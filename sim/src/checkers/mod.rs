@@ -138,7 +138,8 @@ macro_rules! checkers {
             }
 
             fn ignores(&self, checker: &str) -> bool {
-                self.off.contains(&checker)
+                // A failing node has the name of a fault class, and opting out of that must not hide it.
+                self.off.contains(&checker) && checker != crate::FaultClass::Crash.name()
                     || self.has_missed_entries() && NEED_ALL_ENTRIES.contains(&checker)
             }
         }

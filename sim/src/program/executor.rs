@@ -24,6 +24,8 @@ use super::promise::Promise;
 use super::tokio;
 use super::waits::{self, Waits};
 use crate::base::clock::HORIZON_NS;
+use crate::base::last_words::{names_disk_error, names_other_bug};
+use crate::base::panics::text_of;
 use crate::base::{Choice, NodeId};
 use crate::context::{RemarkKind, RunContext};
 use crate::subject::Options;
@@ -502,11 +504,11 @@ impl Executor {
     fn exit_if_due(&self, result: std::thread::Result<()>) {
         let (exit, node) = (&self.0.exit, self.0.node);
         match (result, exit.may_panic.take()) {
-            (Err(payload), false) => panic::resume_unwind(payload),
-            (Err(_), true) => {
+            (Err(payload), true) if names_disk_error(text_of(&payload)) || !names_other_bug(text_of(&payload)) => {
                 RunContext::remark(RemarkKind::Other, &|| format!("{node} panics after a disk error"));
                 exit.has_happened.set(true);
             }
+            (Err(payload), _) => panic::resume_unwind(payload),
             (Ok(()), _) if exit.is_due.get() || self.tasks() == 0 => {
                 exit.has_happened.set(true);
                 self.drop_tasks(Phase::Runs);

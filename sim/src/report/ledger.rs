@@ -125,7 +125,8 @@ fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool
     let settings = scenario.plan(0).settings;
     let SubjectInfo { options, platform, .. } = *settings.subject;
     let patterns = settings.raft_patterns();
-    let mut gaps = if counts.facts > 0 { counts.gaps(&patterns) } else { Vec::new() };
+    // If facts are declared and there is none, the last gap below says so.
+    let mut gaps = if counts.facts > 0 || !options.has_raft_facts { counts.gaps(&patterns) } else { Vec::new() };
     if let Some(deployment) = settings.deployment.as_ref().filter(|_| platform.has_kernel) {
         use crate::base::NodeId;
         // Machines with other roles, such as proxies, may have no Raft.

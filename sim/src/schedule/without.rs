@@ -15,7 +15,7 @@ pub(crate) const CONNECTED_SERVERS: &str = "connected_servers";
 /// The parts of plans that are no fault class.
 pub(crate) const PARTS_OF_PLANS: &[About] = &[
     About { name: SMALL_CLUSTERS, property: "clusters of one or two servers" },
-    About { name: SHUTDOWNS, property: "a service gets SIGTERM, and must exit" },
+    About { name: SHUTDOWNS, property: "a service on tokio gets SIGTERM, and must exit" },
     About { name: DEAF_SERVERS, property: "after the faults, a server of a Raft sends messages but receives none" },
     About { name: CONNECTED_SERVERS, property: "after the faults, a removed server of a Raft keeps running" },
 ];

@@ -142,23 +142,24 @@ impl Script<'_> {
         self.lose(&is_for_others);
         let mut rounds = 0;
         loop {
-            let open = open(self);
-            if open.is_empty() {
+            let partners = open(self);
+            if partners.is_empty() {
                 return;
             }
             if !self.leads(leader) {
                 self.miss(followers.with(leader), format!("{missed}, since {leader} does not lead"));
             }
             let follows = |node: &NodeId| self.term_of(*node) == self.term_of(leader);
-            let following = open.without(leader).iter().filter(follows).collect();
-            if self.deliver_first(&|message| is_between(message, only, open))
+            let following = partners.without(leader).iter().filter(follows).collect();
+            if self.deliver_first(&|message| is_between(message, only, partners))
                 || rounds >= PATIENT_ROUNDS && self.nudge(following)
             {
                 continue;
             }
             rounds += 1;
             self.lose(&is_for_others);
-            if !self.wake(leader, until_ns) {
+            // A lone voter may commit at a timer, and send nothing.
+            if !self.wake(leader, until_ns) && !open(self).is_empty() {
                 let has_none = request.is_some_and(|request| self.requests[request.0].entry.is_none());
                 let why = if has_none { format!(": {leader} has no entry for it") } else { String::new() };
                 self.miss(followers.with(leader), format!("{missed} within {patience:?}{why}"));

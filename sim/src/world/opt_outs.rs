@@ -1,20 +1,28 @@
 //! A failure that a correct system could cause names what its test can [opt out of](crate::Scenario::without).
 
 use crate::findings::{Class, Code, Finding, OPT_OUT};
-use crate::schedule::Effect;
 use crate::schedule::without::{CONNECTED_SERVERS, DEAF_SERVERS, SHUTDOWNS, SMALL_CLUSTERS};
+use crate::schedule::{Effect, FaultClass};
 use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// The last line of the report of `finding`. `None` if only a bug can cause that.
     pub(super) fn how_to_opt_out(&self, finding: &Finding) -> Option<String> {
         let (cause, names) = match finding.code().correct_cause() {
-            Some(cause) => (cause, vec![finding.checker()]),
-            None => ("your system is not meant to pass this", self.optional_parts(finding.code())),
+            // A lease also needs clocks that neither jump nor stop.
+            Some(cause) if finding.code() == Code::UnconfirmedRead => {
+                let clocks = [FaultClass::ClockForward, FaultClass::ClockBackward, FaultClass::ClockFreeze];
+                (cause, vec![[finding.checker()].into_iter().chain(clocks.map(FaultClass::name)).collect()])
+            }
+            Some(cause) => (cause, vec![vec![finding.checker()]]),
+            None => {
+                let parts = self.optional_parts(finding.code()).into_iter();
+                ("your system is not meant to pass this", parts.map(|name| vec![name]).collect())
+            }
         };
-        let spelled = |name: &&str| match self.cluster.subject.platform.has_kernel {
-            true => format!(" = [\"{name}\"]"),
-            false => format!("(&[\"{name}\"])"),
+        let spelled = |names: &Vec<&str>| match self.cluster.subject.platform.has_kernel {
+            true => format!(" = {names:?}"),
+            false => format!("(&{names:?})"),
         };
         let calls = Vec::from_iter(names.iter().map(spelled)).join(", or without");
         (!names.is_empty()).then(|| format!("If {cause}{OPT_OUT}{calls}"))

@@ -108,4 +108,6 @@ bugs! {
     VoteKeepsTimer,
     /// A server that refuses a vote restarts its election timer.
     RefusalRestartsTimer,
+    /// Harmless: a server that grants a pre-vote restarts its election timer.
+    PreVoteRestartsTimer,
 }

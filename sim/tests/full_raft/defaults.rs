@@ -47,6 +47,11 @@ fn a_timer_must_be_restarted_by_a_vote_and_not_by_a_refusal() {
 }
 
 #[test]
+fn a_granted_pre_vote_is_no_refusal() {
+    assert_eq!(first_failure(&of::<0>(Bug::PreVoteRestartsTimer), 60), None);
+}
+
+#[test]
 fn a_declared_feature_must_do_its_job() {
     for (bug, checker) in
         [(Bug::NeverSticks, "silence"), (Bug::LeadsAlone, "check_quorum"), (Bug::SlowHeartbeats, "heartbeats")]

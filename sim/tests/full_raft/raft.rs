@@ -459,6 +459,9 @@ impl<M: Machine> Raft<M> {
                 let yes = term > self.store.term
                     && !self.has_leader()
                     && (last >= self.last_unless(Bug::VoterForgetsSnapshotTerm) || self.is(Bug::VotesForAnyLog));
+                if yes && self.is(Bug::PreVoteRestartsTimer) {
+                    self.arm();
+                }
                 let term = if yes { term } else { self.store.term };
                 self.held.push((from, Message { term, body: Body::PreVoted { yes } }));
             }

@@ -89,6 +89,15 @@ fn after_a_disk_error_a_program_may_return_at_any_time_but_panic_only_at_once() 
 }
 
 #[test]
+fn a_disk_error_excuses_no_panic_that_names_another_bug() {
+    let failure = failure_under(FULL, async |_| {
+        let written = Vec::from_iter(fs::write("file", "four").await.ok());
+        Ok(written[0])
+    });
+    assert!(failure.unwrap().detail.contains("out of bounds"));
+}
+
+#[test]
 fn a_process_that_exits_restarts_when_the_disk_has_room() {
     assert_ends(failure_under(FULL, async |node| {
         fs::write("file", "four").await?;

@@ -33,6 +33,21 @@ fn two_leaders_fail_through_tracing_and_through_log() {
 }
 
 #[test]
+fn undeclared_facts_that_cannot_be_read_are_no_pass() {
+    sim::do_not_remember();
+    let misspelt = servers(|_| tracing::info!("raft-fact: leader trem=2 :end"));
+    let panic = catch_unwind(AssertUnwindSafe(|| misspelt.check(2))).expect_err("nothing was checked");
+    assert!(panic.downcast_ref::<String>().expect("a text").contains("malformed facts"));
+}
+
+#[test]
+fn opting_out_of_crashes_hides_no_failing_server() {
+    let fails = async |_: u8| -> io::Result<()> { Err(io::Error::other("it gives up")) };
+    let test = Test::new().hosts("db", 1, fails).eventually("idle", async || Ok(())).without(&["crash"]);
+    assert!(test.expect_failure(1).detail.contains("it gives up"));
+}
+
+#[test]
 fn facts_need_no_declaration() {
     let loggers: [fn(u8); 3] = [
         |_| tracing::debug!(id = 5, "raft-fact: leader term={} :end", 2),

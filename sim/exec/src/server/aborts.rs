@@ -1,56 +1,14 @@
 //! Decides whether a server has aborted because of a disk error, or only after one. The code that handles such errors
 //! seldom runs, so many bugs are there.
 
-use super::causes::is_failed_assertion;
+use sim::__private::{names_disk_error, names_other_bug};
+
 use super::output::Output;
 use crate::kernel::DiskError;
 
 /// The last line of the failure, if a recent disk error has not excused an abort.
 pub(super) const NOT_EXCUSED: &str = "\nA disk error came before this abort, but does not seem to be its reason. If the \
     server aborts here on purpose, let it exit with an error instead, or accept this failure with --known.";
-
-/// How the C library and runtimes describe `EIO` and `ENOSPC`, in lower case.
-const DISK_ERRORS: [&str; 3] = ["input/output error", "i/o error", "no space left"];
-
-/// How glibc, C++, Go, Rust, Python, Java and Node report the mistakes that they detect. No server raises these on
-/// purpose.
-const MISTAKES: &[&str] = &[
-    "free(): ",
-    "alloc(): ",
-    "munmap_chunk(): ",
-    "double free",
-    "corrupted double-linked list",
-    "corrupted size",
-    "detected ***",
-    "_M_range_check",
-    "map::at",
-    "runtime error: ",
-    "concurrent map",
-    "of unlocked",
-    "of closed channel",
-    "all goroutines are asleep",
-    "nil map",
-    "out of bounds",
-    "out of range",
-    "with overflow",
-    "divide by zero",
-    "on a `None` value",
-    "entered unreachable code",
-    "AttributeError",
-    "IndexError",
-    "KeyError",
-    "NameError",
-    "ReferenceError",
-    "TypeError",
-    "UnboundLocalError",
-    "ZeroDivisionError",
-    "NullPointerException",
-    "OutOfBoundsException",
-];
-
-/// An assertion that checks a file call has one of these words: the name of the call, or a usual one for its result.
-const OF_FILE_CALLS: &str = "sync fsync fdatasync msync write writev pwrite pwritev fwrite flush fflush fclose open \
-    rename mkdir ftruncate fallocate err errno error r rc rv res result ret retval status ok n written nwritten";
 
 /// `output` is that of a process which has aborted shortly after `error`.
 pub(super) fn is_excused(error: DiskError, output: &Output) -> bool {
@@ -62,59 +20,4 @@ pub(super) fn is_excused(error: DiskError, output: &Output) -> bool {
     // have logged a line, or an exception that it has caught.
     let is_uncaught = cause.is_some_and(|cause| cause.is_fatal || cause.message.starts_with("panic: "));
     if names_disk_error(&reason) { has_failed || is_uncaught } else { has_failed && !names_other_bug(&reason) }
-}
-
-fn names_disk_error(reason: &str) -> bool {
-    let reason = reason.to_lowercase();
-    DISK_ERRORS.iter().any(|text| reason.contains(text))
-}
-
-fn names_other_bug(reason: &str) -> bool {
-    if MISTAKES.iter().any(|text| reason.contains(text)) {
-        return true;
-    }
-    if !is_failed_assertion(reason) && !reason.contains("AssertionError") {
-        return false;
-    }
-    // The names of the file and the function come before the condition.
-    let reason = reason.to_lowercase();
-    let condition = ["assertionerror", "assertion", "check failed"].iter().find_map(|mark| reason.split_once(mark));
-    let mut words = condition.map_or(&*reason, |(_, rest)| rest).split(|one: char| !one.is_alphanumeric());
-    !words.any(|word| OF_FILE_CALLS.split(' ').any(|known| known == word))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::names_other_bug;
-
-    #[test]
-    fn an_assertion_is_another_bug_unless_it_checks_a_file_call() {
-        for (reason, is_other) in [
-            ("store: write.c:9: on_error: Assertion `next_index <= last_index' failed.", true),
-            ("store: log.c:9: append: Assertion `fsync(file) == 0' failed.", false),
-            ("store: log.c:9: append: Assertion `rv == 0' failed.", false),
-            ("F0115 08:00:01 write.cc:7] Check failed: term > 0", true),
-            ("F0115 08:00:01 log.cc:7] Check failed: status.ok()", false),
-            ("AssertionError: the table is consistent", true),
-            ("java.lang.AssertionError", true),
-            ("panic: assertion failed: self.commit <= self.last", true),
-            ("panic: assertion failed: file.sync_all().is_ok()", false),
-        ] {
-            assert_eq!(names_other_bug(reason), is_other, "{reason}");
-        }
-    }
-
-    #[test]
-    fn a_mistake_that_the_runtime_detects_is_another_bug() {
-        for (reason, is_other) in [
-            ("panic: runtime error: invalid memory address or nil pointer dereference", true),
-            ("panic: called `Option::unwrap()` on a `None` value", true),
-            ("KeyError: 'k1'", true),
-            ("free(): double free detected in tcache #", true),
-            ("panic: failed to save the snapshot", false),
-            ("RuntimeError: the log is not durable", false),
-        ] {
-            assert_eq!(names_other_bug(reason), is_other, "{reason}");
-        }
-    }
 }

@@ -127,7 +127,7 @@ fn push_latest<T>(items: &mut Vec<T>, item: T, most: usize) {
 
 const NO_MESSAGE: &str = "(no message)";
 
-fn text_of(payload: &Payload) -> &str {
+pub(crate) fn text_of(payload: &Payload) -> &str {
     let text = payload.downcast_ref::<&str>().copied().or(payload.downcast_ref::<String>().map(String::as_str));
     text.unwrap_or(NO_MESSAGE)
 }
