@@ -49,10 +49,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
-        let option = |bytes: &mut Vec<u8>, value: &Option<Bytes>| {
-            bytes.option(value.as_ref(), |bytes, value| bytes.bytes(value));
-        };
+    pub(crate) fn encode(&self, bytes: &mut impl Write) {
         match self {
             Self::Done => bytes.integer(1),
             Self::Deleted => bytes.integer(2),
@@ -64,7 +61,7 @@ impl Answer {
             Self::NotSet => bytes.integer(5),
             Self::Old { value, is_set } => {
                 bytes.integer(6);
-                option(bytes, value);
+                bytes.option(value.as_deref(), Write::bytes);
                 bytes.flag(*is_set);
             }
             Self::Removed(count) => {
@@ -77,7 +74,7 @@ impl Answer {
             }
             Self::Differs(value) => {
                 bytes.integer(9);
-                option(bytes, value);
+                bytes.option(value.as_deref(), Write::bytes);
             }
             Self::Session(id) => {
                 bytes.integer(10);

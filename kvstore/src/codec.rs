@@ -56,29 +56,23 @@ pub fn checksum(bytes: &[u8]) -> u64 {
     xxhash_rust::xxh3::xxh3_64(bytes)
 }
 
-/// Appends to a buffer.
-pub(crate) trait Write {
-    fn integer(&mut self, value: u64);
-    fn bytes(&mut self, bytes: &[u8]);
-    fn option<T>(&mut self, value: Option<T>, write: impl FnOnce(&mut Self, T));
+/// Appends to a buffer, or to something that passes the bytes on.
+pub(crate) trait Write: Sized {
+    fn byte(&mut self, byte: u8);
+    /// Appends bytes without their length.
+    fn raw(&mut self, bytes: &[u8]);
 
-    fn flag(&mut self, value: bool) {
-        self.integer(u64::from(value));
-    }
-}
-
-impl Write for Vec<u8> {
     fn integer(&mut self, mut value: u64) {
         while value >= 0x80 {
-            self.push(value as u8 | 0x80);
+            self.byte(value as u8 | 0x80);
             value >>= 7;
         }
-        self.push(value as u8);
+        self.byte(value as u8);
     }
 
     fn bytes(&mut self, bytes: &[u8]) {
         self.integer(bytes.len() as u64);
-        self.extend_from_slice(bytes);
+        self.raw(bytes);
     }
 
     fn option<T>(&mut self, value: Option<T>, write: impl FnOnce(&mut Self, T)) {
@@ -86,6 +80,22 @@ impl Write for Vec<u8> {
         if let Some(value) = value {
             write(self, value);
         }
+    }
+
+    fn flag(&mut self, value: bool) {
+        self.integer(u64::from(value));
+    }
+}
+
+impl Write for Vec<u8> {
+    #[inline]
+    fn byte(&mut self, byte: u8) {
+        self.push(byte);
+    }
+
+    #[inline]
+    fn raw(&mut self, bytes: &[u8]) {
+        self.extend_from_slice(bytes);
     }
 }
 

@@ -70,4 +70,5 @@ pub use command::{Command, Condition, LONGEST_KEY, LONGEST_VALUE, Operation, Sta
 #[doc(inline)]
 pub use kvstore_cluster_files as cluster_files;
 pub use machine::StateMachine;
+pub use machine::level::Level;
 pub use raft_codec::{decode_message, encode_message};

@@ -26,6 +26,10 @@ impl fmt::Debug for Access {
 /// What a server says before it closes a connection for which it has no place. Redis has the same words.
 pub(crate) const TOO_MANY_CLIENTS: &str = "max number of clients reached";
 
+/// Why a server refuses a client on another machine. Its reply begins with `DENIED`, as in Redis's protected mode.
+pub(crate) const PROTECTED: &str = "this server has no password, so it refuses clients on other machines. Start it with \
+    --password-file, or with --tls-auth-clients. If you trust everybody who can reach it, start it with --open-to-all";
+
 #[derive(Debug)]
 pub(super) struct Connection {
     transport: Transport,
@@ -41,16 +45,17 @@ impl Connection {
             // With the user's name, a server that has no password yet accepts it too.
             connection.prepare(&[b"AUTH", b"default", password], patience)?;
         }
-        // A command that waits for an election would time out here, with an unknown outcome. Older servers never wait.
+        // A command that waits for an election would time out here, with an unknown outcome.
         connection.prepare(&[b"CLIENT", b"NO-WAIT"], patience)?;
         Ok(connection)
     }
 
-    /// Sends a command that older servers may not know. Their errors are dropped, since they may quote the password.
+    /// Sends a command that sets the connection up. Other errors than these are dropped, since they may quote the password.
     fn prepare(&mut self, words: &[&[u8]], patience: Duration) -> io::Result<()> {
         let problem = match self.ask(words, patience)? {
             Frame::Error(error) if error.starts_with("WRONGPASS") => "WRONGPASS the password is wrong",
             Frame::Error(error) if error.starts_with("NOAUTH") => "NOAUTH it needs a password: see --password-file",
+            Frame::Error(error) if error.starts_with("DENIED") => PROTECTED,
             Frame::Error(error) if error.ends_with(NEEDS_TLS) => NEEDS_TLS,
             Frame::Error(error) if error.ends_with(TOO_MANY_CLIENTS) => return Err(io::Error::other(TOO_MANY_CLIENTS)),
             _ => return Ok(()),

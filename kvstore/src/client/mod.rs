@@ -4,7 +4,7 @@
 mod connection;
 mod transport;
 
-pub(crate) use self::connection::TOO_MANY_CLIENTS;
+pub(crate) use self::connection::{PROTECTED, TOO_MANY_CLIENTS};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 

@@ -1,16 +1,16 @@
 //! `kvstore admin`.
 
 use std::fs::File;
-use std::io::{self, IsTerminal, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Subcommand;
 use kvstore::server::read_secret;
+use kvstore::storage::Backup;
 
 use super::credentials::Credentials;
-use super::operator_request::{Access, Reply, ask};
+use super::operator_request::{Access, Exchange, Reply};
 use super::status_table::table;
 use super::survey::{self, Answer, TO_OPERATORS};
 use super::{Problem, addresses, print};
@@ -40,6 +40,8 @@ pub(super) struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
+    /// Begin a new cluster although some of its founders do not run. If those have data, it is lost
+    Found,
     /// Add a server, which votes once it has caught up
     Add {
         /// Its id: a new one, or that of a removed server whose directory is empty now
@@ -114,10 +116,10 @@ pub(super) fn run(args: &Args) -> Result<(), Problem> {
         Verb::Add { id, address, learner: true } => format!("/add-learner/{id}{}", at(address)),
         Verb::Move { id, address } => format!("/move/{id}{}", at(address)),
         Verb::Replace { id, address } => format!("/replace/{id}{}", address.as_deref().map_or(String::new(), at)),
-        Verb::Backup { file } if file.exists() => {
-            return Err(Problem::Usage(format!("{}: the file exists already", file.display())));
+        Verb::Backup { file } => {
+            return backup(file, || insist(wait, || ask_the_leader(&addresses, "/backup", &access)));
         }
-        Verb::Backup { .. } => "/backup".to_owned(),
+        Verb::Found => return print(&insist(wait, || found(&addresses, &access))?),
         Verb::Remove { id } => format!("/remove/{id}"),
         Verb::Promote { id } => format!("/promote/{id}"),
         Verb::Transfer { id } => format!("/transfer/{id}"),
@@ -127,26 +129,36 @@ pub(super) fn run(args: &Args) -> Result<(), Problem> {
         Verb::Ready { all } => return print(&insist(wait, || ready(&addresses, &access, *all))?),
         Verb::Snapshot => return snapshot(&addresses, &access),
     };
-    let reply = insist(wait, || ask_the_leader(&addresses, &target, &access))?;
-    match &args.verb {
-        Verb::Backup { file } => {
-            store(file, &reply.body).map_err(|error| Problem::Failed(format!("{}: {error}", file.display())))?;
-            print(&format!("{}: {} bytes\n", file.display(), reply.body.len()))
-        }
-        _ => print(&format!("{}\n", reply.text())),
-    }
+    let reply = insist(wait, || ask_the_leader(&addresses, &target, &access))?.reply();
+    print(&format!("{}\n", reply.map_err(|error| Problem::Failed(error.to_string()))?.text()))
 }
 
 /// Writes a new file, which is there whole and durable or not at all.
-fn store(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut unfinished = file.as_os_str().to_owned();
-    unfinished.push(".part");
-    // An earlier file would keep its mode. If it cannot be removed, the next line fails.
-    let _ = std::fs::remove_file(&unfinished);
-    let mut new = File::options().write(true).create_new(true).mode(0o600).open(&unfinished)?;
-    let stored = new.write_all(bytes).and_then(|()| new.sync_all()).and_then(|()| std::fs::rename(&unfinished, file));
-    // A half-written backup must not keep a disk full.
-    stored.inspect_err(|_| drop(std::fs::remove_file(&unfinished)))
+fn backup(file: &Path, ask: impl FnOnce() -> Result<Exchange, Problem>) -> Result<(), Problem> {
+    if file.symlink_metadata().is_ok() {
+        return Err(Problem::Usage(format!("{}: the file exists already", file.display())));
+    }
+    let failed = |error: io::Error| Problem::Failed(format!("{}: {error}", file.display()));
+    let folder = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    // It has a name of its own, only its owner can read it, and it is removed after an error.
+    let unfinished = tempfile::Builder::new().prefix("kvstore-backup-").suffix(".part").tempfile_in(folder);
+    let (mut unfinished, mut exchange) = (unfinished.map_err(failed)?, ask()?);
+    let length = exchange.length;
+    Backup::copy(&mut exchange, unfinished.as_file_mut(), length).map_err(failed)?;
+    unfinished.as_file().sync_all().map_err(failed)?;
+    unfinished.persist_noclobber(file).map_err(|refused| failed(refused.error))?;
+    File::open(folder).and_then(|folder| folder.sync_all()).map_err(failed)?;
+    print(&format!("{}: {length} bytes\n", file.display()))
+}
+
+/// Tells all servers not to wait for missing founders. Succeeds once they have a leader.
+fn found(addresses: &[String], access: &Access) -> Result<String, Refused> {
+    let answers = survey::ask_all(addresses, ("POST", "/found"), access, |_| false);
+    let refuses = |answer: &&Answer| answer.reply.as_ref().is_ok_and(|reply| !matches!(reply.status, 200 | 503));
+    match answers.iter().find(refuses) {
+        Some(answer) => Err(Refused::Finally(format!("{}: {}", answer.address, answer.text()))),
+        None => ready(addresses, access, false),
+    }
 }
 
 /// Asks again until there is a leader, or `wait` is over.
@@ -177,14 +189,17 @@ impl Refused {
 }
 
 /// Finds the leader, and sends it the command. No command goes to a server that hangs: it might carry it out much later.
-fn ask_the_leader(addresses: &[String], target: &str, access: &Access) -> Result<Reply, Refused> {
+fn ask_the_leader(addresses: &[String], target: &str, access: &Access) -> Result<Exchange, Refused> {
     let answers = survey::statuses_of_members(addresses, access, |answers| survey::leader(answers).is_some());
     let mut problems = Vec::new();
     // Without a leader, each server says why. A follower can also take a backup.
     for answer in survey::leader(&answers).map_or(answers.as_slice(), std::slice::from_ref) {
         let address = &answer.address;
-        match answer.reply.as_ref().map(|_| ask(address, "POST", target, access)) {
-            Ok(Ok(reply)) if reply.status == 200 => return Ok(reply),
+        let reply = match answer.reply.as_ref().map(|_| Exchange::begin(address, "POST", target, access)) {
+            Ok(Ok(exchange)) if exchange.status == 200 => return Ok(exchange),
+            begun => begun.map(|exchange| exchange?.reply()),
+        };
+        match reply {
             Ok(Ok(reply)) if matches!(reply.status, 421 | 503) => problems.push(format!("{address}: {}", reply.text())),
             Ok(Ok(reply)) => return Err(Refused::Finally(format!("{address}: {}", reply.text()))),
             Ok(Err(error)) => problems.push(format!("{address}: {error}")),
@@ -200,16 +215,11 @@ fn ready(addresses: &[String], access: &Access, needs_all: bool) -> Result<Strin
         true => answers.iter().all(Answer::is_ok),
         false => answers.iter().any(Answer::is_ok),
     };
-    // Older servers ignore the query.
     let target = if needs_all { "/readyz?peers" } else { "/readyz" };
     let answers = survey::ask_all(addresses, ("GET", target), access, is_enough);
-    let text = |answer: &Answer| match &answer.reply {
-        Ok(reply) if reply.status == 404 => "it runs an older version, which has no /readyz".to_owned(),
-        _ => answer.text(),
-    };
     let lines = |is_ok: bool| {
         let chosen = answers.iter().filter(|answer| answer.is_ok() == is_ok);
-        chosen.map(|answer| format!("{}: {}", answer.address, text(answer))).collect::<Vec<_>>()
+        chosen.map(|answer| format!("{}: {}", answer.address, answer.text())).collect::<Vec<_>>()
     };
     if is_enough(&answers) { Ok(lines(true).join("\n") + "\n") } else { Err(Refused::by(&answers, &lines(false))) }
 }

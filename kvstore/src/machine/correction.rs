@@ -1,5 +1,5 @@
 //! Corrections of the log's time. Other entries only move it forward, and keys expire on the way. A correction moves it in either
-//! direction, and all deadlines with it: each key and each session keeps the time that it has left.
+//! direction, and each key and each session keeps the time that it has left. Only absolute deadlines stay where they are.
 
 use super::StateMachine;
 use crate::bytes::Bytes;
@@ -56,7 +56,7 @@ pub(super) struct Setback {
 
 impl Setback {
     /// Appends nothing for `None`, so that such a snapshot has the bytes that older versions write.
-    pub(super) fn encode(setback: Option<Self>, bytes: &mut Vec<u8>) {
+    pub(super) fn encode(setback: Option<Self>, bytes: &mut impl Write) {
         if let Some(Self { by_ms, until_ms }) = setback {
             bytes.integer(by_ms);
             bytes.integer(until_ms);

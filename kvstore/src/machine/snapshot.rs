@@ -1,17 +1,20 @@
 //! The state machine in bytes: a version, all of the state, and a checksum over both.
 //!
 //! Version 2 adds the identity of the cluster, and version 3 the deadlines and revisions of keys. Version 4 says that the log allows
-//! scripts. A state is written in the oldest version that can hold it, so that older servers read it during an upgrade.
+//! scripts, and version 5 which deadlines are absolute. A state is written in the oldest version that can hold it, so that
+//! older servers read it during an upgrade.
 
 use super::StateMachine;
 use super::correction::Setback;
 use super::keyspace::Keyspace;
+use super::level::Level;
 use super::sessions::Sessions;
 use crate::codec::{Malformed, Reader, Write, checksum};
 use crate::registry::ClusterId;
 
 const MAGIC: &[u8; 6] = b"kvsnap";
-const VERSION: u64 = 4;
+const VERSION: u64 = 5;
+const WITHOUT_ABSOLUTE_DEADLINES: u64 = 4;
 const WITHOUT_SCRIPTS: u64 = 3;
 const WITHOUT_REVISIONS: u64 = 2;
 const WITHOUT_CLUSTER: u64 = 1;
@@ -20,39 +23,39 @@ impl StateMachine {
     /// All of it, in bytes. Equal states have equal bytes.
     #[must_use]
     pub fn snapshot(&self) -> Vec<u8> {
-        self.snapshot_after(Vec::new())
+        // Nearly the final size: a buffer that grows would take twice as much for a while.
+        let mut bytes = Vec::with_capacity(self.snapshot_bytes() as usize + 1_000);
+        self.encode(&mut bytes);
+        bytes.extend(checksum(&bytes).to_le_bytes());
+        bytes
     }
 
-    /// Appends what [`snapshot`](Self::snapshot) returns to `bytes`.
-    pub(crate) fn snapshot_after(&self, mut bytes: Vec<u8>) -> Vec<u8> {
-        let start = bytes.len();
-        // Nearly the final size: a buffer that grows would take twice as much for a while.
-        bytes.reserve_exact(self.size_bytes() as usize + self.keys.overhead_bytes() + 64 * self.sessions.len() + 1_000);
-        bytes.extend(MAGIC);
-        bytes.integer(match self.cluster {
-            _ if self.has_scripts => VERSION,
-            _ if self.has_transactions() => WITHOUT_SCRIPTS,
-            Some(_) => WITHOUT_REVISIONS,
-            None => WITHOUT_CLUSTER,
+    /// Appends a snapshot without its checksum.
+    pub(crate) fn encode(&self, bytes: &mut impl Write) {
+        bytes.raw(MAGIC);
+        bytes.integer(match self.level() {
+            Level::AbsoluteDeadlines => VERSION,
+            Level::Scripts => WITHOUT_ABSOLUTE_DEADLINES,
+            Level::Transactions => WITHOUT_SCRIPTS,
+            Level::Commands if self.cluster.is_some() => WITHOUT_REVISIONS,
+            Level::Commands => WITHOUT_CLUSTER,
         });
         bytes.integer(self.now_ms());
-        bytes.extend(self.history.to_le_bytes());
+        bytes.raw(&self.history.to_le_bytes());
         if self.has_transactions() {
             bytes.flag(self.cluster.is_some());
         }
         if let Some(ClusterId(cluster)) = self.cluster {
-            bytes.extend(cluster.to_le_bytes());
+            bytes.raw(&cluster.to_le_bytes());
         }
-        self.sessions.encode(&mut bytes);
+        self.sessions.encode(bytes);
         bytes.integer(self.addresses.len() as u64);
         for (server, address) in &self.addresses {
             bytes.integer(*server);
             bytes.bytes(address);
         }
-        self.keys.encode(&mut bytes);
-        Setback::encode(self.setback, &mut bytes);
-        bytes.extend(checksum(&bytes[start..]).to_le_bytes());
-        bytes
+        self.keys.encode(bytes);
+        Setback::encode(self.setback, bytes);
     }
 
     /// Reads what [`snapshot`](Self::snapshot) wrote.
@@ -79,8 +82,14 @@ impl StateMachine {
         let count = reader.count()?;
         let addresses =
             (0..count).map(|_| Ok((reader.integer()?, reader.bytes()?))).collect::<Result<_, Malformed>>()?;
-        let keys = Keyspace::decode(&mut reader, now_ms, version >= WITHOUT_SCRIPTS)?;
-        let (setback, has_scripts) = (Setback::decode(reader.rest())?, version == VERSION);
+        let level = match version {
+            VERSION => Level::AbsoluteDeadlines,
+            WITHOUT_ABSOLUTE_DEADLINES => Level::Scripts,
+            WITHOUT_SCRIPTS => Level::Transactions,
+            _ => Level::Commands,
+        };
+        let keys = Keyspace::decode(&mut reader, now_ms, level)?;
+        let (setback, has_scripts) = (Setback::decode(reader.rest())?, level >= Level::Scripts);
         Ok(Self {
             keys,
             sessions,

@@ -206,3 +206,15 @@ fn at_100000_sessions_a_new_one_ends_the_one_that_would_expire_first() {
     let answers = [short, oldest, newest].map(|session| log.apply(&append(session, 1, 1, 0)));
     assert_eq!(answers, [Answer::SessionExpired, Answer::Length(1), Answer::Length(2)]);
 }
+
+#[test]
+fn a_setback_brings_no_key_back_whose_absolute_deadline_has_passed() {
+    use crate::transaction::{Call, Transaction};
+    let mut machine = StateMachine::default();
+    machine.apply(1, Some(&Level::AbsoluteDeadlines.first_entry(1_000)));
+    // More keys than one entry removes.
+    let set = |key: u32| Call::new(b"set", [&key.to_string(), "", "pxat", "5000"].map(Bytes::from).into()).unwrap();
+    machine.apply(2, Some(&Transaction::new(Vec::new(), (0..1_500).map(set).collect()).encode(1_000, 0)));
+    machine.apply(3, Some(&Correction { from_ms: 6_000, to_ms: 2_000 }.encode()));
+    assert_eq!((machine.len(), machine.range(Bytes::new()).count()), (500, 0));
+}

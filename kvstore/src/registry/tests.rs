@@ -55,8 +55,8 @@ fn a_registry_comes_back_from_its_text() {
     let registry = acquainted();
     assert_eq!(Registry::from_json(1, &registry.to_json()), Ok(registry.clone()));
     assert!(Registry::from_json(2, &registry.to_json()).unwrap_err().contains("server 1"));
-    let newer = registry.to_json().replace("\"format\": 2", "\"format\": 5");
-    assert!(Registry::from_json(1, &newer).unwrap_err().contains("format 5"));
+    let newer = registry.to_json().replace("\"format\": 2", "\"format\": 6");
+    assert!(Registry::from_json(1, &newer).unwrap_err().contains("format 6"));
 }
 
 #[test]

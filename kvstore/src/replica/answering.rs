@@ -1,11 +1,10 @@
-//! Applies committed entries, and ends the requests that wait for them.
+//! Ends the requests that wait for committed entries.
 
-use raft_core::{LogIndex, Payload, ProposalId, ProposalOutcome, ReadOutcome, RejectReason, Term};
+use raft_core::{LogIndex, ProposalId, ProposalOutcome, ReadOutcome, RejectReason, Term};
 use rand_chacha::rand_core::Rng;
 
 use super::{CHANGE, CORRECTION, Completion, NAMING, Outcome, Output, Read, Replica, TICK, Task};
 use crate::limit_kind::LimitKind;
-use crate::machine::Applied;
 use crate::storage::Files;
 
 /// The results of the entries applied last. The core reports the outcomes of their proposals in the same step.
@@ -36,7 +35,13 @@ impl Results {
         self.completions.clear();
     }
 
-    fn push(&mut self, term: Term, completion: Completion) {
+    /// The next result is that of the entry at `first`.
+    pub(super) fn begin_at(&mut self, first: LogIndex) {
+        self.completions.clear();
+        self.first = first.0;
+    }
+
+    pub(super) fn push(&mut self, term: Term, completion: Completion) {
         self.completions.push((self.open > 0 && term >= self.open_since).then_some(completion));
     }
 
@@ -46,31 +51,6 @@ impl Results {
 }
 
 impl<F: Files, R: Rng> Replica<F, R> {
-    pub(super) fn apply(&mut self, first: LogIndex, last: LogIndex) {
-        self.results.clear();
-        self.results.first = first.0;
-        for (index, entry) in (first.0..).zip(self.raft.log().slice(first..=last)) {
-            let command = match &entry.payload {
-                Payload::Command(command) => Some(&**command),
-                Payload::Noop => None,
-                Payload::Membership(members) => {
-                    self.applied_members.push((LogIndex(index), members.clone()));
-                    None
-                }
-            };
-            self.applied_bytes += 16 + command.map_or(0, |command| command.len() as u64);
-            let completion = match self.machine.apply_entry(index, command) {
-                Applied::Answer(answer) => Completion::Other(Outcome::Done { answer, index: LogIndex(index) }),
-                Applied::Replies(replies) => Completion::Replied(replies),
-            };
-            if let Some(outbox) = &mut self.outbox {
-                outbox.note_applied(entry.term, command, &completion);
-            }
-            self.results.push(entry.term, completion);
-        }
-        self.applied = last;
-    }
-
     pub(super) fn end_proposal(&mut self, id: ProposalId, outcome: ProposalOutcome, outputs: &mut Vec<Output>) {
         let is_change = id.0 & CHANGE != 0;
         self.results.open = self.results.open.saturating_sub(usize::from(!is_change));

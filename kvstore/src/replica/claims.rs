@@ -195,7 +195,7 @@ mod tests {
     /// A leader at which the script 7 has claimed the key `k` for a second, and a draft of that script's write.
     fn claimed() -> (Alone, Draft) {
         let mut alone = Alone::start();
-        alone.replica.allow_scripts(alone.clock);
+        alone.replica.raise_level(alone.clock, crate::Level::Scripts);
         alone.step(Input::DeadlineReached);
         let copy = alone.replica.machine.read(&Draft::read(), 0).flatten();
         let mut draft = Draft::from_replies(copy, false).expect("a copy");

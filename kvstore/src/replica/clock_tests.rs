@@ -2,7 +2,7 @@
 
 use super::test_cluster::Cluster;
 use super::{Clock, Input};
-use crate::machine::StateMachine;
+use crate::{Level, StateMachine};
 
 const DAY: i64 = 86_400_000;
 const YEAR: i64 = 365 * DAY;
@@ -200,4 +200,37 @@ fn late_reports_do_not_set_the_time_back() {
     }
     cluster.servers[0].replica.step(now, Input::TakeSnapshot, &mut Vec::new());
     assert_eq!(cluster.servers[0].replica.time_ms(), now.wall_ms);
+}
+
+#[test]
+fn an_absolute_deadline_stays_when_the_only_clock_steps() {
+    let ways =
+        ["SET k 1 PXAT @", "SET k 1; PEXPIREAT k @", "SET k 1; GETEX k PXAT @", "SET j 1 PXAT @; INCR j; RENAME j k"];
+    for (way, error_ms) in ways.into_iter().flat_map(|way| [-DAY, 60_000, DAY].map(|error_ms| (way, error_ms))) {
+        let mut cluster = with_session(&[0]);
+        let deadline = (cluster.now_ms + 600_000).to_string();
+        way.replace('@', &deadline).split("; ").for_each(|line| _ = cluster.ask(line));
+        cluster.give(0, Input::TakeSnapshot);
+        cluster.restart_all(0);
+        cluster.servers[0].error_ms = error_ms;
+        cluster.pass_ms(11_000);
+        assert_eq!(cluster.ask("PEXPIRETIME k"), if error_ms == DAY { "-2" } else { &deadline }, "{way}");
+        assert_session_has_its_time(&mut cluster);
+    }
+}
+
+#[test]
+fn a_deadline_from_before_the_level_moves_as_older_servers_move_it() {
+    let mut cluster = Cluster::start_at(&[0], false, Level::Scripts);
+    let deadline = cluster.now_ms + 600_000;
+    cluster.ask(&format!("SET old 1 PXAT {deadline}"));
+    cluster.level = Level::AbsoluteDeadlines;
+    cluster.pass_ms(100);
+    cluster.ask(&format!("SET new 1 PXAT {deadline}"));
+    cluster.servers[0].error_ms = DAY;
+    cluster.pass_ms(11_000);
+    for _ in 0..2 {
+        assert_eq!(["GET old", "GET new"].map(|line| cluster.ask(line)), ["1", "Nil"]);
+        cluster.restart_all(0);
+    }
 }

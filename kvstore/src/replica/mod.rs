@@ -18,6 +18,7 @@
 //! Transactions and forwarding have entry points of their own: see [`Replica::submit`].
 
 mod answering;
+mod applying;
 mod boundary;
 mod checking;
 mod claims;
@@ -48,12 +49,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use raft_core::{
-    Config, Effect, Input as CoreInput, LogIndex, Membership, Persist, ProposalId, Raft, ReadId, RoleName, Sequence,
-    SnapshotWrite, Time,
+    Config, Effect, FatalError, Input as CoreInput, LogIndex, Membership, Persist, ProposalId, Raft, ReadId, RoleName,
+    Sequence, SnapshotWrite, Time,
 };
 use rand_chacha::rand_core::Rng;
 
 use self::answering::Results;
+#[cfg(feature = "server")]
+pub(crate) use self::applying::AppliedEntry;
+use self::applying::{Applying, Step};
 pub use self::boundary::{Clock, Input, Output};
 use self::checking::Checking;
 #[doc(hidden)]
@@ -98,8 +102,7 @@ pub struct Replica<F, R> {
     under_way: UnderWay,
     /// What waits for the disk.
     waiting: Vec<Persist<Bytes>>,
-    /// The last write of the batch under way.
-    writing: Option<Sequence>,
+    writing: Option<Writing>,
     /// The batch that must be durable before all others.
     repeat: Repeat,
     /// A snapshot was due, and had to wait.
@@ -119,6 +122,7 @@ pub struct Replica<F, R> {
     /// `None` if the wall clock is taken as it is. Boxed, because every input takes it out and puts it back.
     timekeeping: Option<Box<Timekeeping>>,
     echoes: Echoes,
+    applying: Applying,
     results: Results,
     /// The reads under way, by request id.
     reads: BTreeMap<u64, Read>,
@@ -137,9 +141,21 @@ pub struct Replica<F, R> {
     /// Where the log has changed since somebody last asked.
     log_changed_from: Option<LogIndex>,
     fact_printer: Option<fn(&str)>,
+    /// Frees what may be as large as all data.
+    discard: fn(Box<dyn Send>),
     is_stopped: bool,
+    has_lost_log: bool,
     effects: Vec<Effect<Bytes>>,
     inputs: VecDeque<CoreInput<Bytes>>,
+}
+
+/// The batch under way.
+#[derive(Clone, Copy, Debug)]
+enum Writing {
+    /// It has the core's writes up to this one.
+    UpTo(Sequence),
+    /// It only removes files.
+    Cleanup,
 }
 
 /// Commands that wait for the disk are proposed all the same once they have so many bytes.
@@ -199,6 +215,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             space: None,
             timekeeping: None,
             echoes: Echoes::new(),
+            applying: Applying::default(),
             results: Results::default(),
             outbox: None,
             inbox: Inbox::default(),
@@ -211,7 +228,9 @@ impl<F: Files, R: Rng> Replica<F, R> {
             applied_members: Vec::new(),
             log_changed_from: None,
             fact_printer: None,
+            discard: drop,
             is_stopped: false,
+            has_lost_log: false,
             effects: Vec::new(),
             inputs: VecDeque::new(),
         })
@@ -232,6 +251,12 @@ impl<F: Files, R: Rng> Replica<F, R> {
         }
     }
 
+    /// From now on, `discard` gets the keys that a command has flushed, and a state that a snapshot has replaced. Freeing
+    /// them takes long, so a server does that on another thread.
+    pub fn discard_with(&mut self, discard: fn(Box<dyn Send>)) {
+        self.discard = discard;
+    }
+
     /// Takes the news that a long message of a peer is arriving: see [`Raft::note_incoming_data`].
     #[cfg(feature = "server")]
     pub(crate) fn note_incoming_data(&mut self, now: Time, from: raft_core::NodeId, outputs: &mut Vec<Output>) {
@@ -247,8 +272,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             self.step_core(now, input, outputs);
             next = self.inputs.pop_front();
         }
-        // Large values must not stay here until the next command.
-        self.results.clear();
+        self.forget_results();
     }
 
     /// Proposes an identity for the cluster, for a leader whose cluster has none. All members must run a version that knows
@@ -280,10 +304,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
             return;
         }
         let count = count_up_to(&MOST_BATCH_BYTES, self.waiting.iter().map(storing::data_bytes));
-        let Some(last) = self.waiting[..count].last() else { return };
-        self.writing = Some(last.sequence);
-        let raft = &self.raft;
-        let batch = self.log.batch(&self.waiting[..count], |id| storing::is_snapshot_in_use(raft, id));
+        let Some(last) = self.waiting[..count].last() else { return self.remove_unused_snapshots(outputs) };
+        self.writing = Some(Writing::UpTo(last.sequence));
+        let sent = self.sent_snapshots();
+        let batch = self.log.batch(&self.waiting[..count], |id| sent.contains(&id));
         self.waiting.drain(..count);
         match batch {
             Ok(batch) => outputs.push(Output::Write(batch)),
@@ -330,7 +354,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 self.take_snapshot(outputs);
                 return None;
             }
-            Input::Written => CoreInput::Persisted { sequence: self.writing.take()? },
+            Input::Written => match self.writing.take()? {
+                Writing::UpTo(sequence) => CoreInput::Persisted { sequence },
+                Writing::Cleanup => return None,
+            },
             Input::SnapshotStored { last, size, checksum } => return self.snapshot_stored(last, size, checksum),
             Input::PeerUnreachable { peer } => {
                 self.outbox.iter_mut().for_each(|outbox| outbox.note_unreachable(self.clock.now, peer));
@@ -365,24 +392,27 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 self.waiting.push(write);
             }
             Effect::Send { to, message } => outputs.push(Output::Send { to, message }),
-            Effect::Apply { first, last } => {
-                self.apply(first, last);
-                self.take_snapshot_if_due(outputs);
+            Effect::Apply { first, last } => self.apply(first, last, outputs),
+            Effect::RestoreSnapshot(snapshot) => {
+                self.apply_all_now(outputs);
+                self.restore(&snapshot, outputs);
             }
-            Effect::RestoreSnapshot(snapshot) => self.restore(&snapshot, outputs),
             Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
                 let data = self.load(to, snapshot, offset, length);
                 self.inputs.push_back(CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data });
             }
-            Effect::ProposalOutcome { id, outcome } => self.end_proposal(id, outcome, outputs),
-            Effect::ReadOutcome { id, outcome } => self.end_read(id.0, outcome, outputs),
+            Effect::ProposalOutcome { id, outcome } => self.take_step(Step::EndProposal(id, outcome), outputs),
+            Effect::ReadOutcome { id, outcome } => self.take_step(Step::EndRead(id.0, outcome), outputs),
             Effect::TransferOutcome { to, outcome } => outputs.push(Output::TransferEnded { to, outcome }),
             Effect::RoleChanged { term, role, leader } => outputs.push(Output::RoleChanged { term, role, leader }),
             Effect::MembershipChanged { index, membership } => {
                 outputs.push(Output::MembershipChanged { index, membership });
             }
             Effect::FollowerLostLog { follower, .. } => outputs.push(Output::FollowerLostLog { follower }),
-            Effect::Fatal(error) => self.stop(error.to_string(), outputs),
+            Effect::Fatal(error) => {
+                self.has_lost_log |= matches!(error, FatalError::LogLost { .. });
+                self.stop(error.to_string(), outputs);
+            }
         }
     }
 
@@ -412,6 +442,11 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 earlier(earlier(self.raft.next_deadline(), self.ticks.due), of_tasks)
             }
         }
+    }
+
+    /// True if this server has stopped because a leader has its acknowledgement of entries that its disk lacks.
+    pub fn has_lost_log(&self) -> bool {
+        self.has_lost_log
     }
 
     /// The core.

@@ -58,7 +58,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
     /// A message for a peer's [`receive_forwarded`](Self::receive_forwarded), with this server's clock and the room on its disk.
     ///
     /// After [`compare_clocks`](Self::compare_clocks), a driver sends one to each member several times a second, and before each
-    /// message of an election. So a new leader knows the clocks of a majority. Servers without scripts do not know reports.
+    /// message of an election. So a new leader knows the clocks of a majority.
     pub fn report_for(&self, clock: Clock, peer: NodeId) -> Bytes {
         let now_ms = millis(clock.now);
         let echo_ms = self.echoes.get(&peer).map(|difference| (now_ms + difference).max(0).cast_unsigned());

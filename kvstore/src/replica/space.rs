@@ -139,6 +139,12 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.room_bytes().is_some_and(|room| room < SHORT_BYTES)
     }
 
+    /// False if this server is short of room, and `follower` has not reported lately.
+    pub(super) fn has_room_to_wait_for(&self, follower: NodeId) -> bool {
+        let report = self.space.as_ref().and_then(|space| space.peers.get(&follower));
+        !self.is_short_of_room() || report.is_some_and(|(_, at)| self.clock.now.0.saturating_sub(at.0) <= FRESH_NS)
+    }
+
     /// The least room of this server and the other voters, if any of them is short of room.
     pub(super) fn shortest_room(&self) -> Option<u64> {
         let space = self.space.as_ref()?;

@@ -1,5 +1,7 @@
 //! Disks that fill up. The cluster of these tests fails as soon as a disk overflows.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use super::test_cluster::{Cluster, MIB};
 
 const VALUE_BYTES: usize = 100_000;
@@ -76,5 +78,35 @@ fn a_rejected_write_gives_its_room_back() {
         // The leader rejects each attempt of the client until this transfer has timed out.
         cluster.begin_transfer(2);
         assert_eq!(set(&mut cluster, 0), "OK", "{round}");
+    }
+}
+
+#[test]
+fn a_follower_that_is_down_takes_no_room_from_writes() {
+    let count = |is_up| {
+        let mut cluster = with_disks(&[40, 40, 40]);
+        cluster.servers[2].is_up = is_up;
+        cluster.pass_ms(6_000);
+        // A refusal may only mean that a snapshot is under way.
+        let mut is_taken = |key: &usize| {
+            set(&mut cluster, *key) == "OK" || {
+                cluster.pass_ms(1_000);
+                set(&mut cluster, *key) == "OK"
+            }
+        };
+        (0..).take_while(|key| is_taken(key)).count()
+    };
+    let (all_up, one_down) = (count(true), count(false));
+    assert!(one_down + 5 >= all_up, "{one_down} writes in place of {all_up}");
+}
+
+#[test]
+fn flushed_keys_are_not_freed_by_the_replica() {
+    static DISCARDED: AtomicUsize = AtomicUsize::new(0);
+    let mut cluster = with_disks(&[12]);
+    cluster.servers[0].replica.discard_with(|_| _ = DISCARDED.fetch_add(1, Ordering::Relaxed));
+    for (line, count) in [("SET a 1", 0), ("FLUSHALL", 1), ("FLUSHDB ASYNC", 2)] {
+        cluster.ask(line);
+        assert_eq!(DISCARDED.load(Ordering::Relaxed), count, "{line}");
     }
 }

@@ -1,11 +1,11 @@
 //! When the replica takes a snapshot, how much log it keeps behind one, and how it restores one.
 
 use raft_core::{
-    Entry, Flow, Input as CoreInput, LogIndex, LogPosition, Payload, Persist, Raft, Snapshot, SnapshotId, SnapshotWrite,
+    Entry, Flow, Input as CoreInput, LogIndex, LogPosition, Payload, Persist, Snapshot, SnapshotId, SnapshotWrite,
 };
 use rand_chacha::rand_core::Rng;
 
-use super::{Output, Replica};
+use super::{Output, Replica, Writing};
 use crate::bytes::Bytes;
 use crate::limits::Limit;
 use crate::storage::Files;
@@ -47,18 +47,31 @@ pub(super) fn data_bytes(write: &Persist<Bytes>) -> usize {
     of_snapshot + of_log.sum::<usize>()
 }
 
-/// Whether the file of snapshot `id` must stay for a follower that it is being sent to. A follower that may be down for long does not
-/// keep a file that is much larger than the latest snapshot: it gets the latest one instead.
-pub(super) fn is_snapshot_in_use<R>(raft: &Raft<Bytes, R>, id: SnapshotId) -> bool {
-    let latest_size = raft.snapshot().map_or(0, |latest| latest.size);
-    // `snapshots_in_use` also names the one that is being replaced. The log removes that file only afterwards.
-    let is_sent = |flow: &Flow| matches!(flow, Flow::Snapshot(transfer) if transfer.snapshot().id() == id);
-    id.size <= 2 * latest_size + LONG_LOG_BYTES.get()
-        && raft.progress().any(|(_, progress)| is_sent(progress.flow()))
-        && raft.snapshots_in_use().any(|used| used == id)
-}
-
 impl<F: Files, R: Rng> Replica<F, R> {
+    /// The snapshots whose files must stay for a follower that they are being sent to. A follower that may be down for long
+    /// keeps no file that is much larger than the latest snapshot, nor one whose room writes need. It gets the latest one.
+    pub(super) fn sent_snapshots(&self) -> Vec<SnapshotId> {
+        let most_bytes = 2 * self.raft.snapshot().map_or(0, |latest| latest.size) + LONG_LOG_BYTES.get();
+        let sent = self.raft.progress().filter_map(|(follower, progress)| match progress.flow() {
+            Flow::Snapshot(transfer) if self.has_room_to_wait_for(follower) => Some(transfer.snapshot().id()),
+            _ => None,
+        });
+        sent.filter(|id| id.size <= most_bytes && self.raft.snapshots_in_use().any(|used| used == *id)).collect()
+    }
+
+    /// A batch removes the files that it leaves without use. But a follower may let go of a snapshot later, and on a full
+    /// disk no write comes that would remove it then.
+    pub(super) fn remove_unused_snapshots(&mut self, outputs: &mut Vec<Output>) {
+        if !self.log.has_several_snapshots() {
+            return;
+        }
+        let sent = self.sent_snapshots();
+        if let Some(batch) = self.log.cleanup(|id| sent.contains(&id)) {
+            self.writing = Some(Writing::Cleanup);
+            outputs.push(Output::Write(batch));
+        }
+    }
+
     pub(super) fn take_snapshot_if_due(&mut self, outputs: &mut Vec<Output>) {
         let Some(entries) = self.policy.entries else { return };
         let (previous, size) = self.raft.snapshot().map_or((0, 0), |snapshot| (snapshot.last.index.0, snapshot.size));
@@ -168,7 +181,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let Some(machine) = self.checking.accepted.take() else {
             return self.stop(format!("the snapshot of {} is empty", snapshot.last.index), outputs);
         };
-        self.machine = machine;
+        (self.discard)(Box::new(std::mem::replace(&mut self.machine, machine)));
         self.applied = snapshot.last.index;
         self.results.clear();
         if let Some(outbox) = &mut self.outbox {

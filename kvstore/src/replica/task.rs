@@ -124,7 +124,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// Gets a task into the log, here or through the leader.
     pub(super) fn route(&mut self, id: u64, trace: u64, task: Task, outputs: &mut Vec<Output>) {
-        // Leaders of older versions take no forwarded tasks, or not all kinds.
+        // The log must allow the task first.
         let leader = self.raft.leader().filter(|leader| *leader != self.raft.id() && self.log_allows(&task));
         match (&mut self.outbox, leader) {
             (Some(outbox), Some(leader)) if outbox.takes(&task) && check_sizes(&task).is_ok() => {

@@ -9,9 +9,9 @@ use rand_chacha::rand_core::SeedableRng;
 
 use super::{Clock, Input, Notice, Outcome, Output, Replica, SnapshotPolicy, Task};
 use crate::bytes::Bytes;
-use crate::checksum;
 use crate::storage::{FileName, FileOperation, MemoryFiles, recover};
 use crate::transaction::{Call, Reply, Transaction};
+use crate::{Level, checksum};
 
 pub(crate) const MIB: u64 = 1 << 20;
 const STEP_MS: u64 = 50;
@@ -36,6 +36,10 @@ pub(crate) struct Cluster {
     pub(crate) damaged_parts: u64,
     /// The reasons for which servers have refused something.
     pub(crate) refusals: Vec<String>,
+    /// The level that a leader raises the log to.
+    pub(crate) level: Level,
+    /// The first reply of each transaction so far.
+    pub(crate) answers: Vec<String>,
     inputs: VecDeque<(usize, Input)>,
     next_request: u64,
     answer: Option<String>,
@@ -71,14 +75,19 @@ impl Server {
 impl Cluster {
     /// A server for each error of a clock. Returns when one leads.
     pub(crate) fn start(errors_ms: &[i64], is_old: bool) -> Self {
+        Self::start_at(errors_ms, is_old, Level::AbsoluteDeadlines)
+    }
+
+    pub(crate) fn start_at(errors_ms: &[i64], is_old: bool, level: Level) -> Self {
         let now_ms = 1_700_000_000_000;
         let server = |(place, error_ms): (usize, &i64)| {
             let replica = replica(place, errors_ms.len(), MemoryFiles::default(), is_old);
             Server { replica, error_ms: *error_ms, disk_bytes: None, is_up: true, is_old, started_ms: now_ms }
         };
         let servers = errors_ms.iter().enumerate().map(server).collect();
-        let (refusals, inputs) = Default::default();
-        let mut cluster = Self { servers, now_ms, damaged_parts: 0, refusals, inputs, next_request: 0, answer: None };
+        let (refusals, answers, inputs) = Default::default();
+        let mut cluster =
+            Self { servers, now_ms, damaged_parts: 0, refusals, answers, level, inputs, next_request: 0, answer: None };
         cluster.leader();
         cluster
     }
@@ -163,6 +172,14 @@ impl Cluster {
         panic!("no answer to {line}");
     }
 
+    #[cfg(feature = "server")]
+    pub(crate) fn end_long_entry(&mut self, place: usize, done: super::AppliedEntry) {
+        let (clock, mut outputs) = (self.clock(place), Vec::new());
+        self.servers[place].replica.end_long_entry(clock, done, &mut outputs);
+        self.flush(place, outputs);
+        self.settle();
+    }
+
     fn clock(&self, place: usize) -> Clock {
         let server = &self.servers[place];
         let now = Time((self.now_ms - server.started_ms) * 1_000_000);
@@ -192,11 +209,7 @@ impl Cluster {
         if let Some(size) = server.disk_bytes {
             server.replica.note_free_bytes(size - server.used_bytes());
         }
-        if has_old {
-            server.replica.allow_transactions(clock);
-        } else {
-            server.replica.allow_scripts(clock);
-        }
+        server.replica.raise_level(clock, if has_old { Level::Transactions } else { self.level });
         server.replica.flush(clock, &mut outputs);
         for notice in server.replica.take_notices() {
             if let Notice::Replied { replies: Some(replies), .. } = notice {
@@ -206,6 +219,7 @@ impl Cluster {
                     Reply::Status(text) => text.to_string(),
                     other => format!("{other:?}"),
                 });
+                self.answers.extend(self.answer.clone());
             }
         }
         outputs.into_iter().for_each(|output| self.carry_out(place, output));

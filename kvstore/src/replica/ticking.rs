@@ -4,8 +4,8 @@ use raft_core::{RoleName, Time};
 use rand_chacha::rand_core::Rng;
 
 use super::{Clock, Replica, TICK};
+use crate::Level;
 use crate::storage::Files;
-use crate::transaction::Transaction;
 
 const NS_PER_MS: u64 = 1_000_000;
 /// The least time between two ticks.
@@ -20,20 +20,11 @@ pub(super) struct Ticks {
 }
 
 impl<F: Files, R: Rng> Replica<F, R> {
-    /// Proposes the log's first transaction, if this server leads. It allows transactions and forwarding from then on, so all
-    /// members must run a version that knows them. Call this until [`has_transactions`](crate::StateMachine::has_transactions)
-    /// is true.
-    pub fn allow_transactions(&mut self, clock: Clock) {
-        if !self.machine.has_transactions() && self.may_tick() && self.ticks.earliest_ns <= clock.now.0 {
-            self.tick(clock, &Transaction::default());
-        }
-    }
-
-    /// Like [`allow_transactions`](Self::allow_transactions), but allows the transactions of scripts too, and
-    /// corrections of the log's time. A driver may call this before every flush.
-    pub fn allow_scripts(&mut self, clock: Clock) {
-        if !self.machine.has_scripts() && self.may_tick() && self.ticks.earliest_ns <= clock.now.0 {
-            self.tick(clock, &Transaction::default().with_guard(crate::transaction::Guard::default()));
+    /// Proposes the entry that raises the log to `level`, if this server leads and the log is below that. All members
+    /// must run a version that knows the level. A driver may call this before every flush.
+    pub fn raise_level(&mut self, clock: Clock, level: Level) {
+        if self.machine.level() < level && self.may_tick() && self.ticks.earliest_ns <= clock.now.0 {
+            self.tick(clock, level);
         }
     }
 
@@ -45,7 +36,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let left_ms = if deadline_ms <= self.machine.now_ms() { 0 } else { deadline_ms.saturating_sub(self.time_ms()) };
         let due_ns = clock.now.0.saturating_add(left_ms.saturating_mul(NS_PER_MS)).max(self.ticks.earliest_ns);
         if due_ns <= clock.now.0 {
-            self.tick(clock, &Transaction::default());
+            self.tick(clock, Level::Transactions);
         } else {
             self.ticks.due = Some(Time(due_ns));
         }
@@ -55,10 +46,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.raft.role() == RoleName::Leader && !self.ticks.is_under_way
     }
 
-    fn tick(&mut self, clock: Clock, empty: &Transaction) {
+    fn tick(&mut self, clock: Clock, level: Level) {
         self.set_clock(clock);
         self.ticks.is_under_way = true;
         self.ticks.earliest_ns = clock.now.0.saturating_add(PAUSE_NS);
-        self.proposals.push((TICK, empty.encode(self.time_ms(), 0)));
+        self.proposals.push((TICK, level.first_entry(self.time_ms())));
     }
 }

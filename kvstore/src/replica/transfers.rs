@@ -8,7 +8,6 @@ use raft_core::{NodeId, SnapshotId};
 use rand_chacha::rand_core::Rng;
 
 use super::Replica;
-use super::storing::is_snapshot_in_use;
 use crate::storage::{FileName, Files, Running, read_up_to};
 
 /// The error of a disk that cannot read a sector.
@@ -58,8 +57,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
         }
         let file = FileName::of_snapshot(id);
         let is_latest = self.raft.snapshot().is_some_and(|latest| latest.id() == id);
-        // An idle server removes no files. A follower that returns must still get the latest snapshot.
-        if !is_latest && !is_snapshot_in_use(&self.raft, id) {
+        // A follower that returns gets the latest snapshot, even if the file of its old one is still there.
+        if !is_latest && !self.sent_snapshots().contains(&id) {
             return None;
         }
         let read = read_up_to(&self.files, file, offset, length as usize);

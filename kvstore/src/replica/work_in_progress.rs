@@ -43,12 +43,15 @@ impl<F, R> Replica<F, R> {
             notices: _,
             applied_members: _,
             log_changed_from: _,
+            // Its requests are counted among the others.
+            applying: _,
             // These outlast requests.
             machine: _,
             log: _,
             files: _,
             policy: _,
             fact_printer: _,
+            discard: _,
             applied: _,
             applied_bytes: _,
             snapshot_state_bytes: _,
@@ -57,6 +60,7 @@ impl<F, R> Replica<F, R> {
             reached: _,
             clock: _,
             is_stopped: _,
+            has_lost_log: _,
         } = self;
         let is_correcting = timekeeping.as_deref().is_some_and(Timekeeping::is_correcting);
         [

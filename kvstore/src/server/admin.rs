@@ -10,6 +10,7 @@
 //! POST /move/ID?address=HOST:PORT  a server listens for its peers there now
 //! POST /replace/ID                 a server lost its data: it is removed, and added again as an empty one
 //! POST /transfer/ID                leadership
+//! POST /found                      begin a new cluster without the founders that are missing
 //! POST /snapshot                   of this server
 //! POST /backup                     the state, as a file for `kvstore restore`
 //! ```
@@ -30,6 +31,7 @@ use tokio::time::{Instant, timeout};
 use tracing::info;
 
 use super::book::Book;
+use super::founding;
 use super::http::{Body, Reply};
 use super::metrics::Metrics;
 use super::node::Event;
@@ -46,6 +48,8 @@ const LONGEST_ANSWER: Duration = Duration::from_secs(10);
 const FIRST_CONTACT: Duration = Duration::from_millis(1_500);
 /// Before a change of members is asked for again.
 const PAUSE: Duration = Duration::from_millis(50);
+/// So many pieces of a backup may wait for the network.
+const BACKUP_PIECES: usize = 4;
 const NO_STATUS: &str = "the server does not answer: it stops, or is busy";
 
 #[derive(Clone)]
@@ -117,6 +121,7 @@ impl Admin {
             ("move", Some(id)) => self.relocate(id, address).await,
             ("replace", Some(id)) => self.replace(id, address).await,
             ("transfer", Some(to)) => self.transfer(to).await,
+            ("found", None) => self.found().await,
             ("backup", None) => self.backup().await,
             ("snapshot", None) => match self.events.send(Event::TakeSnapshot).await {
                 Ok(()) => plain(200, "begun"),
@@ -124,7 +129,7 @@ impl Admin {
             },
             _ => plain(
                 404,
-                "unknown command: use add, add-learner, promote, remove, move, replace, transfer, snapshot or backup",
+                "unknown command: use add, add-learner, promote, remove, move, replace, transfer, found, snapshot or backup",
             ),
         }
     }
@@ -273,8 +278,7 @@ impl Admin {
         }
         let voters = status.members.iter().filter(|member| member.role != "learner" && member.id != id.0);
         let voters: Vec<NodeId> = voters.map(|member| NodeId(member.id)).collect();
-        let runs =
-            |voter: &&NodeId| **voter == self.own || self.runs.is_connected(**voter) || self.book.is_old(**voter);
+        let runs = |voter: &&NodeId| **voter == self.own || self.runs.is_connected(**voter);
         let running = voters.iter().filter(runs).count();
         if 2 * running > voters.len() {
             return Ok(());
@@ -353,8 +357,8 @@ impl Admin {
         }
     }
 
-    /// The state with all that was acknowledged before this request. One backup is taken at a time, since each takes as much memory as
-    /// the data until its reply has been sent.
+    /// The state with all that was acknowledged before this request. One backup is taken at a time, since each keeps the values
+    /// that clients replace meanwhile.
     async fn backup(&self) -> Reply {
         // For all servers in this process, since they share its memory.
         static PERMITS: Semaphore = Semaphore::const_new(1);
@@ -374,12 +378,32 @@ impl Admin {
             return plain(503, NO_STATUS);
         }
         let Ok(backup) = backup.await else { return plain(503, NO_STATUS) };
-        match tokio::task::spawn_blocking(move || backup.encode()).await {
-            Ok(bytes) => {
-                Reply { status: 200, kind: "application/octet-stream", body: Body::with_permit(bytes, permit) }
-            }
-            Err(error) => plain(500, error.to_string()),
+        let ((tell_length, length), (sender, pieces)) = (oneshot::channel(), mpsc::channel(BACKUP_PIECES));
+        tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            // Both fail only if the operator's connection is gone.
+            let _ = tell_length.send(backup.file_bytes());
+            let _ = backup.write(|piece| sender.blocking_send(piece.to_vec()).map_err(std::io::Error::other));
+        });
+        let Ok(length) = length.await else { return plain(503, NO_STATUS) };
+        Reply { status: 200, kind: "application/octet-stream", body: Body::in_pieces(length, pieces) }
+    }
+
+    async fn found(&self) -> Reply {
+        let (answer, said) = oneshot::channel();
+        // If the server stops, this drops the sender.
+        let _ = self.events.send(Event::Found(answer)).await;
+        match said.await {
+            Ok(Ok(text)) => plain(200, text),
+            Ok(Err(refusal)) => plain(409, refusal),
+            Err(_) => plain(503, NO_STATUS),
         }
+    }
+
+    /// Says which founders this server waits for, if any.
+    pub(super) async fn founding(&self) -> Option<String> {
+        let awaited = self.status().await?.awaited_founders;
+        (!awaited.is_empty()).then(|| founding::waits_for(&awaited))
     }
 
     async fn change(&self, change: MemberChange) -> Reply {

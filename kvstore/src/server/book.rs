@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use super::greeting::Greeting;
 use super::handshake;
 use super::registry_file::Keeper;
+use crate::Level;
 use crate::registry::{ClusterId, Identity, Objection, Registry};
 
 /// A handle on what is known; copies share it.
@@ -42,6 +43,8 @@ struct Known {
     operators: BTreeMap<NodeId, String>,
     /// The latest version of the handshake that each peer has spoken.
     versions: BTreeMap<NodeId, u16>,
+    /// The peers that have accepted this server in this run.
+    accepted_by: BTreeSet<NodeId>,
     /// The cluster that this server joins, while the log here does not name it yet.
     cluster_of_peer: Option<ClusterId>,
     /// A server that would begin a new cluster with other voters than this one, and those voters.
@@ -72,6 +75,7 @@ impl Book {
             clients: BTreeMap::new(),
             operators: BTreeMap::new(),
             versions: BTreeMap::new(),
+            accepted_by: BTreeSet::new(),
             cluster_of_peer: None,
             other_founders: None,
             has_data,
@@ -116,6 +120,9 @@ impl Book {
     fn update(&self, change: impl FnOnce(&mut Registry) -> bool) -> bool {
         let mut known = self.write();
         let has_changed = change(&mut known.registry);
+        if known.has_had_leader {
+            known.registry.note_work();
+        }
         if has_changed && !known.is_closed {
             known.registry.set_batches(self.0.batches.load(Ordering::Acquire));
             self.0.keeper.store(&known.registry);
@@ -241,6 +248,7 @@ impl Book {
     pub(super) fn set_has_had_leader(&self) {
         if !self.read().has_had_leader {
             self.write().has_had_leader = true;
+            self.update(|_| true);
         }
     }
 
@@ -285,7 +293,8 @@ impl Book {
         let (index, addresses) = known.registry.log_addresses();
         let address_book = known.registry.addresses().clone();
         let founders = known.registry.founders().to_vec();
-        Greeting { identity, addresses: (index, addresses.clone()), address_book, founders, objection }
+        let joined = known.registry.peers_joined();
+        Greeting { identity, addresses: (index, addresses.clone()), address_book, founders, joined, objection }
     }
 
     /// Counts on, and returns once that is durable. Then all links tell it to their peers.
@@ -321,7 +330,7 @@ impl Book {
         if both_begin && founders != greeting.founders {
             self.write().other_founders = Some((peer, greeting.founders.clone()));
         }
-        self.note_version(peer, version);
+        self.write().versions.insert(peer, version);
         // A server that waits to be added belongs to the cluster that calls it. One that was started to found a cluster does not.
         if identity.cluster.is_some() && self.cluster().is_none() && self.founders().is_empty() {
             self.write().cluster_of_peer = identity.cluster;
@@ -350,62 +359,45 @@ impl Book {
         while self.peers_without_password().contains(&peer.0) && news.changed().await.is_ok() {}
     }
 
-    /// Notes the version of the handshake that a peer speaks.
-    pub(super) fn note_version(&self, peer: NodeId, version: u16) {
-        if self.read().versions.get(&peer) != Some(&version) {
-            self.write().versions.insert(peer, version);
-        }
-    }
-
-    /// Whether a server runs a version that does not tell its identity.
-    pub(super) fn is_old(&self, server: NodeId) -> bool {
-        self.read().versions.get(&server).is_some_and(|version| *version < handshake::WITH_IDENTITY)
-    }
-
-    /// Whether all these servers have connected in this run.
-    pub(super) fn has_met(&self, servers: impl IntoIterator<Item = NodeId>) -> bool {
-        let known = self.read();
-        servers.into_iter().all(|server| known.versions.contains_key(&server))
-    }
-
-    /// Whether all these servers have spoken this version of the handshake, or a later one.
-    pub(super) fn all_speak(&self, version: u16, servers: impl IntoIterator<Item = NodeId>) -> bool {
-        let known = self.read();
-        servers.into_iter().all(|server| known.versions.get(&server) >= Some(&version))
-    }
-
-    /// Whether a member is known to speak an older version of the handshake than `needed`.
-    pub(super) fn has_met_older_member(&self, needed: u16) -> bool {
-        let known = self.read();
-        let mut versions = known.registry.members().iter().filter_map(|member| known.versions.get(&NodeId(*member)));
-        versions.any(|version| *version < needed)
+    /// The latest version of the handshake that a server has spoken in this run.
+    pub(super) fn version_of(&self, server: NodeId) -> Option<u16> {
+        self.read().versions.get(&server).copied()
     }
 
     /// The oldest version of the handshake whose servers know all entries of this cluster's log.
     pub(super) fn oldest_version(&self) -> u16 {
-        let registry = &self.read().registry;
-        match registry.cluster() {
-            _ if registry.has_scripts() => handshake::WITH_SCRIPTS,
-            _ if registry.has_transactions() => handshake::WITH_TRANSACTIONS,
-            Some(_) => handshake::WITH_IDENTITY,
-            None => super::frame::VERSION,
+        if self.read().registry.level() == Level::AbsoluteDeadlines { handshake::LATEST } else { handshake::OLDEST }
+    }
+
+    /// Follows the level of the applied log.
+    pub(super) fn raise_level(&self, level: Level) {
+        if self.read().registry.level() < level {
+            self.update(|registry| registry.raise_level(level));
         }
     }
 
-    pub(super) fn has_transactions(&self) -> bool {
-        self.read().registry.has_transactions()
+    /// Notes that `peer` has judged this server, and has no objection.
+    pub(super) fn note_accepted_by(&self, peer: NodeId) {
+        self.write().accepted_by.insert(peer);
     }
 
-    pub(super) fn set_has_transactions(&self) {
-        self.update(Registry::set_has_transactions);
+    pub(super) fn is_accepted_by(&self, peer: NodeId) -> bool {
+        self.read().accepted_by.contains(&peer)
     }
 
-    pub(super) fn has_scripts(&self) -> bool {
-        self.read().registry.has_scripts()
+    /// Whether the greeting of a peer proves that the cluster has seen a later state of this server.
+    pub(super) fn is_outdated_by(&self, greeting: &Greeting) -> bool {
+        let known = self.read();
+        let joined = greeting.joined.get(&known.registry.server()).copied();
+        known.has_data && !known.has_had_leader && known.registry.is_outdated_by(&greeting.identity, joined)
     }
 
-    pub(super) fn set_has_scripts(&self) {
-        self.update(Registry::set_has_scripts);
+    /// Has the registry store that the directory is out of date. [`close`](Self::close) waits for that.
+    pub(super) fn set_out_of_date(&self) {
+        self.update(|registry| {
+            registry.set_out_of_date();
+            true
+        });
     }
 
     /// Tells when a peer may be reachable that was not before: it has connected, or its address has changed.

@@ -12,7 +12,7 @@ use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write};
 use crate::raft_codec::Coded;
 
-/// The version of this protocol.
+/// The version of frames.
 pub const VERSION: u16 = 1;
 /// The most bytes of a frame's content.
 pub const LONGEST_FRAME: usize = 16 << 20;
@@ -21,7 +21,7 @@ pub const LONGEST_FRAME: usize = 16 << 20;
 pub const HEADER: usize = 4 + 1 + 1;
 const TAG: usize = 16;
 
-/// The kinds of frames. [`Content`] has the first two; the others came with later versions of the handshake.
+/// The kinds of frames. [`Content`] has the first two.
 pub(super) const RAFT: u8 = 0;
 const INTRODUCTION: u8 = 1;
 /// The sender's identity.
@@ -60,6 +60,12 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stranger => write!(f, "it does not speak the peers' protocol"),
+            Self::Version(version) if *version < super::handshake::OLDEST => {
+                write!(
+                    f,
+                    "its release is too old for a rolling upgrade: stop all servers, and start them with this program"
+                )
+            }
             Self::Version(version) => write!(f, "it speaks version {version}, which this server does not know"),
             Self::WrongServer(id) => write!(f, "it wanted server {id}"),
             Self::Unknown(id) => write!(f, "server {id} is not known here"),

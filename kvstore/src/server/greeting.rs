@@ -1,4 +1,4 @@
-//! What two servers tell each other once both have shown that they know the secret (from version 2 of the handshake on).
+//! What two servers tell each other once both have shown that they know the secret.
 //!
 //! ```text
 //! dialer ─▶ GREETING   its identity
@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use super::handshake::{WITH_COMPANY, WITH_COUNTS};
+use super::handshake::OLDEST;
 use crate::codec::{Malformed, Reader, Write};
 use crate::registry::{ClusterId, DirectoryId, Identity, Lineage, Objection, RunId, Start};
 
@@ -20,8 +20,10 @@ pub(super) struct Greeting {
     pub(super) addresses: (u64, BTreeMap<u64, String>),
     /// All addresses that the server uses, for a peer that knows none.
     pub(super) address_book: BTreeMap<u64, String>,
-    /// The voters that the server would begin a new cluster with; empty if it is to join one, or is of an older version.
+    /// The voters that the server would begin a new cluster with; empty if it is to join one.
     pub(super) founders: Vec<u64>,
+    /// For each server in the identity's lineages, the index of the entry that added it. The oldest version lacks this.
+    pub(super) joined: BTreeMap<u64, u64>,
     /// Why the other side is refused, where it is.
     pub(super) objection: Option<Objection>,
 }
@@ -41,9 +43,6 @@ impl Greeting {
         bytes.integer(self.addresses.0);
         write_addresses(&self.addresses.1, bytes);
         write_objection(self.objection, bytes);
-        if version < WITH_COMPANY {
-            return;
-        }
         write_addresses(&self.address_book, bytes);
         bytes.integer(lineages.len() as u64);
         for (server, Lineage { start, earlier_runs, .. }) in lineages {
@@ -52,9 +51,6 @@ impl Greeting {
             }
             earlier_runs.iter().for_each(|run| bytes.integer(run.0));
         }
-        if version < WITH_COUNTS {
-            return;
-        }
         write_counts(last_counts, bytes);
         for Lineage { start, last_counts, .. } in lineages.values() {
             bytes.integer(start.number);
@@ -62,6 +58,9 @@ impl Greeting {
         }
         bytes.integer(self.founders.len() as u64);
         self.founders.iter().for_each(|founder| bytes.integer(*founder));
+        if version > OLDEST {
+            lineages.keys().for_each(|server| bytes.integer(self.joined.get(server).copied().unwrap_or(0)));
+        }
     }
 
     /// Reads what [`encode`](Self::encode) wrote for this version.
@@ -71,34 +70,28 @@ impl Greeting {
         let directory = DirectoryId(reader.integer()?);
         let start = Start { directory, number: reader.integer()?, run: RunId(reader.integer()?) };
         let joined = reader.integer()?;
-        let lineage = Lineage { start, earlier_runs: read_runs(&mut reader)?, last_counts: BTreeMap::new() };
-        let (has_data, has_had_leader, lineages) = (reader.flag()?, reader.flag()?, BTreeMap::new());
-        let identity = Identity { cluster, lineage, joined, has_data, has_had_leader, lineages };
+        let mut lineage = Lineage { start, earlier_runs: read_runs(&mut reader)?, last_counts: BTreeMap::new() };
+        let (has_data, has_had_leader) = (reader.flag()?, reader.flag()?);
         let addresses = (reader.integer()?, read_addresses(&mut reader)?);
-        let objection = read_objection(&mut reader)?;
-        let mut greeting = Self { identity, addresses, address_book: BTreeMap::new(), founders: Vec::new(), objection };
-        if version >= WITH_COMPANY {
-            greeting.address_book = read_addresses(&mut reader)?;
-            for _ in 0..reader.count()? {
-                let server = reader.integer()?;
-                let (directory, run) = (DirectoryId(reader.integer()?), RunId(reader.integer()?));
-                // An older version does not tell the count.
-                let start = Start { directory, number: 0, run };
-                let lineage = Lineage { start, earlier_runs: read_runs(&mut reader)?, last_counts: BTreeMap::new() };
-                greeting.identity.lineages.insert(server, lineage);
-            }
+        let (objection, address_book) = (read_objection(&mut reader)?, read_addresses(&mut reader)?);
+        let mut lineages = BTreeMap::new();
+        for _ in 0..reader.count()? {
+            let server = reader.integer()?;
+            // The counts come further on.
+            let start = Start { directory: DirectoryId(reader.integer()?), number: 0, run: RunId(reader.integer()?) };
+            let earlier_runs = read_runs(&mut reader)?;
+            lineages.insert(server, Lineage { start, earlier_runs, last_counts: BTreeMap::new() });
         }
-        if version >= WITH_COUNTS {
-            greeting.identity.lineage.last_counts = read_counts(&mut reader)?;
-            for lineage in greeting.identity.lineages.values_mut() {
-                lineage.start.number = reader.integer()?;
-                lineage.last_counts = read_counts(&mut reader)?;
-            }
-            let count = reader.count()?;
-            greeting.founders = (0..count).map(|_| reader.integer()).collect::<Result<_, _>>()?;
+        lineage.last_counts = read_counts(&mut reader)?;
+        for lineage in lineages.values_mut() {
+            (lineage.start.number, lineage.last_counts) = (reader.integer()?, read_counts(&mut reader)?);
         }
+        let founders = reader.list(Reader::integer)?;
+        let servers = lineages.keys().filter(|_| version > OLDEST);
+        let others_joined = servers.map(|server| Ok((*server, reader.integer()?))).collect::<Result<_, Malformed>>()?;
         reader.end()?;
-        Ok(greeting)
+        let identity = Identity { cluster, lineage, joined, has_data, has_had_leader, lineages };
+        Ok(Self { identity, addresses, address_book, founders, joined: others_joined, objection })
     }
 }
 
@@ -191,7 +184,7 @@ pub(super) fn decode_objection(bytes: &[u8]) -> Result<Option<Objection>, Malfor
 
 #[cfg(test)]
 mod tests {
-    use super::super::handshake::WITH_IDENTITY;
+    use super::super::handshake::LATEST;
     use super::*;
 
     #[test]
@@ -227,25 +220,17 @@ mod tests {
                     addresses: addresses.clone(),
                     address_book,
                     founders: vec![1, 2],
+                    joined: BTreeMap::from([(2, 40)]),
                     objection,
                 };
                 let mut bytes = Vec::new();
-                greeting.encode(WITH_COUNTS, &mut bytes);
-                assert_eq!(Greeting::decode(WITH_COUNTS, &bytes).as_ref(), Ok(&greeting));
-                assert!((0..bytes.len()).all(|end| Greeting::decode(WITH_COUNTS, &bytes[..end]).is_err()));
-                // Older versions say less.
+                greeting.encode(LATEST, &mut bytes);
+                assert_eq!(Greeting::decode(LATEST, &bytes).as_ref(), Ok(&greeting));
+                assert!((0..bytes.len()).all(|end| Greeting::decode(LATEST, &bytes[..end]).is_err()));
                 bytes.clear();
-                greeting.encode(WITH_COMPANY, &mut bytes);
-                greeting.identity.lineage.last_counts.clear();
-                greeting.founders.clear();
-                for lineage in greeting.identity.lineages.values_mut() {
-                    (lineage.start.number, lineage.last_counts) = Default::default();
-                }
-                assert_eq!(Greeting::decode(WITH_COMPANY, &bytes).as_ref(), Ok(&greeting));
-                bytes.clear();
-                greeting.encode(WITH_IDENTITY, &mut bytes);
-                (greeting.address_book, greeting.identity.lineages) = Default::default();
-                assert_eq!(Greeting::decode(WITH_IDENTITY, &bytes).as_ref(), Ok(&greeting));
+                greeting.encode(OLDEST, &mut bytes);
+                greeting.joined.clear();
+                assert_eq!(Greeting::decode(OLDEST, &bytes).as_ref(), Ok(&greeting));
                 let mut bytes = Vec::new();
                 write_objection(objection, &mut bytes);
                 assert_eq!(decode_objection(&bytes), Ok(objection));

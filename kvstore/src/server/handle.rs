@@ -20,7 +20,7 @@ use super::leaderless;
 use super::link::{Dialer, Links, nonce};
 use super::metrics::Metrics;
 use super::node::{Event, Leadership, Node, now};
-use super::objections::removed;
+use super::objections::{out_of_date, removed};
 use super::operators::Operators;
 use super::options::Settings;
 use super::peer_secret::PeerSecret;
@@ -156,6 +156,8 @@ impl Server {
             .map_err(|error| format!("{directory}: {error}"))?;
         let election = Duration::from_millis(settings.timeouts.election_ms.1);
         replica.forward_tasks(u64::from_le_bytes(nonce()?), election, LONGEST_ANSWER);
+        replica.discard_with(discard);
+        replica.apply_long_entries_beside();
         if !settings.forward {
             replica.forward_only_reads();
         }
@@ -191,13 +193,12 @@ impl Server {
             scripts: Arc::new(Scripts::new(metrics.clone())),
             patience: (3 * election).clamp(Duration::from_secs(3), LONGEST_ANSWER),
         };
-        let for_operators =
-            Admin { own, book: book.clone(), events: events.clone(), metrics: metrics.clone(), runs: runs.clone() };
-        started.send_replace(Some(for_operators));
+        let for_operators = Admin { own, book: book.clone(), events: events.clone(), metrics: metrics.clone(), runs };
+        started.send_replace(Some(for_operators.clone()));
         tasks.extend([operators, reloading]);
         tasks.push(Task::spawn(for_clients.listen(clients, shares.clients, takes_clients)));
         tasks.push(Task::spawn(renew(book.clone())));
-        tasks.push(Task::spawn(leaderless::watch(leadership_seen, book.clone(), runs)));
+        tasks.push(Task::spawn(leaderless::watch(leadership_seen, for_operators)));
         let links = Links::new(dialer, book.clone(), events.clone(), metrics);
         // Long enough for an election.
         let patience = 2 * election + Duration::from_millis(500);
@@ -375,6 +376,9 @@ fn begin_run(
     needs_password: bool,
 ) -> Result<Book, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", settings.data.display());
+    if registry.is_out_of_date() {
+        return Err(out_of_date(settings.id, &settings.data, "an earlier start"));
+    }
     if registry.is_removed() && !settings.join {
         return Err(removed(settings.id, &settings.data.display().to_string()));
     }
@@ -414,6 +418,11 @@ async fn renew(book: Book) {
             return;
         }
     }
+}
+
+/// Frees `garbage` on another thread than the replica's.
+fn discard(garbage: Box<dyn Send>) {
+    tokio::task::spawn_blocking(move || drop(garbage));
 }
 
 fn start_thread(id: NodeId, run: impl FnOnce() + Send + 'static) -> Result<(), String> {

@@ -7,30 +7,20 @@
 //! dialer ─▶ frames
 //! ```
 //!
-//! From version 2 on, both sides then say which cluster and which data directory they are of (`greeting.rs`). Version 1 goes on
-//! without that. Older versions are spoken while a cluster is upgraded, until its log has an entry that they do not know.
+//! Both sides then say which cluster and which data directory they are of (`greeting.rs`). The version before the latest
+//! is spoken while a cluster is upgraded, until its log has an entry that this version does not know.
 
 use std::fmt;
 
 use raft_core::NodeId;
 
-use super::frame::{Refusal, Seal, VERSION};
+use super::frame::{Refusal, Seal};
 
 const MAGIC: [u8; 6] = *b"kvpeer";
-/// The version in which servers tell their identity.
-pub(super) const WITH_IDENTITY: u16 = 2;
-/// The version in which servers also tell which others they have worked with, and where those listen.
-pub(super) const WITH_COMPANY: u16 = 3;
-/// The version in which servers also tell how far each run on a data directory has counted.
-pub(super) const WITH_COUNTS: u16 = 4;
-/// The version of servers that know transactions and forwarded tasks. Its greeting is that of the version before.
-pub(super) const WITH_TRANSACTIONS: u16 = 5;
-/// The version of servers that know the transactions of scripts.
-pub(super) const WITH_SCRIPTS: u16 = 6;
-/// The version in which both sides of a connection send keepalive frames.
-pub(super) const WITH_KEEPALIVE: u16 = 6;
-/// The version that this server tries first.
-pub(super) const LATEST: u16 = WITH_KEEPALIVE;
+/// The oldest version that this server speaks.
+pub(super) const OLDEST: u16 = 6;
+/// The version that this server tries first. Its servers know absolute deadlines.
+pub(super) const LATEST: u16 = 7;
 
 /// How many bytes a hello, a welcome and a proof have.
 pub const HELLO: usize = 6 + 2 + 8 + 8 + NONCE;
@@ -90,7 +80,7 @@ impl Secret {
 /// The first thing that a dialer says.
 #[must_use]
 pub fn hello(from: NodeId, to: NodeId, nonce: [u8; NONCE]) -> [u8; HELLO] {
-    hello_in_version(VERSION, from, to, nonce)
+    hello_in_version(LATEST, from, to, nonce)
 }
 
 /// The hello of this version.
@@ -113,7 +103,7 @@ fn check_magic(bytes: &[u8]) -> Result<(), Refusal> {
         return Err(Refusal::Stranger);
     }
     let version = version_of(bytes);
-    if (VERSION..=LATEST).contains(&version) { Ok(()) } else { Err(Refusal::Version(version)) }
+    if (OLDEST..=LATEST).contains(&version) { Ok(()) } else { Err(Refusal::Version(version)) }
 }
 
 /// The version that a hello or a welcome names.
@@ -273,8 +263,10 @@ pub(super) mod tests {
         let mut bytes = hello(DIALER, OWN, [1; NONCE]);
         assert_eq!(read_hello(NodeId(3), &bytes), Err(Refusal::WrongServer(OWN)));
         assert_eq!(read_hello(OWN, &hello(OWN, OWN, [1; NONCE])), Err(Refusal::Unknown(OWN)));
-        bytes[6] = 9;
-        assert_eq!(read_hello(OWN, &bytes), Err(Refusal::Version(9)));
+        for version in [OLDEST - 1, LATEST + 1] {
+            bytes[6] = version as u8;
+            assert_eq!(read_hello(OWN, &bytes), Err(Refusal::Version(version)));
+        }
         assert_eq!(read_hello(OWN, &[b'x'; HELLO]), Err(Refusal::Stranger));
     }
 }

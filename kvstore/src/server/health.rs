@@ -8,7 +8,6 @@ use raft_core::{Message, NodeId};
 use rand_chacha::ChaCha8Rng;
 use tracing::{info, warn};
 
-use super::handshake::WITH_SCRIPTS;
 use super::lagging::Lagging;
 use super::link::{Links, Outgoing};
 use super::metrics::Metrics;
@@ -221,7 +220,5 @@ pub(super) fn send_with_report(
 }
 
 fn report(replica: &Replica, links: &mut Links, clock: Clock, to: NodeId) {
-    if links.book.all_speak(WITH_SCRIPTS, [to]) {
-        links.send(to, Outgoing::Forwarded(replica.report_for(clock, to)));
-    }
+    links.send(to, Outgoing::Forwarded(replica.report_for(clock, to)));
 }

@@ -1,20 +1,20 @@
-//! The little HTTP that the operators' port needs: requests without a body, and short replies.
+//! The little HTTP that the operators' port needs: requests without a body, and replies of a known length.
 
 use std::io;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::SemaphorePermit;
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::transport::{Stream, send};
 
 /// The longest head of a request, in bytes.
 const LONGEST_HEAD: usize = 8 << 10;
-/// A reply is written in pieces of so many bytes.
-const PIECE: usize = 64 << 10;
-/// The longest time for a piece of a reply to go.
-const SLOWEST_PIECE: Duration = Duration::from_secs(10);
+/// The longest time for a short reply to go.
+const SLOWEST: Duration = Duration::from_secs(10);
+/// The longest time for a piece of a long reply to go. Its receiver may have to wait for a disk.
+const SLOWEST_PIECE: Duration = Duration::from_secs(60);
 const CLOSE: &str = "connection: close";
 
 /// The head of a request.
@@ -85,21 +85,22 @@ pub(super) struct Reply {
 /// The body of a reply.
 #[derive(Debug)]
 pub(super) struct Body {
+    /// Its beginning. A short body has nothing else.
     bytes: Vec<u8>,
-    /// Released when the reply has been sent, or its connection is gone.
-    _permit: Option<SemaphorePermit<'static>>,
+    /// The length of the rest, and its pieces as they are made.
+    rest: Option<(u64, mpsc::Receiver<Vec<u8>>)>,
 }
 
 impl Body {
-    /// A body that is so large that it needs a permit.
-    pub(super) fn with_permit(bytes: Vec<u8>, permit: SemaphorePermit<'static>) -> Self {
-        Self { bytes, _permit: Some(permit) }
+    /// A body of `length` bytes that is never whole in memory.
+    pub(super) fn in_pieces(length: u64, pieces: mpsc::Receiver<Vec<u8>>) -> Self {
+        Self { bytes: Vec::new(), rest: Some((length, pieces)) }
     }
 }
 
 impl From<String> for Body {
     fn from(text: String) -> Self {
-        Self { bytes: text.into(), _permit: None }
+        Self { bytes: text.into(), rest: None }
     }
 }
 
@@ -120,30 +121,30 @@ impl Reply {
     }
 
     /// Writes the reply, and ends the connection. The reply to a `HEAD` request has no body.
-    pub(super) async fn finish(&self, has_body: bool, stream: &mut Stream) -> io::Result<()> {
+    pub(super) async fn finish(self, has_body: bool, stream: &mut Stream) -> io::Result<()> {
         match has_body {
             true => self.write_with(CLOSE, stream).await?,
-            false => timeout(SLOWEST_PIECE, send(stream, self.head(CLOSE).as_bytes())).await??,
+            false => timeout(SLOWEST, send(stream, self.head(CLOSE).as_bytes())).await??,
         }
-        timeout(SLOWEST_PIECE, stream.shutdown()).await?
+        timeout(SLOWEST, stream.shutdown()).await?
     }
 
     fn head(&self, header: &str) -> String {
         let Self { status, kind, body } = self;
-        let (reason, length) = (reason(*status), body.bytes.len());
+        let length = body.bytes.len() as u64 + body.rest.as_ref().map_or(0, |(length, _)| *length);
+        let reason = reason(*status);
         format!("HTTP/1.1 {status} {reason}\r\ncontent-type: {kind}\r\ncontent-length: {length}\r\n{header}\r\n\r\n")
     }
 
     /// Writes the reply with one more header line.
     ///
     /// # Errors
-    /// Where the connection breaks, or takes no byte for [`SLOWEST_PIECE`].
-    pub(super) async fn write_with(&self, header: &str, stream: &mut Stream) -> io::Result<()> {
-        let (head, body) = (self.head(header), &self.body.bytes);
-        let first = body.len().min(PIECE);
-        let begin = [head.as_bytes(), &body[..first]].concat();
-        for piece in std::iter::once(&*begin).chain(body[first..].chunks(PIECE)) {
-            timeout(SLOWEST_PIECE, send(stream, piece)).await??;
+    /// Where the connection breaks, or is too slow.
+    pub(super) async fn write_with(self, header: &str, stream: &mut Stream) -> io::Result<()> {
+        timeout(SLOWEST, send(stream, &[self.head(header).as_bytes(), &self.body.bytes].concat())).await??;
+        let Some((_, mut pieces)) = self.body.rest else { return Ok(()) };
+        while let Some(piece) = pieces.recv().await {
+            timeout(SLOWEST_PIECE, send(stream, &piece)).await??;
         }
         Ok(())
     }

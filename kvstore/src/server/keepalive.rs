@@ -1,8 +1,7 @@
 //! How servers notice a dead connection to a peer. TCP would retry for minutes, with ever longer pauses.
 //!
 //! Both sides send a frame at least every [`INTERVAL`], and close the connection when no byte has come for a while. Neither waits
-//! for an answer to a frame, so a long message on a slow network is no silence. Older servers send no such frames: their
-//! connections rely on TCP's keepalive.
+//! for an answer to a frame, so a long message on a slow network is no silence.
 
 use std::io;
 use std::pin::Pin;
@@ -13,8 +12,7 @@ use tokio::io::{AsyncRead, ReadBuf, ReadHalf, WriteHalf};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::frame::{ALIVE, Seal};
-use super::handshake::WITH_KEEPALIVE;
-use super::transport::{Stream, send, set_keepalive};
+use super::transport::{Stream, send};
 use crate::cluster_files::Timeouts;
 
 /// The same for all servers, since their timeouts may differ.
@@ -25,13 +23,10 @@ pub(super) fn longest_silence(timeouts: Timeouts) -> Duration {
     Duration::from_millis(timeouts.election_ms.1.saturating_mul(2).clamp(1_000, 30_000))
 }
 
-/// Splits a connection with this version of the handshake. Reads fail once the peer has been silent for `limit`.
-pub(super) fn watch(stream: Stream, version: u16, limit: Duration) -> (Watched<ReadHalf<Stream>>, WriteHalf<Stream>) {
-    if version < WITH_KEEPALIVE {
-        set_keepalive(stream.socket(), limit);
-    }
+/// Splits a connection. Reads fail once the peer has been silent for `limit`.
+pub(super) fn watch(stream: Stream, limit: Duration) -> (Watched<ReadHalf<Stream>>, WriteHalf<Stream>) {
     let (input, output) = tokio::io::split(stream);
-    (Watched::new(input, (version >= WITH_KEEPALIVE).then_some(limit)), output)
+    (Watched::new(input, limit), output)
 }
 
 /// Sends a frame every [`INTERVAL`], until that fails. For the side that has nothing else to send.
@@ -50,13 +45,13 @@ pub(super) async fn beat(mut output: WriteHalf<Stream>, mut seal: Seal) -> io::E
 /// A reader that fails if a read has to wait too long. The time between reads does not count.
 pub(super) struct Watched<R> {
     input: R,
-    limit: Option<Duration>,
+    limit: Duration,
     timer: Pin<Box<Sleep>>,
     is_waiting: bool,
 }
 
 impl<R> Watched<R> {
-    fn new(input: R, limit: Option<Duration>) -> Self {
+    fn new(input: R, limit: Duration) -> Self {
         Self { input, limit, timer: Box::pin(sleep(Duration::ZERO)), is_waiting: false }
     }
 }
@@ -66,7 +61,7 @@ impl<R: AsyncRead + Unpin> AsyncRead for Watched<R> {
         let this = self.get_mut();
         let read = Pin::new(&mut this.input).poll_read(context, buffer);
         let was_waiting = std::mem::replace(&mut this.is_waiting, read.is_pending());
-        let Some(limit) = this.limit.filter(|_| read.is_pending()) else { return read };
+        let (Poll::Pending, limit) = (&read, this.limit) else { return read };
         if !was_waiting {
             this.timer.as_mut().reset(Instant::now() + limit);
         }
@@ -86,7 +81,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_a_wait_for_the_next_byte_counts_as_silence() {
         let (mut peer, input) = duplex(64);
-        let mut watched = Watched::new(input, Some(LIMIT));
+        let mut watched = Watched::new(input, LIMIT);
         sleep(10 * LIMIT).await;
         let trickle = async {
             for _ in 0..10 {

@@ -1,4 +1,4 @@
-//! Log lines for a server that finds no leader: which members it does not hear from, or that it waits to be added.
+//! Log lines for a server that finds no leader: which servers it does not hear from, or that it waits to be added.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::warn;
 
+use super::admin::Admin;
 use super::book::Book;
 use super::node::Leadership;
 use super::runs::Runs;
@@ -15,7 +16,7 @@ const FIRST: Duration = Duration::from_secs(5);
 const LONGEST: Duration = Duration::from_secs(600);
 
 /// Warns whenever there has been no leader for a while, until the server stops.
-pub(super) async fn watch(mut leadership: watch::Receiver<Leadership>, book: Book, runs: Runs) {
+pub(super) async fn watch(mut leadership: watch::Receiver<Leadership>, admin: Admin) {
     let mut pause = FIRST;
     loop {
         let found = timeout(pause, leadership.wait_for(|now| now.leader.is_some())).await.map(|seen| seen.is_ok());
@@ -28,7 +29,8 @@ pub(super) async fn watch(mut leadership: watch::Receiver<Leadership>, book: Boo
             }
             Ok(false) => return,
             Err(_) => {
-                warn!("{}", reason(&book, &runs));
+                let line = admin.founding().await.unwrap_or_else(|| reason(&admin.book, &admin.runs));
+                warn!("{line}");
                 pause = (2 * pause).min(LONGEST);
             }
         }

@@ -16,11 +16,11 @@ use tracing::{debug, info, warn};
 use super::book::Book;
 use super::frame::{ALIVE, Content, FORWARDED, GREETING, OPERATORS, Refusal, Seal, VERDICT};
 use super::greeting::{Greeting, write_objection};
-use super::handshake::{self, LATEST, WELCOME, WITH_IDENTITY, WITH_KEEPALIVE, WITH_TRANSACTIONS};
+use super::handshake::{self, LATEST, WELCOME};
 use super::keepalive;
 use super::metrics::Metrics;
 use super::node::Event;
-use super::objections::{describe, reason_to_stop};
+use super::objections::{describe, hear_objection};
 use super::peer_secret::{self, Chosen, PeerSecret};
 use super::peers::{Closed, SLOWEST_GREETING, TLS_MISMATCH, read_frame};
 use super::ports::resolve;
@@ -40,7 +40,7 @@ const WRITE: usize = 1 << 20;
 /// So many waiting bytes are a backlog. Fewer are not worth a new connection.
 const BACKLOG_BYTES: usize = 256 << 10;
 const HANDSHAKE: Duration = Duration::from_secs(3);
-/// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone (`node.rs`).
+/// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone (`founding.rs`).
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 /// A trial that has failed is repeated after this time. An older peer does not tell of its reloads.
 const RETRIAL: Duration = Duration::from_secs(2);
@@ -174,8 +174,8 @@ struct Connection {
     /// Why there is no TLS, if it is optional and has failed.
     tls_failure: Option<io::Error>,
     seal: Seal,
-    /// The seal of the peer's frames, if this version has any.
-    answers: Option<Seal>,
+    /// The seal of the peer's frames.
+    answers: Seal,
     /// The version of the handshake.
     version: u16,
 }
@@ -387,18 +387,15 @@ impl Link {
         }
     }
 
-    /// Exchanges what this version has after the handshake: identities and addresses.
+    /// Exchanges identities and addresses.
     async fn introduce(&self, mut connection: Connection) -> Result<Connection, Failure> {
         let Connection { stream, seal, answers, version, .. } = &mut connection;
-        match answers {
-            Some(answers) => timeout(SLOWEST_GREETING, self.greet(*version, stream, seal, answers))
-                .await
-                .map_err(|_| Failure::Other("it does not answer the greeting".to_owned()))??,
-            None => self.book.note_version(self.to, *version),
-        }
+        timeout(SLOWEST_GREETING, self.greet(*version, stream, seal, answers))
+            .await
+            .map_err(|_| Failure::Other("it does not answer the greeting".to_owned()))??;
         let mut first = Vec::new();
         seal.write(&Content::Introduction { clients: self.dialer.clients.clone() }, &mut first);
-        if let Some(own) = self.book.operators().get(&self.dialer.own.0).filter(|_| *version >= WITH_TRANSACTIONS) {
+        if let Some(own) = self.book.operators().get(&self.dialer.own.0) {
             seal.write_frame(OPERATORS, &mut first, |out| out.extend(own.as_bytes()));
         }
         send(stream, &first).await?;
@@ -426,7 +423,7 @@ impl Link {
         let (chosen, proof, seal) = peer_secret::accept_welcome(tried, (self.to, &self.book), &hello, &welcome)?;
         chosen.note_proved(self.to, &self.book);
         send(&mut stream, &proof).await?;
-        let answers = (version >= WITH_IDENTITY).then(|| chosen.secret.seal_of_answers(&hello, &welcome));
+        let answers = chosen.secret.seal_of_answers(&hello, &welcome);
         Ok(Connection { address: address.to_owned(), stream, tls_failure, seal, answers, version })
     }
 
@@ -447,10 +444,7 @@ impl Link {
             _ => return Err(Refusal::Stranger.into()),
         };
         if let Some(objection) = answer.objection {
-            if let Some(reason) = reason_to_stop(&self.book, self.to, &answer.identity, objection) {
-                // The server stops already where the queue is closed, and the peer says it again where it is full.
-                let _ = self.events.try_send(Event::Refused(reason));
-            }
+            hear_objection(&self.book, &self.events, self.to, &answer, objection);
             return Err(Failure::Other(format!("it refuses this server: {}", describe(objection))));
         }
         let judged = self.book.judge(self.to, &answer.identity);
@@ -460,6 +454,7 @@ impl Link {
         match judged {
             Ok(()) => {
                 self.book.accept(self.to, version, &answer);
+                self.book.note_accepted_by(self.to);
                 Ok(())
             }
             Err(objection) => Err(Failure::Other(format!("refused: {}", describe(objection)))),
@@ -474,7 +469,7 @@ impl Link {
     ) -> Result<(), Failure> {
         let Connection { address, stream, seal, answers, version, .. } = connection;
         let is_tls = stream.is_tls();
-        let (input, output) = keepalive::watch(stream, version, self.dialer.longest_silence);
+        let (input, output) = keepalive::watch(stream, self.dialer.longest_silence);
         tokio::select! {
             sent = self.send_all(version, output, seal, messages) => sent,
             heard = hear(input, answers) => heard,
@@ -513,10 +508,10 @@ impl Link {
                     }
                     _share = Some(share);
                 }
-                _ = renewals.changed(), if version >= WITH_IDENTITY => {
+                _ = renewals.changed() => {
                     seal.write_frame(GREETING, &mut out, |out| self.book.greeting(None).encode(version, out));
                 }
-                _ = beats.tick(), if version >= WITH_KEEPALIVE => {
+                _ = beats.tick() => {
                     seal.write_frame(ALIVE, &mut out, |out| self.dialer.trials.tell(self.to, out));
                 }
             }
@@ -529,12 +524,12 @@ impl Link {
     }
 }
 
-/// Reads the peer's keepalive frames, until the connection fails. The peer sends nothing else, and an older one nothing at all.
-async fn hear(mut input: impl AsyncRead + Unpin, mut answers: Option<Seal>) -> Result<(), Failure> {
+/// Reads the peer's keepalive frames, until the connection fails. The peer sends nothing else.
+async fn hear(mut input: impl AsyncRead + Unpin, mut answers: Seal) -> Result<(), Failure> {
     let mut frame = Vec::new();
     loop {
         read_frame(&mut input, &mut frame, || ()).await?;
-        answers.as_mut().ok_or(Refusal::Stranger)?.open(&frame)?;
+        answers.open(&frame)?;
     }
 }
 

@@ -17,6 +17,7 @@ mod clients;
 mod disk;
 mod file_guard;
 mod file_limit;
+mod founding;
 pub mod frame;
 mod greeting;
 mod handle;

@@ -6,11 +6,14 @@ use std::time::{Duration, Instant, SystemTime};
 use raft_core::{Entry, LogIndex, LogPosition, Membership, Message, NodeId, RoleName, Time, TransferOutcome};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
 use tracing::{error, info, warn};
 
 use super::disk::{Disk, Done};
+use super::founding::Founding;
 use super::health::{Health, send_with_report};
 use super::link::{Links, Outgoing};
+use super::objections::out_of_date;
 use super::refusal_note;
 use super::rescue::{self, rescue};
 use super::status::{Status, role_name};
@@ -18,18 +21,15 @@ use super::subscribers::Subscriber;
 use super::upgrading::Upgrading;
 use crate::bytes::Bytes;
 use crate::machine::StateMachine;
-use crate::replica::{Clock, Completion, Input, Notice, Outcome, Output, Replica, Request, Task};
+use crate::replica::{AppliedEntry, Clock, Completion, Input, Notice, Outcome, Output, Replica, Request, Task};
 use crate::storage::{Backup, DirectoryReader};
 
 /// The most inputs that are taken at once.
 const AT_ONCE: usize = 512;
-/// The longest time that a server on an empty directory waits to meet all founders, before it begins a cluster. A founder that has
-/// data may know that this server had data too.
-const FOUNDING: Duration = Duration::from_secs(2);
-/// How long a server waits before it begins a cluster alone. Within this time, servers of an earlier cluster that still run connect again.
-const FOUNDING_ALONE: Duration = Duration::from_millis(1_500);
 /// How often a server looks whether it has met all founders.
 const FOUNDING_LOOK: Duration = Duration::from_millis(10);
+/// After an earlier start on an empty directory was refused, a server looks for a leader for this long, and its patience.
+const AFTER_REFUSAL: Duration = Duration::from_secs(2);
 /// A removed server goes on for so long, for the others to hear of it too.
 const LINGER: Duration = Duration::from_secs(1);
 
@@ -62,6 +62,12 @@ pub(super) enum Event {
     TakeSnapshot,
     /// A peer refuses this server, for a reason that makes it stop unless it finds a leader soon.
     Refused(String),
+    /// This peer has proved that the cluster has seen a later state of this server.
+    OutOfDate {
+        peer: NodeId,
+    },
+    /// An operator founds the cluster without the founders that are missing. The answer is a line for that operator.
+    Found(oneshot::Sender<Result<&'static str, String>>),
     Look(oneshot::Sender<Status>),
     /// The time since 1970 that this server trusts.
     TellTime(oneshot::Sender<Duration>),
@@ -101,8 +107,7 @@ pub(super) struct Node {
     patience: Duration,
     /// The server has started on an empty directory.
     began_empty: bool,
-    /// Until when at most the server takes no part in the first election of a new cluster.
-    founding: Option<Instant>,
+    founding: Option<Founding>,
     /// The entries up to here have been searched for addresses.
     addresses_index: u64,
     upgrading: Upgrading,
@@ -157,14 +162,7 @@ impl Node {
     ) -> Self {
         replica.compare_clocks();
         let (began_empty, founders) = (!links.book.has_data(), links.book.founders());
-        let founding = match founders.len() {
-            // Another cluster may use the addresses in the peers file.
-            _ if links.book.is_restored() && !links.book.others_in_file().is_empty() => Some(now() + FOUNDING_ALONE),
-            _ if !began_empty => None,
-            0 => None,
-            1 => Some(now() + FOUNDING_ALONE),
-            _ => Some(now() + FOUNDING),
-        };
+        let founding = Founding::at_start(&links.book);
         let noted = refusal_note::load(links.book.directory()).filter(|_| began_empty && !founders.is_empty());
         Self {
             upgrading: Upgrading::new(&replica),
@@ -180,7 +178,7 @@ impl Node {
             subscribers: Vec::new(),
             membership_index: LogIndex(0),
             was_member: false,
-            refusal: noted.map(|reason| (reason, now() + FOUNDING + patience)),
+            refusal: noted.map(|reason| (reason, now() + AFTER_REFUSAL + patience)),
             patience,
             began_empty,
             founding,
@@ -215,7 +213,7 @@ impl Node {
     /// The state as far as the log is applied.
     fn backup(&self) -> Backup {
         let raft = self.replica.raft();
-        let index = raft.last_applied();
+        let index = self.replica.applied();
         let last = LogPosition { index, term: raft.log().term_at(index).unwrap_or_default() };
         Backup { last, machine: self.replica.machine().clone() }
     }
@@ -227,6 +225,7 @@ impl Node {
     ) -> Result<(), String> {
         let mut events = Vec::new();
         let mut outputs = Vec::new();
+        let mut long_entry = JoinSet::<AppliedEntry>::new();
         self.look_at_members();
         let raft = self.replica.raft();
         let others = raft.membership().members().iter().map(|member| member.id).filter(|id| *id != raft.id());
@@ -240,6 +239,10 @@ impl Node {
             tokio::select! {
                 biased;
                 said = done.recv() => finished = said,
+                Some(applied) = long_entry.join_next() => {
+                    let applied = applied.map_err(|error| format!("an entry cannot be applied: {error}"))?;
+                    self.replica.end_long_entry(clock(self.origin), applied, &mut outputs);
+                }
                 _ = inbox.recv_many(&mut events, AT_ONCE) => {}
                 () = tokio::time::sleep_until(deadline.into()) => {}
             }
@@ -253,6 +256,9 @@ impl Node {
                 self.take(event, &mut outputs);
             }
             self.look_for_founders();
+            if let Some(End::Failed(problem)) = &self.end {
+                return Err(problem.clone());
+            }
             let time = clock(self.origin);
             if self.founding.is_none() && self.replica.next_deadline().is_some_and(|deadline| deadline <= time.now) {
                 self.replica.step(time, Input::DeadlineReached, &mut outputs);
@@ -273,7 +279,14 @@ impl Node {
                 self.disk.check_snapshot(id);
             }
             self.follow_log();
-            self.subscribers.retain_mut(|it| it.feed(self.replica.raft(), self.replica.machine()));
+            if long_entry.is_empty()
+                && let Some(entry) = self.replica.long_entry()
+            {
+                long_entry.spawn_blocking(|| entry.apply());
+            }
+            if long_entry.is_empty() {
+                self.subscribers.retain_mut(|it| it.feed(self.replica.raft(), self.replica.machine()));
+            }
             self.health.check(&mut self.replica, &mut self.links, || clock(self.origin));
             match (self.is_removed(), &self.end) {
                 (true, None) => self.end = Some(End::Removed(now() + LINGER)),
@@ -306,7 +319,7 @@ impl Node {
 
     fn deadline(&self) -> Instant {
         let of_replica = match self.founding {
-            Some(until) => Some(until.min(now() + FOUNDING_LOOK)),
+            Some(_) => Some(now() + FOUNDING_LOOK),
             None => self.replica.next_deadline().map(|at| self.origin + Duration::from_nanos(at.0)),
         };
         let of_end = match self.end {
@@ -356,6 +369,7 @@ impl Node {
 
     fn take(&mut self, event: Event, outputs: &mut Vec<Output>) {
         let input = match event {
+            _ if matches!(self.end, Some(End::Failed(_))) => return,
             // Its votes may have been given before, on a directory that it does not have now.
             Event::Received { message: Message::PreVote(_) | Message::RequestVote(_), .. }
                 if self.refusal.is_some() || self.founding.is_some() =>
@@ -390,9 +404,13 @@ impl Node {
                 }
                 return;
             }
+            Event::OutOfDate { peer } => return self.end_as_out_of_date(&format!("server {peer}")),
+            Event::Found(answer) => return drop(answer.send(self.found())),
             Event::Look(answer) => {
+                let (book, founding) = (&self.links.book, self.founding.as_ref());
+                let awaited = founding.map_or_else(Vec::new, |founding| founding.awaited(book));
                 // The caller may have gone.
-                let _ = answer.send(Status::of(&self.replica, &self.links.book));
+                let _ = answer.send(Status::of(&self.replica, book, awaited));
                 return;
             }
             Event::TellTime(answer) => {
@@ -496,7 +514,7 @@ impl Node {
             Output::FollowerLostLog { follower } => {
                 error!(
                     peer = follower.0,
-                    "a follower lost what it had acknowledged: wipe it, and let it join under a new id"
+                    "a follower has lost what it had acknowledged: start it on its current directory, or run 'kvstore admin replace'"
                 );
             }
             Output::Restored { last } => {
@@ -508,6 +526,9 @@ impl Node {
                 self.links.book.follow_members(last.index.0, ids_of(self.replica.raft().membership()));
             }
             Output::Refused { from, reason } => warn!(peer = from.map(|id| id.0), reason, "refused"),
+            Output::Stop(reason) if self.replica.has_lost_log() => {
+                self.end_as_out_of_date(&format!("the leader ({reason})"));
+            }
             Output::Stop(reason) => {
                 let advice =
                     "; remove this server from the cluster, empty its directory, and let it join under a new id";
@@ -516,21 +537,28 @@ impl Node {
         }
     }
 
-    /// Lets the first election of a new cluster begin, once this server has met all founders or has waited long enough.
+    /// `witness` has proved that the cluster has seen a later state of this server.
+    fn end_as_out_of_date(&mut self, witness: &str) {
+        let book = &self.links.book;
+        book.set_out_of_date();
+        self.end = Some(End::Failed(out_of_date(book.own(), book.directory(), witness)));
+    }
+
+    /// Lets the first election of a new cluster begin, once its time has come.
     fn look_for_founders(&mut self) {
         if let Some(problem) = self.links.book.find_other_founders() {
             self.end = Some(End::Failed(problem));
         }
-        let Some(until) = self.founding else { return };
-        let own = self.replica.raft().id();
-        let book = &self.links.book;
-        let others = match book.is_restored() {
-            true => book.others_in_file(),
-            false => book.founders().into_iter().map(NodeId).filter(|founder| *founder != own).collect(),
-        };
-        let has_met_all = !others.is_empty() && book.has_met(others);
-        if has_met_all || until <= now() {
-            self.founding = None;
+        self.founding.take_if(|founding| self.refusal.is_none() && founding.is_over(&self.links.book));
+    }
+
+    fn found(&mut self) -> Result<&'static str, String> {
+        if let Some((reason, _)) = &self.refusal {
+            return Err(reason.clone());
+        }
+        match self.founding.take_if(|founding| matches!(founding, Founding::WaitsForFounders)) {
+            Some(_) => Ok("it no longer waits for the other founders"),
+            None => Ok("it waits for no founder"),
         }
     }
 
@@ -558,7 +586,7 @@ impl Node {
         let raft = self.replica.raft();
         self.was_member
             && raft.membership().role_of(raft.id()).is_none()
-            && raft.last_applied() >= self.membership_index
+            && self.replica.applied() >= self.membership_index
             && raft.role() != RoleName::Leader
     }
 
@@ -571,12 +599,7 @@ impl Node {
             book.set_cluster(cluster);
             info!(%cluster, "the cluster's identity");
         }
-        if machine.has_transactions() && !book.has_transactions() {
-            book.set_has_transactions();
-        }
-        if machine.has_scripts() && !book.has_scripts() {
-            book.set_has_scripts();
-        }
+        book.raise_level(machine.level());
         if machine.last_introduction() > self.addresses_index {
             let mut news: Vec<_> =
                 machine.introductions().filter(|(index, ..)| *index > self.addresses_index).collect();

@@ -1,15 +1,46 @@
 //! What follows when two servers do not accept each other: which of them stops, and what its operator is told.
 
+use std::path::Path;
+
 use raft_core::NodeId;
+use tokio::sync::mpsc;
 
 use super::book::Book;
+use super::greeting::Greeting;
+use super::node::Event;
 use crate::registry::{Identity, Objection};
+
+/// Tells the replica's thread what follows from the `objection` of `peer`.
+pub(super) fn hear_objection(
+    book: &Book,
+    events: &mpsc::Sender<Event>,
+    peer: NodeId,
+    greeting: &Greeting,
+    objection: Objection,
+) {
+    let event = match book.is_outdated_by(greeting) {
+        true => Some(Event::OutOfDate { peer }),
+        false => reason_to_stop(book, peer, &greeting.identity, objection).map(Event::Refused),
+    };
+    // If the queue is closed, the server stops already. If it is full, the peer objects again.
+    event.into_iter().for_each(|event| drop(events.try_send(event)));
+}
+
+/// What the operator of a directory that is out of date is told. `witness` has shown that.
+pub(super) fn out_of_date(own: NodeId, directory: &Path, witness: &str) -> String {
+    let directory = directory.display();
+    format!(
+        "{directory} is a copy or an old backup: the cluster has seen a later state of server {own}, as {witness} has shown. \
+         No server runs on it again. Start server {own} on its current directory. If that is lost, run 'kvstore admin replace \
+         {own}', and start the server with --join on an empty directory. If a majority has lost its data, use 'kvstore restore'"
+    )
+}
 
 /// Why this server must stop, after `peer`, which says of itself that it is `identity`, has refused it with `objection`.
 ///
 /// `None` means that this server goes on: it has worked with its cluster since it started, so the peer is the one to blame. Two
 /// servers that refuse each other and have not worked with anybody yet both go on too, until one of them has.
-pub(super) fn reason_to_stop(book: &Book, peer: NodeId, identity: &Identity, objection: Objection) -> Option<String> {
+fn reason_to_stop(book: &Book, peer: NodeId, identity: &Identity, objection: Objection) -> Option<String> {
     if book.is_restored() && identity.has_data && matches!(objection, Objection::OtherCluster { .. }) {
         return Some(explain_restored(book, peer, identity));
     }

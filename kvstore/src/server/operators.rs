@@ -34,7 +34,7 @@ use crate::replica::{Outcome, Query, Request};
 const GRACE: Duration = Duration::from_millis(100);
 /// The longest time for a request to come.
 const SLOWEST: Duration = Duration::from_secs(10);
-/// The longest time for a proof to follow its challenge. An old `kvstore admin` without a secret waits this long.
+/// The longest time for a proof to follow its challenge.
 const SLOWEST_PROOF: Duration = Duration::from_secs(5);
 /// A server that needs longer for a read is not ready. Probes often wait for one second.
 const SLOWEST_READ: Duration = Duration::from_millis(900);
@@ -192,7 +192,9 @@ impl Operators {
         let read = Request::Read { query: Query::Size, mode: ReadMode::ReadIndex };
         match timeout(SLOWEST_READ, admin.ask(read)).await {
             Ok(Some(Outcome::Found(_))) => Reply::plain(200, "ready"),
-            Ok(Some(Outcome::NotLeader { .. })) => not_ready("no leader is known"),
+            Ok(Some(Outcome::NotLeader { .. })) => {
+                not_ready(admin.founding().await.as_deref().unwrap_or("no leader is known"))
+            }
             Ok(Some(Outcome::Again(why) | Outcome::Refused(why))) => not_ready(&why),
             Ok(_) => not_ready("the server stops"),
             Err(_) => not_ready("no majority confirms the leader in time, or this server has not caught up"),

@@ -4,7 +4,7 @@
 //! from before the password, or before the upgrade to this rule, may use the empty secret until they have proved the password once.
 //!
 //! The nonce of a hello ends with a keyed hash of its start. So the other side sees which of two passwords the dialer tries, and
-//! tells a stranger nothing that depends on one. Older servers take it for any nonce.
+//! tells a stranger nothing that depends on one.
 
 use raft_core::NodeId;
 

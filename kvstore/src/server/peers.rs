@@ -14,12 +14,12 @@ use tracing::{info, warn};
 use super::book::Book;
 use super::frame::{self, ALIVE, Content, FORWARDED, GREETING, HEADER, OPERATORS, RAFT, Refusal, Seal, VERDICT};
 use super::greeting::{self, Greeting};
-use super::handshake::{self, HELLO, PROOF, Secret, WITH_IDENTITY, WITH_KEEPALIVE};
+use super::handshake::{self, HELLO, PROOF, Secret};
 use super::keepalive;
 use super::link::nonce;
 use super::metrics::Metrics;
 use super::node::{Event, since_1970};
-use super::objections::{describe, reason_to_stop};
+use super::objections::{describe, hear_objection};
 use super::peer_secret::PeerSecret;
 use super::places::{Overflow, Place, Places};
 use super::ports::Port;
@@ -28,7 +28,7 @@ use super::security::Security;
 use super::transport::{Stream, send};
 use super::trials::{Opener, Trials};
 use crate::limit_kind::LimitKind;
-use crate::registry::{Identity, Objection};
+use crate::registry::Objection;
 
 /// How long a connection may take for its handshake, if others wait for its place.
 const GRACE: Duration = Duration::from_millis(100);
@@ -123,22 +123,14 @@ impl Peers {
         let entered = place.admit_after(timeout(HANDSHAKE, self.enter(socket))).await;
         let (mut stream, shaken) = entered.and_then(Result::ok).ok_or(Closed::Slow)??;
         let Shaken { from, version, mut seal, mut answers, lacks_password } = shaken;
-        let (identity, run) = match &mut answers {
-            Some(answers) => Some(self.greet((from, version), &mut stream, &mut seal, answers).await?),
-            None => {
-                self.book.note_version(from, frame::VERSION);
-                None
-            }
-        }
-        .unzip();
+        let (greeting, mut run) = self.greet((from, version), &mut stream, &mut seal, &mut answers).await?;
         info!(peer = from.0, tls = stream.is_tls(), "peer connected");
-        let (input, output) = keepalive::watch(stream, version, self.longest_silence);
-        let answers = answers.filter(|_| version >= WITH_KEEPALIVE);
+        let (input, output) = keepalive::watch(stream, self.longest_silence);
         let ended = tokio::select! {
-            ended = self.receive((from, version), identity, BufReader::with_capacity(PIECE, input), seal) => ended,
-            Some(()) = async { run?.closed().await; Some(()) } => Ok(()),
+            ended = self.receive((from, version), &greeting, BufReader::with_capacity(PIECE, input), seal) => ended,
+            () = run.closed() => Ok(()),
             () = self.book.password_demanded_of(from), if lacks_password => Err(Refusal::Proof.into()),
-            Some(error) = async { Some(keepalive::beat(output, answers?).await) } => Err(error.into()),
+            error = keepalive::beat(output, answers) => Err(error.into()),
         };
         self.trials.note(from, Opener::Peer, None);
         ended
@@ -156,11 +148,11 @@ impl Peers {
         }
     }
 
-    /// Receives frames until the connection ends. `identity` is what the peer has told of itself, if its version does.
+    /// Receives frames until the connection ends. The peer has begun it with `greeting`.
     async fn receive(
         &self,
         (from, version): (NodeId, u16),
-        identity: Option<Identity>,
+        greeting: &Greeting,
         mut stream: impl AsyncRead + Unpin,
         mut seal: Seal,
     ) -> Result<(), Closed> {
@@ -175,49 +167,43 @@ impl Peers {
         };
         loop {
             read_frame(&mut stream, &mut bytes, &mut note_data).await?;
-            let (kind, content) = seal.open(&bytes)?;
-            match (kind, &identity) {
-                (ALIVE, Some(_)) => {
-                    self.trials.hear(from, content).map_err(Refusal::Content)?;
-                    continue;
-                }
-                (VERDICT, Some(identity)) => {
-                    self.hear_verdict(from, identity, content)?;
-                    continue;
-                }
-                (OPERATORS, Some(_)) => {
-                    self.book.set_operators(from, &String::from_utf8_lossy(content));
-                    continue;
-                }
-                (FORWARDED, Some(_)) => {
-                    self.metrics.messages_received.add(1);
-                    let event = Event::Forwarded { from, message: content.into() };
-                    self.events.send(event).await.map_err(|_| Closed::Stopping)?;
-                    bytes.shrink_to(PIECE);
-                    continue;
-                }
-                // The peer counts on while it runs.
-                (GREETING, Some(_)) => {
-                    let greeting = Greeting::decode(version, content).map_err(Refusal::Content)?;
-                    self.book.judge(from, &greeting.identity).map_err(Closed::Objection)?;
-                    self.book.accept(from, version, &greeting);
-                    continue;
-                }
-                _ => {}
-            }
-            match Content::decode(kind, content).map_err(Refusal::Content)? {
-                Content::Raft(_) if version < self.book.oldest_version() => {
-                    return Err(Closed::OldVersion);
-                }
-                Content::Raft(message) => {
-                    self.metrics.messages_received.add(1);
-                    let event = Event::Received { from, message };
-                    self.events.send(event).await.map_err(|_| Closed::Stopping)?;
-                }
-                Content::Introduction { clients } => self.book.set_clients(from, &clients),
+            let event = match seal.open(&bytes)? {
+                (RAFT | FORWARDED, _) if version < self.book.oldest_version() => return Err(Closed::OldVersion),
+                (FORWARDED, content) => Some(Event::Forwarded { from, message: content.into() }),
+                (kind, content) => self.take_frame((from, version), greeting, kind, content)?,
+            };
+            if let Some(event) = event {
+                self.metrics.messages_received.add(1);
+                self.events.send(event).await.map_err(|_| Closed::Stopping)?;
             }
             bytes.shrink_to(PIECE);
         }
+    }
+
+    /// Returns the message of Raft that a frame has, if any.
+    fn take_frame(
+        &self,
+        (from, version): (NodeId, u16),
+        first_greeting: &Greeting,
+        kind: u8,
+        content: &[u8],
+    ) -> Result<Option<Event>, Closed> {
+        match kind {
+            ALIVE => self.trials.hear(from, content).map_err(Refusal::Content)?,
+            VERDICT => self.hear_verdict(from, first_greeting, content)?,
+            OPERATORS => self.book.set_operators(from, &String::from_utf8_lossy(content)),
+            // The peer counts on while it runs.
+            GREETING => {
+                let greeting = Greeting::decode(version, content).map_err(Refusal::Content)?;
+                self.book.judge(from, &greeting.identity).map_err(Closed::Objection)?;
+                self.book.accept(from, version, &greeting);
+            }
+            _ => match Content::decode(kind, content).map_err(Refusal::Content)? {
+                Content::Raft(message) => return Ok(Some(Event::Received { from, message })),
+                Content::Introduction { clients } => self.book.set_clients(from, &clients),
+            },
+        }
+        Ok(None)
     }
 
     async fn shake_hands(&self, stream: &mut Stream) -> Result<Shaken, Closed> {
@@ -237,16 +223,11 @@ impl Peers {
         let (from, chosen) = from?;
         let welcome = handshake::welcome(&chosen.secret, self.own, &hello, random()?);
         let version = handshake::version_of(&hello);
-        let tells_identity = version >= WITH_IDENTITY;
-        // A peer of this version also tells addresses, perhaps its own.
-        if !tells_identity && self.book.get(from).is_none() {
-            return Err(Refusal::Unknown(from).into());
-        }
         send(stream, &welcome).await?;
         let mut proof = [0; PROOF];
         stream.read_exact(&mut proof).await?;
         let seal = handshake::accept_proof(&chosen.secret, &hello, &welcome, &proof)?;
-        let answers = tells_identity.then(|| chosen.secret.seal_of_answers(&hello, &welcome));
+        let answers = chosen.secret.seal_of_answers(&hello, &welcome);
         Ok(Shaken { from, version, seal, answers, lacks_password: chosen.note_proved(from, &self.book) })
     }
 
@@ -257,15 +238,15 @@ impl Peers {
         stream: &mut Stream,
         seal: &mut Seal,
         answers: &mut Seal,
-    ) -> Result<(Identity, OpenRun), Closed> {
+    ) -> Result<(Greeting, OpenRun), Closed> {
         let mut bytes = Vec::new();
         timeout(HANDSHAKE, read_frame(stream, &mut bytes, || ())).await.map_err(|_| Closed::Slow)??;
         let greeting = match seal.open(&bytes)? {
             (GREETING, content) => Greeting::decode(version, content).map_err(Refusal::Content)?,
             _ => return Err(Refusal::Stranger.into()),
         };
-        let identity = greeting.identity.clone();
-        let mut judged = self.book.judge(from, &identity);
+        let identity = &greeting.identity;
+        let mut judged = self.book.judge(from, identity);
         let tells_address =
             [&greeting.addresses.1, &greeting.address_book].iter().any(|book| book.contains_key(&from.0));
         if judged.is_ok() && self.book.get(from).is_none() && !tells_address {
@@ -283,36 +264,26 @@ impl Peers {
         match judged {
             Ok(()) => {
                 let run = self.runs.open(from, identity.lineage.start.run);
-                Ok((identity, run))
+                Ok((greeting, run))
             }
             Err(objection) => {
-                self.stop_if_to_blame(from, &identity, objection);
+                // Of two servers of different clusters, the one that has not worked with its own stops.
+                if matches!(objection, Objection::OtherCluster { .. }) {
+                    hear_objection(&self.book, &self.events, from, &greeting, objection);
+                }
                 Err(Closed::Objection(objection))
             }
         }
     }
 
     /// The peer has judged this server.
-    fn hear_verdict(&self, from: NodeId, identity: &Identity, content: &[u8]) -> Result<(), Closed> {
-        match greeting::decode_objection(content).map_err(Refusal::Content)? {
-            Some(objection) => {
-                if let Some(reason) = reason_to_stop(&self.book, from, identity, objection) {
-                    // The server stops already where the queue is closed, and the peer says it again where it is full.
-                    let _ = self.events.try_send(Event::Refused(reason));
-                }
-                Err(Closed::Io(io::ErrorKind::UnexpectedEof.into()))
-            }
-            None => Ok(()),
+    fn hear_verdict(&self, from: NodeId, greeting: &Greeting, content: &[u8]) -> Result<(), Closed> {
+        if let Some(objection) = greeting::decode_objection(content).map_err(Refusal::Content)? {
+            hear_objection(&self.book, &self.events, from, greeting, objection);
+            return Err(Closed::Io(io::ErrorKind::UnexpectedEof.into()));
         }
-    }
-
-    /// Of two servers of different clusters, the one that has not worked with its own stops.
-    fn stop_if_to_blame(&self, from: NodeId, identity: &Identity, objection: Objection) {
-        if matches!(objection, Objection::OtherCluster { .. })
-            && let Some(reason) = reason_to_stop(&self.book, from, identity, objection)
-        {
-            let _ = self.events.try_send(Event::Refused(reason));
-        }
+        self.book.note_accepted_by(from);
+        Ok(())
     }
 }
 
@@ -322,8 +293,8 @@ struct Shaken {
     /// The version of the handshake.
     version: u16,
     seal: Seal,
-    /// The seal of this server's own frames, where the peer speaks a version in which there are any.
-    answers: Option<Seal>,
+    /// The seal of this server's own frames.
+    answers: Seal,
     /// It has got in without the password, as a member from before it.
     lacks_password: bool,
 }

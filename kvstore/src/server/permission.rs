@@ -11,7 +11,7 @@
 //! operator ◀─ 200
 //! ```
 //!
-//! `kvstore admin` of older releases and curl send the secret: `authorization: Bearer SECRET`. That is accepted from a loopback
+//! curl sends the secret: `authorization: Bearer SECRET`. That is accepted from a loopback
 //! address, where it crosses no network.
 
 use std::net::IpAddr;

@@ -80,11 +80,6 @@ impl Places {
         Self { free, strangers: Strangers::default(), grace, last_number: 0, full_since: None, refusals }
     }
 
-    /// The free places, for connections that the port's users cause elsewhere.
-    pub(super) fn free(&self) -> Arc<Semaphore> {
-        self.free.clone()
-    }
-
     /// Waits for the next connection that gets a place.
     pub(super) async fn accept(
         &mut self,

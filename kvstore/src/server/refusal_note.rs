@@ -1,8 +1,9 @@
 //! An empty server remembers that a peer has refused it.
 //!
-//! A supervisor starts such servers again and again. Without the note, they would begin a new cluster as soon as that peer is down.
+//! A supervisor starts such servers again and again. Without the note, one whose peers file names only itself would
+//! begin a new cluster as soon as that peer is down.
 
-use std::fs;
+use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
@@ -15,8 +16,9 @@ const FILE: &str = "refused";
 /// Notes why the server stops. The first reason stays.
 pub(super) fn store(directory: &Path, reason: &str) {
     let path = directory.join(FILE);
+    let write = |mut file: File| file.write_all(reason.as_bytes()).and_then(|()| file.sync_all());
     if !path.exists()
-        && let Err(error) = private::create(&path).and_then(|mut file| file.write_all(reason.as_bytes()))
+        && let Err(error) = private::create(&path).and_then(write).and_then(|()| File::open(directory)?.sync_all())
     {
         warn!(%error, "cannot store {}", path.display());
     }

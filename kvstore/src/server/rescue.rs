@@ -22,8 +22,7 @@ pub(super) fn rescue(own: NodeId, directory: &Path, backup: &Backup, loss: &str)
     std::thread::sleep(PAUSE);
     let (term, index) = (backup.last.term.0, backup.last.index.0);
     let name = format!("rescue-server-{own}-term-{term}-entry-{index}{}", suffix(directory));
-    let bytes = backup.encode();
-    let otherwise = match folders(directory).iter().find_map(|folder| store(folder, &name, &bytes).ok()) {
+    let otherwise = match folders(directory).iter().find_map(|folder| store(folder, &name, backup).ok()) {
         Some(file) => format!(
             "Its data is saved in {0}: if a majority has lost files, 'kvstore restore --from {0}' makes a new cluster",
             file.display()
@@ -84,10 +83,10 @@ pub(super) fn is_gone(directory: &Path) -> bool {
 }
 
 /// Writes a new file that only its owner can read: the folder may be open to more users than the data directory was.
-fn store(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<PathBuf> {
+fn store(folder: &Path, name: &str, backup: &Backup) -> io::Result<PathBuf> {
     let path = folder.join(name);
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
-    if let Err(error) = file.write_all(bytes).and_then(|()| file.sync_all()) {
+    if let Err(error) = backup.write(|piece| file.write_all(piece)).and_then(|()| file.sync_all()) {
         fs::remove_file(&path)?;
         return Err(error);
     }

@@ -85,7 +85,10 @@ fn read(from: &Path) -> Result<(Backup, Option<String>), String> {
     let recovered = recover(&directory, owner, SEGMENT_BYTES).map_err(|problem| problem.to_string())?;
     // A damaged registry does not keep the data from being rescued.
     let registry = registry_file::load(from, owner).ok().flatten();
-    let missing = registry.and_then(|registry| registry.check_log(recovered.has_data(), recovered.batches()).err());
+    let missing = registry.and_then(|registry| match registry.is_out_of_date() {
+        true => Some("this directory is out of date, and its cluster may have later writes".to_owned()),
+        false => registry.check_log(recovered.has_data(), recovered.batches()).err(),
+    });
     Ok((Backup::of(recovered), missing))
 }
 

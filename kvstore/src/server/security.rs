@@ -1,6 +1,6 @@
 //! The options for passwords and TLS, and what a server has read from their files.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use super::certificates::Tls;
 use super::handshake::Secret;
 use super::passwords::{Passwords, Usage};
 use super::reloading::Reloaded;
+use crate::client::PROTECTED;
 
 /// The command-line options of `kvstore serve` for passwords and TLS.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -20,6 +21,9 @@ pub struct SecurityOptions {
     /// File with the password that clients must give with AUTH or HELLO; a second line is valid too
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
+    /// Let clients on other machines in without a password or a certificate: anybody can then read and erase all data
+    #[arg(long, conflicts_with = "password_file")]
+    pub open_to_all: bool,
     /// Use TLS on all three ports, with this certificate and its chain (PEM)
     #[arg(long, value_name = "FILE", requires_all = ["tls_key_file", "tls_ca_file"])]
     pub tls_cert_file: Option<PathBuf>,
@@ -37,7 +41,8 @@ pub struct SecurityOptions {
     pub tls_optional: bool,
 }
 
-/// A server's passwords and certificates. The default has neither. The server reads their files again when they change.
+/// A server's passwords and certificates. The default has neither, and lets in only clients on the same machine. The
+/// server reads their files again when they change.
 #[derive(Clone, Debug, Default)]
 pub struct Security(Arc<AssertUnwindSafe<Sources>>);
 
@@ -45,6 +50,7 @@ pub struct Security(Arc<AssertUnwindSafe<Sources>>);
 pub(super) struct Sources {
     pub(super) passwords: Option<Reloaded<Passwords>>,
     pub(super) tls: Option<Reloaded<Tls>>,
+    pub(super) is_open_to_all: bool,
     pub(super) wants_reload: Notify,
     pub(super) usage: Usage,
 }
@@ -66,7 +72,8 @@ impl SecurityOptions {
             0 if !self.tls_auth_clients && !self.tls_optional => None,
             _ => return Err("TLS needs all of --tls-cert-file, --tls-key-file and --tls-ca-file".to_owned()),
         };
-        Ok(Security(Arc::new(AssertUnwindSafe(Sources { passwords, tls, ..Sources::default() }))))
+        let sources = Sources { passwords, tls, is_open_to_all: self.open_to_all, ..Sources::default() };
+        Ok(Security(Arc::new(AssertUnwindSafe(sources))))
     }
 }
 
@@ -98,11 +105,47 @@ impl Security {
         secret.map_or_else(passwords, |secret| vec![secret.clone()])
     }
 
-    /// Warns if anybody on a network can use the clients' port, which is open at `address`.
-    pub(super) fn warn_if_open(&self, address: SocketAddr) {
+    /// Whether a client at `from` may use its connection to `to`. With a password, it must still give that.
+    pub(super) fn admits(&self, from: IpAddr, to: IpAddr, is_tls: bool) -> bool {
+        let has_certificate = is_tls && self.tls().is_some_and(|tls| tls.authenticates_clients);
+        let is_local = from.to_canonical().is_loopback() || from == to;
+        self.has_password() || has_certificate || is_local || self.0.is_open_to_all
+    }
+
+    /// Tells the operator who can use the clients' port at `address`, if that may come as a surprise.
+    pub(super) fn describe_port(&self, address: SocketAddr) {
         let needs_certificate = self.tls().is_some_and(|tls| tls.authenticates_clients && !tls.is_optional);
-        if !self.has_password() && !needs_certificate && !address.ip().to_canonical().is_loopback() {
-            warn!(%address, "clients need no password: anybody who reaches this port can read and erase all data. See --password-file");
+        if self.has_password() || needs_certificate || address.ip().to_canonical().is_loopback() {
+            return;
         }
+        match self.0.is_open_to_all {
+            true => warn!(%address, "--open-to-all: anybody who reaches this port can read and erase all data"),
+            false => warn!(%address, "{PROTECTED}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn admits(options: &SecurityOptions, from: &str, is_tls: bool) -> bool {
+        let (from, to) = (from.parse().expect("an address"), [192, 0, 2, 1].into());
+        options.security().expect("valid options").admits(from, to, is_tls)
+    }
+
+    #[test]
+    fn only_this_machine_is_let_in_unless_a_certificate_or_an_option_says_otherwise() {
+        let mut options = SecurityOptions::default();
+        assert!(["127.0.0.1", "::1", "::ffff:127.0.0.2", "192.0.2.1"].iter().all(|from| admits(&options, from, false)));
+        assert!(!["192.0.2.2", "::ffff:192.0.2.2", "fe80::1"].iter().any(|from| admits(&options, from, false)));
+        assert!(admits(&SecurityOptions { open_to_all: true, ..options.clone() }, "192.0.2.2", false));
+
+        let file = |name| Some(PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/data/tls").join(name));
+        [options.tls_cert_file, options.tls_key_file, options.tls_ca_file] =
+            ["server.pem", "server.key", "ca.pem"].map(file);
+        assert!(!admits(&options, "192.0.2.2", true), "TLS alone does not say who the client is");
+        (options.tls_auth_clients, options.tls_optional) = (true, true);
+        assert!(admits(&options, "192.0.2.2", true) && !admits(&options, "192.0.2.2", false));
     }
 }

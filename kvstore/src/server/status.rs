@@ -41,6 +41,9 @@ pub struct Status {
     pub members: Vec<MemberStatus>,
     /// What a leader knows of its followers.
     pub followers: Vec<FollowerStatus>,
+    /// The founders that a server without data waits for, before it begins a new cluster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub awaited_founders: Vec<u64>,
 }
 
 /// A member.
@@ -67,7 +70,7 @@ pub struct FollowerStatus {
 
 impl Status {
     /// What `replica` looks like now, and where its members are, as far as `book` knows.
-    pub(super) fn of<F: Files, R: Rng>(replica: &Replica<F, R>, book: &Book) -> Self {
+    pub(super) fn of<F: Files, R: Rng>(replica: &Replica<F, R>, book: &Book, awaited_founders: Vec<u64>) -> Self {
         let status = replica.raft().status();
         let machine = replica.machine();
         let role = |role| match role {
@@ -79,12 +82,13 @@ impl Status {
         };
         let address = |id| book.get(id).map(|addresses| addresses.peers);
         Self {
+            awaited_founders,
             id: replica.raft().id().0,
             role: role_name(status.role),
             term: status.term.0,
             leader: status.leader.map(|id| id.0),
             compacted: status.compacted.0,
-            applied: status.applied.0,
+            applied: replica.applied().0,
             committed: status.committed.0,
             durable: status.durable.0,
             last: status.last.0,

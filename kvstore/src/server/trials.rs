@@ -2,7 +2,7 @@
 //!
 //! Only the side that connects checks the other's certificate. So after a reload on either of two servers, both make a
 //! handshake on a new connection, and close it (`link.rs`). They tell each other of reloads and refusals in their
-//! keepalive frames. These are sealed, so no stranger can raise an alarm, and older servers ignore their content.
+//! keepalive frames. These are sealed, so no stranger can raise an alarm.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -6,9 +6,10 @@ use raft_core::{LogIndex, Payload, RoleName};
 use rand_chacha::ChaCha8Rng;
 
 use super::book::Book;
-use super::handshake::{WITH_IDENTITY, WITH_SCRIPTS, WITH_TRANSACTIONS};
+use super::handshake::LATEST;
 use super::link::nonce;
 use super::node::now;
+use crate::Level;
 use crate::registry::ClusterId;
 use crate::replica::{Clock, Input, Output, Replica};
 use crate::storage::DirectoryReader;
@@ -50,26 +51,20 @@ impl Upgrading {
     /// Proposes the entries that are due. The replica's thread calls this before each flush.
     pub(super) fn pursue(&mut self, replica: &mut Replica<DirectoryReader, ChaCha8Rng>, book: &Book, clock: Clock) {
         let (raft, machine) = (replica.raft(), replica.machine());
-        if raft.role() != RoleName::Leader || machine.cluster().is_some() && machine.has_scripts() {
+        if raft.role() != RoleName::Leader || machine.cluster().is_some() && machine.level() == Level::AbsoluteDeadlines
+        {
             return;
         }
-        let others = || raft.membership().members().iter().map(|member| member.id).filter(|id| *id != raft.id());
+        let others = raft.membership().members().iter().map(|member| member.id).filter(|id| *id != raft.id());
+        let versions: Vec<Option<u16>> = others.map(|id| book.version_of(id)).collect();
         let names = machine.cluster().is_none()
             && self.named_at.is_none_or(|at| at + NAMING_PAUSE <= now())
-            && book.all_speak(WITH_IDENTITY, others());
+            && !versions.contains(&None);
         // A new cluster does not wait for a founder that is down.
-        let log = raft.log();
-        let is_new = raft.snapshot().is_none()
-            && log
-                .slice(LogIndex(0)..=log.last_index())
-                .iter()
-                .all(|entry| !matches!(entry.payload, Payload::Command(_)));
-        let all_know = |version| book.all_speak(version, others()) || is_new && !book.has_met_older_member(version);
-        if all_know(WITH_SCRIPTS) {
-            replica.allow_scripts(clock);
-        } else if all_know(WITH_TRANSACTIONS) {
-            replica.allow_transactions(clock);
-        }
+        let mut entries = raft.log().slice(LogIndex(0)..=raft.log().last_index()).iter();
+        let is_new = raft.snapshot().is_none() && entries.all(|entry| !matches!(entry.payload, Payload::Command(_)));
+        let all_are_latest = versions.iter().all(|version| version.map_or(is_new, |version| version == LATEST));
+        replica.raise_level(clock, if all_are_latest { Level::AbsoluteDeadlines } else { Level::Scripts });
         if names && let Ok(number) = nonce() {
             self.named_at = Some(now());
             replica.name_cluster(ClusterId(u64::from_le_bytes(number)));

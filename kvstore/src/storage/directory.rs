@@ -50,7 +50,10 @@ impl Directory {
         let lock = lock(private::open(&path.join("lock"))?, File::try_lock)?;
         let itself = lock_directory(path, File::try_lock)?;
         itself.sync_all()?;
-        Ok(Self { path: path.to_owned(), itself, lock, open: None, spare: None })
+        let directory = Self { path: path.to_owned(), itself, lock, open: None, spare: None };
+        // Earlier releases have left their modes to the umask, and so may a copy.
+        directory.list()?.iter().for_each(|file| private::close_to_others(&path.join(file.to_string())));
+        Ok(directory)
     }
 
     /// The files of a stopped server, to read only, and a shared lock: no server starts on the directory as long as it is kept.

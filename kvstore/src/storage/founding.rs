@@ -14,12 +14,8 @@ use super::recovery::{Recovered, recover};
 use super::segment::{Header, SECTOR};
 use super::{StorageError, io_error};
 use crate::checksum;
-use crate::codec::{Malformed, Reader, Write};
 use crate::machine::StateMachine;
 use crate::registry::ClusterId;
-
-const MAGIC: &[u8; 8] = b"kvbackup";
-const VERSION: u64 = 1;
 
 /// The old cluster may go on after the backup, or have gone on. Sessions are named by the index of their entry, so a client of the old
 /// cluster could have the name of a session that another client opens in the new one. Then one client would get the
@@ -90,40 +86,6 @@ impl Backup {
             }
         }
         Ok(None)
-    }
-
-    /// The bytes of a backup file.
-    #[must_use]
-    pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = MAGIC.to_vec();
-        for number in [VERSION, self.last.index.0, self.last.term.0] {
-            bytes.integer(number);
-        }
-        let mut bytes = self.machine.snapshot_after(bytes);
-        bytes.extend(checksum(&bytes).to_le_bytes());
-        bytes
-    }
-
-    /// Reads what [`encode`](Self::encode) wrote.
-    ///
-    /// # Errors
-    /// Where the bytes are no backup, or are damaged.
-    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
-        if !bytes.starts_with(MAGIC) {
-            return Err(Malformed::Nonsense("not a backup of kvstore"));
-        }
-        let (body, sum) = bytes.split_last_chunk().ok_or(Malformed::CutShort)?;
-        if checksum(body) != u64::from_le_bytes(*sum) {
-            return Err(Malformed::Checksum);
-        }
-        let mut reader = Reader::new(&body[MAGIC.len()..]);
-        let version = reader.integer()?;
-        if version != VERSION {
-            return Err(Malformed::Version { found: version, known: VERSION });
-        }
-        let last =
-            LogPosition { index: raft_core::LogIndex(reader.integer()?), term: raft_core::Term(reader.integer()?) };
-        Ok(Self { last, machine: StateMachine::restore(reader.rest())? })
     }
 
     /// The files of `server`, which begins a new cluster of its own with this state.
@@ -198,17 +160,6 @@ mod tests {
             assert!(Backup::decode(&damaged).is_err(), "byte {place}");
             assert!(Backup::decode(&bytes[..place]).is_err());
         }
-    }
-
-    #[test]
-    fn a_backup_is_encoded_into_one_buffer_of_its_size() {
-        let mut machine = StateMachine::default();
-        for index in 1..=100 {
-            let insert = Operation::Insert { key: index.to_string().as_str().into(), value: vec![7; 10_000].into() };
-            machine.apply(index, Some(&Command::new(insert).encode()));
-        }
-        let bytes = Backup { machine, ..backup() }.encode();
-        assert!(bytes.capacity() < bytes.len() + 10_000, "{} bytes in a buffer of {}", bytes.len(), bytes.capacity());
     }
 
     #[test]

@@ -31,6 +31,7 @@
 //! the leader finds out, since the server acknowledged more than it has.
 
 // It syncs and locks directories, as only Unix can. The simulator has disks of its own.
+mod backup_file;
 #[cfg(unix)]
 mod directory;
 mod files;

@@ -2,7 +2,7 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 /// Opens a file for writing, and makes it if it does not exist.
@@ -26,4 +26,11 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
 
 pub(super) fn create_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
+}
+
+/// Takes all rights of others away from a file. It stays as it is if it belongs to somebody else, or is gone.
+pub(super) fn close_to_others(path: &Path) {
+    if let Some(mode) = fs::metadata(path).ok().map(|data| data.permissions().mode()).filter(|mode| mode & 0o077 != 0) {
+        let _ = fs::set_permissions(path, fs::Permissions::from_mode(mode & !0o077));
+    }
 }

@@ -3,7 +3,7 @@
 use super::numbers::integer;
 use super::{Call, Context, Replied, Reply, option};
 use crate::bytes::Bytes;
-use crate::machine::keyspace::{Keyspace, NEVER};
+use crate::machine::keyspace::{Deadline, Keyspace, NEVER};
 
 /// How a command gives a time: from now on, or since 1970.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -58,15 +58,16 @@ fn invalid_time(on: &Context<'_>) -> Reply {
     Reply::error(format!("ERR invalid expire time in '{}' command", on.name))
 }
 
-/// `time` in milliseconds since 1970. An earlier time gives 0.
-fn deadline(on: &Context<'_>, time: i64, unit: Unit) -> Result<u64, Reply> {
+/// The deadline that `time` stands for. A time before 1970 gives 0.
+fn deadline(on: &Context<'_>, time: i64, unit: Unit) -> Result<Deadline, Reply> {
     let (length, origin) = unit.length_and_origin(on.keys.now_ms());
     let deadline = time.checked_mul(length.into()).and_then(|ms| ms.checked_add_unsigned(origin));
-    deadline.map(|ms| ms.max(0).unsigned_abs()).ok_or_else(|| invalid_time(on))
+    let is_absolute = matches!(unit, Unit::UnixSeconds | Unit::UnixMilliseconds);
+    deadline.map(|ms| on.keys.deadline_at(ms.max(0).unsigned_abs(), is_absolute)).ok_or_else(|| invalid_time(on))
 }
 
 /// The deadline for commands like `SET`, which take positive times only.
-pub(super) fn positive_deadline(on: &Context<'_>, time: &[u8], unit: Unit) -> Result<u64, Reply> {
+pub(super) fn positive_deadline(on: &Context<'_>, time: &[u8], unit: Unit) -> Result<Deadline, Reply> {
     match integer(time)? {
         time @ 1.. => deadline(on, time, unit),
         _ => Err(invalid_time(on)),
@@ -94,7 +95,7 @@ pub(super) fn expire(on: &mut Context<'_>, words: &[Bytes], unit: Unit) -> Repli
     let new = deadline(on, integer(&words[1])?, unit)?;
     Ok(set_deadline_if(on, &words[0], new, |old| {
         let conditions =
-            [(if_none, old == NEVER), (if_any, old != NEVER), (if_later, new > old), (if_sooner, new < old)];
+            [(if_none, old == NEVER), (if_any, old != NEVER), (if_later, new.ms > old), (if_sooner, new.ms < old)];
         conditions.iter().all(|(is_asked, holds)| !is_asked || *holds)
     }))
 }
@@ -102,11 +103,11 @@ pub(super) fn expire(on: &mut Context<'_>, words: &[Bytes], unit: Unit) -> Repli
 /// `PERSIST key`
 #[expect(clippy::unnecessary_wraps, reason = "all commands in the table have one signature")]
 pub(super) fn persist(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
-    Ok(set_deadline_if(on, &words[0], NEVER, |old| old != NEVER))
+    Ok(set_deadline_if(on, &words[0], Deadline::NEVER, |old| old != NEVER))
 }
 
 /// Replies 1 if the key exists and `allows` accepts its old deadline, and 0 otherwise.
-fn set_deadline_if(on: &mut Context<'_>, key: &Bytes, new: u64, allows: impl Fn(u64) -> bool) -> Reply {
+fn set_deadline_if(on: &mut Context<'_>, key: &Bytes, new: Deadline, allows: impl Fn(u64) -> bool) -> Reply {
     let Some(item) = on.keys.get(key).filter(|item| allows(item.expires_ms)).cloned() else { return Reply::Integer(0) };
     on.keys.set(key, item.value, new);
     Reply::Integer(1)

@@ -25,7 +25,8 @@ pub(super) fn rename(on: &mut Context<'_>, keys: &[Bytes]) -> Replied {
     let item = on.keys.get(&keys[0]).cloned().ok_or_else(|| Reply::error("ERR no such key"))?;
     if keys[0] != keys[1] {
         on.keys.remove(&keys[0]);
-        on.keys.set(&keys[1], item.value, item.expires_ms);
+        let deadline = item.deadline();
+        on.keys.set(&keys[1], item.value, deadline);
     }
     Ok(Reply::OK)
 }

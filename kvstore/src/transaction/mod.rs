@@ -198,6 +198,11 @@ impl Transaction {
         self.calls.iter().any(Call::writes) || self.guard().is_some_and(|guard| guard.owner != 0)
     }
 
+    /// Whether it may remove all keys.
+    pub(crate) fn flushes(&self) -> bool {
+        self.calls.iter().any(|call| matches!(call.name(), "flushall" | "flushdb"))
+    }
+
     /// Whether it names a key that has expired by `clock_ms`, but not yet by the log's time.
     pub(crate) fn names_overdue_key(&self, keys: &Keyspace, clock_ms: u64) -> bool {
         keys.next_deadline_ms().is_some_and(|deadline| deadline <= clock_ms)
@@ -245,6 +250,18 @@ impl Transaction {
             guard.encode(&mut bytes);
         }
         bytes.into()
+    }
+
+    /// The number of watched keys and of arguments in a log entry. This copies nothing.
+    pub(crate) fn count_words(bytes: &[u8]) -> Result<usize, Malformed> {
+        let mut reader = Reader::new(bytes);
+        let (found, _time_ms, _trace) = (reader.integer()?, reader.integer()?, reader.integer()?);
+        if found != VERSION && found != GUARDED_VERSION {
+            return Err(Malformed::Version { found, known: GUARDED_VERSION });
+        }
+        let watches = reader.list(|reader| reader.slice().and(reader.integer()).and(reader.flag()).map(drop))?;
+        let calls = reader.list(|reader| Ok(reader.slice().and(reader.list(|it| it.slice().map(drop)))?.len()))?;
+        Ok(watches.len() + calls.iter().sum::<usize>())
     }
 
     /// Reads a log entry, and returns its time too.

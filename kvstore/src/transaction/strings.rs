@@ -6,7 +6,7 @@ use super::expiry::{Unit, positive_deadline};
 use super::{Context, LONGEST_REPLY, Replied, Reply, option, too_many_bytes};
 use crate::bytes::Bytes;
 use crate::command::Condition;
-use crate::machine::keyspace::NEVER;
+use crate::machine::keyspace::{Deadline, Item};
 
 /// The options of `SET` and `GETEX`.
 #[derive(Default)]
@@ -73,10 +73,10 @@ fn has_value(on: &Context<'_>, key: &[u8], value: &Bytes) -> bool {
 }
 
 impl Lifetime<'_> {
-    fn deadline(self, on: &Context<'_>, key: &[u8]) -> Result<u64, Reply> {
+    fn deadline(self, on: &Context<'_>, key: &[u8]) -> Result<Deadline, Reply> {
         match self {
-            Self::Kept => Ok(on.keys.get(key).map_or(NEVER, |item| item.expires_ms)),
-            Self::Endless => Ok(NEVER),
+            Self::Kept => Ok(on.keys.get(key).map_or(Deadline::NEVER, Item::deadline)),
+            Self::Endless => Ok(Deadline::NEVER),
             Self::Given(unit, time) => positive_deadline(on, time, unit),
         }
     }
@@ -85,7 +85,7 @@ impl Lifetime<'_> {
 /// `SET key value [NX | XX | IFEQ old | IFNE old] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`
 pub(super) fn set(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
     let (key, options) = (&words[0], Options::parse(&words[2..], true, on.has_guard)?);
-    let expires_ms = options.lifetime.unwrap_or(Lifetime::Endless).deadline(on, key)?;
+    let deadline = options.lifetime.unwrap_or(Lifetime::Endless).deadline(on, key)?;
     let old = options.wants_old.then(|| on.value(key)).transpose()?;
     let is_allowed = match options.condition {
         Condition::Always => options.comparison.is_none_or(|(wants_equal, old)| has_value(on, key, old) == wants_equal),
@@ -93,22 +93,22 @@ pub(super) fn set(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
         Condition::IfPresent => on.keys.get(key).is_some(),
     };
     if is_allowed {
-        on.keys.set(key, words[1].clone(), expires_ms);
+        on.keys.set(key, words[1].clone(), deadline);
     }
     Ok(old.unwrap_or(if is_allowed { Reply::OK } else { Reply::Nil }))
 }
 
 /// `SETEX key time value`, and `PSETEX`.
 pub(super) fn set_expiring(on: &mut Context<'_>, words: &[Bytes], unit: Unit) -> Replied {
-    let expires_ms = positive_deadline(on, &words[1], unit)?;
-    on.keys.set(&words[0], words[2].clone(), expires_ms);
+    let deadline = positive_deadline(on, &words[1], unit)?;
+    on.keys.set(&words[0], words[2].clone(), deadline);
     Ok(Reply::OK)
 }
 
 /// `GETSET key value`
 pub(super) fn get_and_set(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
     let old = on.value(&words[0])?;
-    on.keys.set(&words[0], words[1].clone(), NEVER);
+    on.keys.set(&words[0], words[1].clone(), Deadline::NEVER);
     Ok(old)
 }
 
@@ -139,9 +139,9 @@ pub(super) fn get_and_expire(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
     let (key, options) = (&words[0], Options::parse(&words[1..], false, false)?);
     let reply = on.value(key)?;
     if let Some(item) = on.keys.get(key).cloned() {
-        let expires_ms = options.lifetime.unwrap_or(Lifetime::Kept).deadline(on, key)?;
-        if expires_ms != item.expires_ms {
-            on.keys.set(key, item.value, expires_ms);
+        let deadline = options.lifetime.unwrap_or(Lifetime::Kept).deadline(on, key)?;
+        if deadline != item.deadline() {
+            on.keys.set(key, item.value, deadline);
         }
     }
     Ok(reply)
@@ -167,7 +167,7 @@ fn pairs<'a>(on: &Context<'_>, words: &'a [Bytes]) -> Result<&'a [[Bytes; 2]], R
 /// `MSET key value...`
 pub(super) fn set_all(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
     for [key, value] in pairs(on, words)? {
-        on.keys.set(key, value.clone(), NEVER);
+        on.keys.set(key, value.clone(), Deadline::NEVER);
     }
     Ok(Reply::OK)
 }

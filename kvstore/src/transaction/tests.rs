@@ -15,7 +15,7 @@ fn calls(script: &str) -> Vec<Call> {
 }
 
 fn run_watching(machine: &mut StateMachine, time_ms: u64, watches: Vec<Watch>, script: &str) -> Option<Vec<Reply>> {
-    match machine.apply_entry(1, Some(&Transaction::new(watches, calls(script)).encode(time_ms, 0))) {
+    match machine.apply_entry(1, Some(&Transaction::new(watches, calls(script)).encode(time_ms, 0)), drop) {
         Applied::Replies(replies) => replies,
         Applied::Answer(answer) => panic!("{answer}"),
     }
@@ -180,7 +180,9 @@ fn a_setback_explains_a_failed_commit_even_if_the_time_has_caught_up() {
     let is_unexplained = |script: &str, to_ms: u64, restores: bool| {
         let copy = |machine: &mut StateMachine, time_ms| {
             let entry = Draft::read_through_log(1, 1).encode(time_ms, 0);
-            let Applied::Replies(replies) = machine.apply_entry(1, Some(&entry)) else { panic!("no transaction") };
+            let Applied::Replies(replies) = machine.apply_entry(1, Some(&entry), drop) else {
+                panic!("no transaction")
+            };
             Draft::from_replies(replies, true).expect("a copy")
         };
         let (mut machine, mut attempts) = (after(""), Attempts::new(1));

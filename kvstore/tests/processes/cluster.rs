@@ -143,6 +143,13 @@ impl Cluster {
         ids.iter().for_each(|id| self.start_server(*id));
     }
 
+    /// Starts only these founders, and begins the cluster without the others.
+    pub(crate) fn found(&mut self, ids: &[u64]) {
+        self.start_servers(ids);
+        let (is_done, text) = self.admin(&["--wait", "100", "found"]);
+        assert!(is_done, "{text}\n{}", self.all_logs());
+    }
+
     pub(crate) fn start_server(&mut self, id: u64) {
         let flags = self.flags.clone();
         self.start_server_with(id, &flags.iter().map(String::as_str).collect::<Vec<_>>());

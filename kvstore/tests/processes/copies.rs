@@ -52,6 +52,7 @@ fn mixes_up_directories(writes_to_production: u64, writes_to_staging: u64) {
     assert!(has_ended, "server 1 goes on with staging's data\n{}", production.all_logs());
     let words = last_words(&production, 1);
     assert!(code == Some(Some(1)) && words.len() == 1 && words[0].contains("another cluster"), "{code:?}: {words:?}");
+    assert!(!super::safety::is_marked(&production, 1), "the directory is right for its own cluster");
     production.forget(1);
     let mut client = production.client();
     for number in 0..writes_to_production {
@@ -74,7 +75,7 @@ fn the_shorter_log_of_another_cluster_is_refused() {
     mixes_up_directories(100, 30);
 }
 
-fn copy_directory(from: &Path, to: &Path) {
+pub(super) fn copy_directory(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("a directory");
     for entry in fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("a file");
@@ -224,6 +225,7 @@ fn a_server_does_not_follow_a_leader_that_an_old_copy_has_elected() {
     assert_eq!(cluster.wait_for_end(1), Some(1), "{}", cluster.log(1));
     let words = last_words(&cluster, 1);
     assert!(words.len() == 1 && words[0].contains("server 3 was put back on an older copy"), "{words:?}");
+    assert!(!super::safety::is_marked(&cluster, 1), "it has the good data");
     let restored = cluster.data(1).with_extension("restored");
     let (is_done, text) = restore(&cluster.data(1), 1, &restored);
     assert!(is_done && text.contains("30 keys"), "the acknowledged writes are gone: {text}");

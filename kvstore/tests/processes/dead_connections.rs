@@ -1,13 +1,9 @@
 //! Connections on which the other side is silent or gone, and names that change their addresses.
 
 use std::fs;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command};
-use std::time::Duration;
-
-use kvstore::server::handshake::{self, Secret};
-use raft_core::NodeId;
 
 use super::cluster::{Cluster, SOON, Timing, is_within, until};
 use super::passwords::{authenticated, with_password};
@@ -24,7 +20,7 @@ fn log_file(cluster: &Cluster, id: u64) -> fs::File {
     fs::File::create(cluster.directory.join(format!("log-{id}"))).expect("a file")
 }
 
-fn has_namespaces(test: &str) -> bool {
+pub(super) fn has_namespaces(test: &str) -> bool {
     let output = Command::new("unshare").args(["-r", "-m", "-n", "true"]).output();
     let has_them = output.is_ok_and(|output| output.status.success());
     if !has_them {
@@ -50,21 +46,6 @@ fn a_silent_connection_is_replaced_and_an_idle_one_is_kept() {
     assert!(is_within(SOON, || client.ask("SET a 1") == "+OK"), "{}", cluster.all_logs());
     until("all notice it", || cluster.servers().into_iter().all(|id| cluster.log(id).contains("it was silent")));
     cluster.all_apply_the_same(&[1, 2, 3]);
-}
-
-#[test]
-fn an_older_peer_is_neither_sent_keepalive_frames_nor_taken_for_dead() {
-    let mut cluster = Cluster::without_proxies(&[1, 2], Timing::QUICK, &["--insecure"]);
-    cluster.start_server(1);
-    until("it runs", || cluster.status(1).is_some());
-    let mut older = TcpStream::connect(("127.0.0.1", cluster.ports(1).peers)).expect("a server");
-    let (hello, mut welcome) = (handshake::hello(NodeId(2), NodeId(1), [7; 16]), [0; handshake::WELCOME]);
-    older.write_all(&hello).and_then(|()| older.read_exact(&mut welcome)).expect("a welcome");
-    older.write_all(&handshake::proof(&Secret::new(b""), &hello, &welcome)).expect("sent");
-    // A peer of this version would be dropped after one second.
-    older.set_read_timeout(Some(Duration::from_millis(2_500))).expect("a socket");
-    assert_eq!(older.read(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::WouldBlock));
-    assert!(!cfg!(target_os = "linux") || has_keepalive_timer(&older));
 }
 
 /// Whether Linux has a keepalive timer for the server's end of this connection.
@@ -159,7 +140,7 @@ fn a_server_without_a_password_warns_if_it_listens_beyond_loopback() {
             spawn_within(&["unshare", "-r", "-n"], "true", &open, log)
         });
         until("it leads", || cluster.log(1).contains("role=\"leader\""));
-        until("a warning, or none", || cluster.log(1).contains("clients need no password") == warns);
+        until("a warning, or none", || cluster.log(1).contains("refuses clients on other machines") == warns);
         cluster.stop(1);
     }
 }

@@ -201,12 +201,19 @@ fn only_the_owner_can_read_data_and_backups_and_restore_works_on_nfs() {
     put(&cluster, 3);
     take_snapshots(&cluster);
     let (backup, restored) = (cluster.directory.join("backup"), cluster.directory.join("new/restored"));
-    // A leftover that everybody can read must not pass its mode on.
     File::create(cluster.directory.join("backup.part"))
         .expect("a file")
         .set_permissions(fs::Permissions::from_mode(0o666))
         .expect("a mode");
     assert!(cluster.admin(&["backup", backup.to_str().expect("text")]).0);
+    assert!(cluster.directory.join("backup.part").exists(), "a file of the user is gone");
+    cluster.stop(1);
+    // Earlier releases have made such files.
+    for name in files(&cluster, 1, "log-") {
+        fs::set_permissions(cluster.data(1).join(name), fs::Permissions::from_mode(0o644)).expect("a mode");
+    }
+    cluster.start_server(1);
+    cluster.leader();
     cluster.stop(1);
     switch(&cluster, 1, "nfs", true);
     let mut command = Command::new(&cluster.program);

@@ -91,7 +91,7 @@ fn scans_and_deadlines_outlive_a_restart_of_all_servers() {
 #[test]
 fn a_new_cluster_takes_all_commands_before_its_last_server_has_started() {
     let mut cluster = Cluster::without_proxies(&[1, 2, 3], Timing::USUAL, &["--insecure"]);
-    cluster.start_servers(&[1, 2]);
+    cluster.found(&[1, 2]);
     cluster.leader_of_all();
     assert_eq!([1, 2].map(|id| Client::connect(&cluster, id).ask("INCR n")), [":1", ":2"]);
     cluster.start_server(3);

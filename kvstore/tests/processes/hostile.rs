@@ -77,8 +77,8 @@ fn hostile_input_on_every_port_closes_the_connection_and_the_cluster_goes_on() {
         [
             "does not speak the peers' protocol",
             "it speaks version 9",
+            "too old for a rolling upgrade",
             "it wanted server 9",
-            "server 99 is not known here",
             "has another secret",
             "changed, left out or sent again",
             "Protocol error",
@@ -103,10 +103,11 @@ fn strangers_among_peers(cluster: &Cluster, target: u64) {
     let own = NodeId(target);
     let (right, wrong) = (Secret::new(b"open sesame 123"), Secret::new(b"wrong"));
     let mut other_version = handshake::hello(peer, own, [1; 16]);
-    other_version[6] = 9;
-    send(port, &other_version);
+    for version in [9, 5] {
+        other_version[6] = version;
+        send(port, &other_version);
+    }
     send(port, &handshake::hello(peer, NodeId(9), [1; 16]));
-    send(port, &handshake::hello(NodeId(99), own, [1; 16]));
     let shake = |secret: &Secret, proof_of: &Secret| {
         let hello = handshake::hello(peer, own, [7; 16]);
         let mut stream = connect(port);

@@ -32,6 +32,7 @@ mod redis;
 mod reloading;
 mod retries;
 mod rounds;
+mod safety;
 mod same_as_redis;
 mod scripts;
 mod slow_links;

@@ -127,8 +127,7 @@ fn servers_whose_peers_files_differ_from_those_of_a_new_cluster_stop() {
     for id in [1, 2] {
         cluster.named_for.insert(id, vec![1, 2, 3]);
     }
-    cluster.start_servers(&[1, 2]);
-    cluster.leader();
+    cluster.found(&[1, 2]);
     put(&cluster, 10);
     cluster.start_server(3);
     let words = last_words(&mut cluster, 3);
@@ -163,7 +162,8 @@ fn two_groups_that_are_started_first_with_different_peers_files_make_no_two_clus
 #[test]
 fn a_server_without_a_leader_says_which_servers_are_missing() {
     let mut cluster = Cluster::without_proxies(&[1, 2, 3], Timing::USUAL, &["--insecure"]);
-    cluster.start_server(1);
+    cluster.found(&[1, 2]);
+    cluster.stop(2);
     until("server 1 names the others", || cluster.log(1).contains("not connected to this server: 2, 3"));
     cluster.start_server(2);
     cluster.leader();
@@ -200,7 +200,7 @@ fn empty_servers_that_were_refused_begin_no_cluster_while_the_one_with_data_is_d
         cluster.kill(3);
     }
     [1, 2].into_iter().for_each(|id| fs::remove_file(cluster.data(id).join("refused")).expect("the note"));
-    cluster.start_servers(&[1, 2]);
+    cluster.found(&[1, 2]);
     assert_has(&cluster, 0);
 }
 

@@ -133,17 +133,6 @@ fn the_client_and_admin_give_the_password() {
 }
 
 #[test]
-fn a_follower_that_relays_to_the_leader_s_port_gives_the_password() {
-    // The relay is used until the log allows transactions. A cluster of commit 5e7105b waits for all members before that.
-    let (mut cluster, _) = with_password(&[1, 2, 3]);
-    super::stored_data::unpack_into(&cluster, "stopped");
-    cluster.start_servers(&[1, 2]);
-    let mut client = authenticated(&cluster, 3 - cluster.leader_of_all());
-    until("a relayed write", || client.ask("SET a 1") == "+OK");
-    assert!(client.ask("INCR a").starts_with('-'), "the log allows transactions, so nothing was relayed");
-}
-
-#[test]
 fn a_password_file_that_makes_no_sense_stops_the_start() {
     let (mut cluster, file) = with_password(&[1]);
     for (content, problem) in [
@@ -175,8 +164,9 @@ fn assert_refused_without_password(cluster: &mut Cluster, id: u64) {
 
 #[test]
 fn a_member_that_is_missing_cannot_be_started_without_the_password() {
-    let (mut cluster, _) = with_password(&[1, 2, 3]);
+    let (mut cluster, file) = with_password(&[1, 2, 3]);
     cluster.start_servers(&[1, 2]);
+    assert!(!cluster.admin(&["found"]).0 && cluster.admin(&["--wait", "100", "found", "--password-file", &file]).0);
     cluster.leader_of_all();
     assert_refused_without_password(&mut cluster, 3);
     assert!(cluster.log(1).contains("another password"));
@@ -191,6 +181,7 @@ fn a_running_cluster_gets_its_password_server_by_server_and_then_demands_it_of_a
     let (mut cluster, _) = with_password(&[1, 2, 3, 4]);
     // Server 4 never takes part.
     [1, 2, 3].into_iter().for_each(|id| cluster.start_server_with(id, &["--insecure"]));
+    assert!(cluster.admin(&["--wait", "100", "found"]).0);
     let mut client = cluster.client().with_password(PASSWORD.as_bytes());
     for (id, left) in [(1, 2), (2, 1), (3, 0)] {
         until("a write, which needs all three", || client.command("put", &[b"private", b"value"]).is_ok());

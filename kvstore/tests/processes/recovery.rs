@@ -6,9 +6,7 @@ use std::net::TcpStream;
 use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
 
-use kvstore::client::{Client, Patience};
-
-use super::cluster::{Cluster, SOON, Timing, is_within, until};
+use super::cluster::{Cluster, Timing, until};
 
 pub(super) const JOIN: [&str; 2] = ["--insecure", "--join"];
 
@@ -292,8 +290,7 @@ fn empty_servers_that_forget_to_join_do_not_hide_what_was_restored() {
 #[test]
 fn a_server_that_was_first_started_under_the_wrong_id_can_be_corrected() {
     let mut cluster = Cluster::without_proxies(&[1, 2, 3], Timing::USUAL, &["--insecure"]);
-    cluster.start_servers(&[1, 2]);
-    cluster.leader();
+    cluster.found(&[1, 2]);
     let (is_done, text) = cluster.serve_in_directory_of(3, 2);
     assert!(!is_done, "{text}");
     cluster.start_server(3);
@@ -404,34 +401,4 @@ fn a_restore_leaves_the_old_directory_unchanged() {
     let (is_done, text) = restore(&old, 1, &cluster.directory.join("new"));
     assert!(is_done && text.contains(" 5 keys"), "{text}");
     assert!(contents() == before, "the directory has changed; it had {:?}", before.2);
-}
-
-#[test]
-#[ignore = "takes several seconds: a new cluster waits for its paused server"]
-fn a_new_cluster_and_a_paused_server_of_the_old_one_refuse_each_other_and_go_on() {
-    let mut cluster = start(&[1, 2, 3]);
-    put(&cluster, 20);
-    cluster.all_apply_the_same(&[1, 2, 3]);
-    let old = identity(&cluster, 3);
-    cluster.pause(3);
-    for id in [1, 2] {
-        cluster.kill(id);
-        fs::remove_dir_all(cluster.data(id)).expect("its files");
-    }
-    cluster.start_servers(&[1, 2]);
-    let mut client = Client::new(cluster.addresses()[..2].to_vec(), 1, Patience::default());
-    client.command("put", &[b"new", b"1"]).expect("a write");
-    until_equal(&cluster, &[1, 2]);
-    cluster.resume(3);
-    let is_refused = |id| cluster.log(id).contains("it refuses this server");
-    assert!(is_within(SOON, || [1, 2, 3].into_iter().all(is_refused)), "{}", cluster.all_logs());
-
-    // A server that gives up does so after two election timeouts.
-    let has_ended = || [1, 2, 3].into_iter().any(|id| cluster.has_ended(id).is_some());
-    assert!(!is_within(3 * Timing::USUAL.longest_election(), has_ended), "{}", cluster.all_logs());
-    assert_eq!(client.raw(&[b"KEYS", b"*"]).as_deref(), Ok("new"));
-    until("the old server keeps its cluster and its keys", || {
-        identity(&cluster, 3) == old && cluster.status(3).is_some_and(|status| status["keys"] == 20)
-    });
-    cluster.stop_all();
 }

@@ -65,8 +65,7 @@ fn snapshots_go_from_older_servers_to_newer_ones_and_back() {
             cluster.start_server(1);
             cluster.admin_until(&["transfer", "1"], "1 leads", |cluster| cluster.leader() == 1);
         }
-        // The first version keeps 10,000 entries, whatever their size.
-        let (_, away) = leave_behind(&mut cluster, 11_000, &[b'v'; 2_000]);
+        let (_, away) = leave_behind(&mut cluster, 400, &[b'v'; 50_000]);
         cluster.program = if is_leader_old { new } else { old.clone() };
         assert_catches_up(&mut cluster, away);
     }

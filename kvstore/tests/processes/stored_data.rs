@@ -167,9 +167,15 @@ fn directories_with_pipelined_scripts_and_their_deadlines_open_whole() {
 }
 
 #[test]
+fn directories_with_absolute_deadlines_open_whole() {
+    opens_whole("format5");
+}
+
+#[test]
 fn stored_backups_are_restored_whole() {
     backup_is_restored_whole("format4");
     backup_is_restored_whole("format4-c365e2cb");
+    backup_is_restored_whole("format5");
 }
 
 fn backup_is_restored_whole(archive: &str) {

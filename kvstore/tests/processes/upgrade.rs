@@ -18,6 +18,11 @@ pub(super) fn old_program(test: &str) -> Option<PathBuf> {
     program
 }
 
+fn format_of(cluster: &Cluster, id: u64) -> u64 {
+    let text = std::fs::read(cluster.data(id).join("server.json")).expect("a file");
+    serde_json::from_slice::<serde_json::Value>(&text).expect("JSON")["format"].as_u64().expect("a number")
+}
+
 /// Restarts each server with today's program. `is_next` says whether a server is to be replaced before the others, given
 /// its id and the leader's.
 fn replaces_all(old: PathBuf, is_next: impl Fn(u64, u64) -> bool) {
@@ -26,10 +31,6 @@ fn replaces_all(old: PathBuf, is_next: impl Fn(u64, u64) -> bool) {
     cluster.start_servers(&[1, 2, 3]);
     cluster.all_apply_the_same(&[1, 2, 3]);
     cluster.program = new;
-    let knows = |name| {
-        Client::connect(&cluster, cluster.leader()).ask(&format!("COMMAND INFO {name}")).contains(&format!("|{name}|"))
-    };
-    let (has_counters, has_scripts) = (knows("incr"), knows("eval"));
     let load = Load::start(&cluster, 4, 8);
     load.wait_for(100);
     let mut left = vec![1, 2, 3];
@@ -49,22 +50,10 @@ fn replaces_all(old: PathBuf, is_next: impl Fn(u64, u64) -> bool) {
         });
         load.wait_for(50);
         let mut client = Client::connect(&cluster, id);
-        until("a new server takes plain writes", || client.ask("SET plain 1") == "+OK");
-        if !left.is_empty() && !has_scripts {
-            for line in
-                ["SETRANGE plain 0 2", "SET plain 2 IFEQ 1", "DELEX plain", "EVAL \"redis.call('del', 'plain')\" 0"]
-            {
-                assert!(client.ask(line).starts_with('-'), "an old server would skip the entry of {line}");
-            }
-            assert_eq!(
-                client.ask("INCR counter").starts_with('-'),
-                !has_counters,
-                "only old servers with counters know them"
-            );
-        }
+        until("a new server takes writes", || client.ask("SET plain 1 EXAT 9999999999") == "+OK");
+        assert!(left.is_empty() || format_of(&cluster, id) == 4, "an old server would apply such an entry differently");
     }
-    let mut client = Client::connect(&cluster, 1);
-    until("new commands work", || client.ask("EVAL \"return redis.call('getdel', 'plain')\" 0") == "$1|1");
+    until("all use the new format", || [1, 2, 3].into_iter().all(|id| format_of(&cluster, id) == 5));
     let pause = load.longest_pause();
     println!("the longest time without an acknowledged write was {pause:?}");
     assert!(pause <= 6 * Timing::USUAL.longest_election(), "{pause:?} without a write\n{}", cluster.all_logs());
@@ -96,7 +85,7 @@ fn an_older_program_refuses_a_directory_whose_entries_it_would_skip() {
     let new = std::mem::replace(&mut cluster.program, old);
     cluster.start_server(1);
     let words = super::recovery::last_words(&mut cluster, 1);
-    assert!(["version 3", "version 4", "format 4"].iter().any(|newer| words.contains(newer)), "{words}");
+    assert!(["version 5", "format 5"].iter().any(|newer| words.contains(newer)), "{words}");
     cluster.program = new;
     cluster.start_server(1);
     cluster.leader();

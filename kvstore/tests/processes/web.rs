@@ -202,7 +202,7 @@ fn operators_prove_that_they_know_the_secret_without_sending_it() {
     assert!(!done && text.ends_with("\nkvstore: show the cluster's secret: --secret-file\n"), "{text}");
     let (done, text) = cluster.admin(&["transfer", "1"]);
     assert!(!done && text.contains("show the cluster's secret: --secret-file"), "{text}");
-    // What `kvstore admin` of commit 5e7105b and curl send, from the same machine.
+    // What curl sends, from the same machine.
     assert_eq!(request(port, "POST /snapshot", &[&format!("authorization: Bearer {SECRET}")]).0, 200);
     assert_eq!(request(port, "POST /snapshot", &["authorization: Bearer open barley 123"]).0, 401);
     cluster.stop_all();
@@ -210,7 +210,7 @@ fn operators_prove_that_they_know_the_secret_without_sending_it() {
 }
 
 #[test]
-fn a_server_of_the_first_release_gets_the_secret_over_loopback_only_when_it_asks() {
+fn the_secret_itself_is_not_sent_to_a_program_that_asks_for_it() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("a port").port();
     let server = thread::spawn(move || {
@@ -225,13 +225,12 @@ fn a_server_of_the_first_release_gets_the_secret_over_loopback_only_when_it_asks
             write!(stream, "HTTP/1.1 {line}\r\ncontent-length: 6\r\nconnection: close\r\n\r\nbegun\n").expect("sent");
             String::from_utf8(request).expect("text")
         };
-        [reply("401 Unauthorized"), reply("200 OK")]
+        reply("401 Unauthorized")
     });
     let secret = std::env::temp_dir().join(format!("kvstore-web-secret-{}", std::process::id()));
     std::fs::write(&secret, SECRET).expect("a file");
     let (done, text) = snapshot(port, &secret);
-    assert!(done, "{text}");
-    let [first, second] = server.join().expect("two requests");
-    assert!(!first.contains("authorization") && second.contains(&format!("authorization: Bearer {SECRET}\r\n")));
+    assert!(!done && text.contains("begun"), "it has tried again: {text}");
+    assert!(!server.join().expect("a request").contains("authorization"));
     let _ = std::fs::remove_file(secret);
 }

@@ -44,22 +44,22 @@ const MISTAKES: &[&str] = &[
 const OF_FILE_CALLS: &str = "sync fsync fdatasync msync write writev pwrite pwritev fwrite flush fflush fclose open \
     rename mkdir ftruncate fallocate err errno error r rc rv res result ret retval status ok n written nwritten";
 
-/// Whether `reason` quotes an error that the simulated disks give.
+/// Whether `message` quotes an error that the simulated disks give.
 #[must_use]
-pub fn names_disk_error(reason: &str) -> bool {
-    let reason = reason.to_lowercase();
-    DISK_ERRORS.iter().any(|text| reason.contains(text))
+pub fn names_disk_error(message: &str) -> bool {
+    let message = message.to_lowercase();
+    DISK_ERRORS.iter().any(|text| message.contains(text))
 }
 
-/// Whether `reason` is a mistake that a runtime has detected, or an assertion that is not about a file call.
+/// Whether `message` is a mistake that a runtime has detected, or an assertion that is not about a file call.
 #[must_use]
-pub fn names_other_bug(reason: &str) -> bool {
-    if MISTAKES.iter().any(|text| reason.contains(text)) {
+pub fn names_other_bug(message: &str) -> bool {
+    if MISTAKES.iter().any(|text| message.contains(text)) {
         return true;
     }
-    let lower = reason.to_lowercase();
+    let lower = message.to_lowercase();
     let is_assertion = lower.contains("assert") && lower.contains("fail")
-        || ["AssertionError", "] Check failed: ", "' is not true"].iter().any(|mark| reason.contains(mark));
+        || ["AssertionError", "] Check failed: ", "' is not true"].iter().any(|mark| message.contains(mark));
     if !is_assertion {
         return false;
     }
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn an_assertion_is_another_bug_unless_it_checks_a_file_call() {
-        for (reason, is_other) in [
+        for (message, is_other) in [
             ("store: write.c:9: on_error: Assertion `next_index <= last_index' failed.", true),
             ("store: log.c:9: append: Assertion `fsync(file) == 0' failed.", false),
             ("store: log.c:9: append: Assertion `rv == 0' failed.", false),
@@ -86,13 +86,13 @@ mod tests {
             ("panic: assertion failed: self.commit <= self.last", true),
             ("panic: assertion failed: file.sync_all().is_ok()", false),
         ] {
-            assert_eq!(names_other_bug(reason), is_other, "{reason}");
+            assert_eq!(names_other_bug(message), is_other, "{message}");
         }
     }
 
     #[test]
     fn a_mistake_that_the_runtime_detects_is_another_bug() {
-        for (reason, is_other) in [
+        for (message, is_other) in [
             ("panic: runtime error: invalid memory address or nil pointer dereference", true),
             ("panic: called `Option::unwrap()` on a `None` value", true),
             ("KeyError: 'k1'", true),
@@ -100,7 +100,7 @@ mod tests {
             ("panic: failed to save the snapshot", false),
             ("RuntimeError: the log is not durable", false),
         ] {
-            assert_eq!(names_other_bug(reason), is_other, "{reason}");
+            assert_eq!(names_other_bug(message), is_other, "{message}");
         }
     }
 }

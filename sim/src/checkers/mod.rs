@@ -139,7 +139,7 @@ macro_rules! checkers {
 
             fn ignores(&self, checker: &str) -> bool {
                 // A failing node has the name of a fault class, and opting out of that must not hide it.
-                self.off.contains(&checker) && checker != crate::FaultClass::Crash.name()
+                self.off.contains(&checker) && checker != crate::schedule::FaultClass::Crash.name()
                     || self.has_missed_entries() && NEED_ALL_ENTRIES.contains(&checker)
             }
         }

@@ -7,11 +7,10 @@ use raft_core::NodeId;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::operations::{OperationCall, Said};
+use super::operations::Said;
 use super::{Clients, LONGEST_ANSWER};
 use crate::limit_kind::LimitKind;
 use crate::replica::{Completion, Outcome, Task};
-use crate::server::handshake::{WITH_SCRIPTS, WITH_TRANSACTIONS};
 use crate::server::node::Event;
 use crate::transaction::{Reply, Transaction};
 
@@ -34,7 +33,6 @@ impl Clients {
         let writes = transaction.calls().iter().filter(|call| call.writes()).count();
         self.metrics.commands.add(writes as u64);
         self.metrics.reads.add((transaction.calls().len() - writes) as u64);
-        let needed = if transaction.guard().is_some() { WITH_SCRIPTS } else { WITH_TRANSACTIONS };
         let mut give_up = None;
         loop {
             let pending = self.submit(Task::Transaction(transaction.clone())).await;
@@ -45,23 +43,20 @@ impl Clients {
             if !matches!(outcome, Outcome::Again(_)) && !self.waits_for_leader(&outcome) {
                 return Err(self.error(outcome));
             }
-            let is_too_new = transaction.writes()
-                && self.book.oldest_version() < needed
-                && self.leadership.borrow().leader.is_some();
-            if is_too_new && self.book.has_met_older_member(needed) || !self.pause(&mut give_up).await {
-                return Err(if is_too_new { needs_upgrade() } else { self.error(outcome) });
+            if !self.pause(&mut give_up).await {
+                return Err(self.error(outcome));
             }
         }
     }
 
-    /// Returns the replies to the first calls, usually all. The others must be relayed to a leader that may be of an older version.
-    pub(super) async fn operate(&self, calls: &[OperationCall]) -> Vec<Said> {
+    /// Returns a reply for each of these `KV.` commands.
+    pub(super) async fn operate(&self, calls: &[Task]) -> Vec<Said> {
         self.metrics.commands.add(calls.len() as u64);
         let (mut outcomes, mut give_up) = (Vec::with_capacity(calls.len()), None);
-        while !self.must_relay() {
+        loop {
             let mut pending = Vec::new();
             for call in &calls[outcomes.len()..] {
-                pending.push(self.submit(call.task.clone()).await);
+                pending.push(self.submit(call.clone()).await);
             }
             let deadline = Instant::now() + LONGEST_ANSWER;
             for pending in pending {
@@ -77,22 +72,16 @@ impl Clients {
             }
             outcomes.truncate(calls.len() - repeated);
         }
-        let say = |(outcome, call): (Outcome, &OperationCall)| match outcome {
-            Outcome::Done { answer, .. } => call.say(answer),
+        let say = |outcome| match outcome {
+            Outcome::Done { answer, .. } => Said::of(answer),
             outcome => Said::Reply(self.error(outcome)),
         };
-        outcomes.into_iter().zip(calls).map(say).collect()
+        outcomes.into_iter().map(say).collect()
     }
 
-    /// Whether a server is connected to this one. That is not known of commit 5e7105b.
+    /// Whether a server is connected to this one.
     pub(super) fn is_up(&self, id: NodeId) -> bool {
-        id == self.own || self.runs.is_connected(id) || self.book.is_old(id)
-    }
-
-    fn must_relay(&self) -> bool {
-        self.forward
-            && !self.book.has_transactions()
-            && self.leadership.borrow().leader.is_some_and(|id| id != self.own)
+        id == self.own || self.runs.is_connected(id)
     }
 
     fn waits_for_leader(&self, outcome: &Outcome) -> bool {
@@ -139,10 +128,6 @@ impl Clients {
 async fn completion(pending: Option<oneshot::Receiver<Completion>>, deadline: Instant) -> Completion {
     let Some(pending) = pending else { return Completion::Other(Outcome::Again("the server stops".to_owned())) };
     timeout_at(deadline, pending).await.ok().and_then(Result::ok).unwrap_or(Completion::Other(Outcome::Unknown))
-}
-
-fn needs_upgrade() -> Reply {
-    Reply::error("ERR this command works once all members run this version: upgrade, start or remove the others")
 }
 
 pub(super) fn no_leader() -> Reply {

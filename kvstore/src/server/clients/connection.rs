@@ -7,7 +7,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes as Wire;
-use tokio::sync::Semaphore;
 
 use super::backlog::Backlog;
 use super::batch::Sequence;
@@ -15,13 +14,14 @@ use super::catalogue::LocalCall;
 use super::intake::{Intake, Received};
 use super::memory::Memory;
 use super::multi::{Multi, Queued};
-use super::operations::{OperationCall, Said};
+use super::operations::{self, Said};
 use super::profile::Profile;
-use super::relay::WayToLeader;
 use super::replies::Replies;
 use super::{AHEAD, Clients, Closed, Reason};
 use crate::bytes::Bytes;
+use crate::client::PROTECTED;
 use crate::limit_kind::LimitKind;
+use crate::replica::Task;
 use crate::server::scripts::{Job, Step};
 use crate::server::transport::Stream;
 use crate::transaction::{Call, Reply, Transaction, Watch, table};
@@ -38,14 +38,13 @@ pub(super) struct Connection {
     /// The commands that wait to be carried out together: `scripts` and then `calls`, or else `operations`.
     scripts: Vec<Job>,
     calls: Vec<Call>,
-    operations: Vec<OperationCall>,
-    older_leader: WayToLeader,
+    operations: Vec<Task>,
 }
 
 /// A known command with the right number of arguments.
 enum Parsed {
     Call(Call),
-    Operation(OperationCall),
+    Operation(Task),
     Local(LocalCall),
 }
 
@@ -56,14 +55,7 @@ impl Drop for Connection {
 }
 
 impl Connection {
-    pub(super) fn new(
-        server: Clients,
-        id: u64,
-        stream: Stream,
-        address: SocketAddr,
-        memory: &Arc<Memory>,
-        free_places: Arc<Semaphore>,
-    ) -> Self {
+    pub(super) fn new(server: Clients, id: u64, stream: Stream, address: SocketAddr, memory: &Arc<Memory>) -> Self {
         let local_address = stream.socket().local_addr().unwrap_or(address);
         let profile = Profile::new(id, address, local_address, server.security.clone());
         let (input, output) = tokio::io::split(stream);
@@ -80,7 +72,6 @@ impl Connection {
             scripts: Vec::new(),
             calls: Vec::new(),
             operations: Vec::new(),
-            older_leader: WayToLeader::new(free_places),
         }
     }
 
@@ -94,7 +85,10 @@ impl Connection {
             if is_done(self) {
                 return Ok(());
             }
-            let (commands, refusal) = self.intake.split();
+            let (commands, refusal) = match self.is_authenticated() {
+                true => self.intake.gather().await,
+                false => self.intake.split(AHEAD),
+            };
             let has_more = commands.len() == AHEAD;
             for command in commands {
                 self.take(command).await?;
@@ -120,6 +114,16 @@ impl Connection {
         Err(Closed::ByClient)
     }
 
+    /// Refuses the client as soon as it sends anything. So a probe of the port causes no warning.
+    pub(super) async fn deny(&mut self) -> Result<(), Closed> {
+        self.intake.read().await?;
+        self.server.note_refusal(self.profile.address, PROTECTED);
+        self.replies.send(Reply::error(format!("DENIED {PROTECTED}"))).await?;
+        self.replies.finish().await?;
+        self.intake.discard_rest().await;
+        Err(Closed::ByClient)
+    }
+
     /// Tells the client and the operator why nothing follows.
     pub(super) async fn refuse(&mut self, reason: &Reason) -> Result<(), Closed> {
         self.server.note_refusal(self.profile.address, &reason.text);
@@ -132,7 +136,7 @@ impl Connection {
         let is_exec = command.as_ref().is_ok_and(|words| words[0].eq_ignore_ascii_case(b"exec"));
         let words = command.map_err(|refusal| Reason::from(refusal).to_reply());
         let words = words.and_then(|words| self.profile.check_access(&words).map(|()| words));
-        let reply = match words.and_then(|words| self.parse(words)) {
+        let reply = match words.and_then(|words| self.parse(&words)) {
             Ok(Parsed::Local(call)) if !self.multi.is_open() && call.is_about_scripts() => {
                 match self.server.prepare_script(&call).await {
                     Ok(Step::Done(reply)) | Err(reply) => {
@@ -155,15 +159,7 @@ impl Connection {
                 self.multi.queue(Queued::Call(call), self.replies.memory())
             }
             Ok(Parsed::Call(call)) => {
-                // During an upgrade, a new command may be refused. The reads around it must still work.
-                let is_alone = |call: &Call| call.needs_guard() && !self.server.book.has_scripts();
-                if !self.operations.is_empty()
-                    || !self.server.book.has_transactions()
-                    || is_alone(&call)
-                    || self.calls.first().is_some_and(is_alone)
-                {
-                    self.run_waiting().await?;
-                }
+                self.run_operations().await?;
                 self.calls.push(call);
                 return Ok(());
             }
@@ -188,15 +184,13 @@ impl Connection {
     }
 
     /// Reads a command. Fails with a redirect too, if this server will not carry it out.
-    fn parse(&self, words: Vec<Wire>) -> Result<Parsed, Reply> {
+    fn parse(&self, words: &[Wire]) -> Result<Parsed, Reply> {
         let (name, rest) = words.split_first().ok_or_else(Reply::syntax_error)?;
         let arguments: Vec<Bytes> = rest.iter().map(|word| Bytes::from(&**word)).collect();
         if table::find(name).is_some() {
             let call = Call::parse(name, arguments)?;
             self.server.check_leader(!call.writes() && self.profile.reads_here)?;
-            let needs_old_entry = !self.multi.is_open() && !self.server.book.has_transactions();
-            let operation = needs_old_entry.then(|| OperationCall::of_redis(&call, words)).flatten();
-            return Ok(operation.map_or(Parsed::Call(call), Parsed::Operation));
+            return Ok(Parsed::Call(call));
         }
         if !name.get(..3).is_some_and(|prefix| prefix.eq_ignore_ascii_case(b"kv.")) {
             let call = LocalCall::new(name, arguments)?;
@@ -208,7 +202,7 @@ impl Connection {
         if self.multi.is_open() {
             return Err(Reply::error("ERR Command not allowed inside a transaction"));
         }
-        let call = OperationCall::of_verb(&arguments, words)?;
+        let call = operations::parse(&name[3..], &arguments)?;
         self.server.check_leader(false)?;
         Ok(Parsed::Operation(call))
     }
@@ -216,8 +210,7 @@ impl Connection {
     async fn add_script(&mut self, script: Step) -> Result<(), Closed> {
         let is_small =
             |call: &Call| call.keys().next().is_some() && call.size_bytes() + call.arguments().len() <= SMALL_CALL;
-        // During an upgrade, the writes of scripts may be refused. The commands between them must still work.
-        if self.scripts.is_empty() || !self.calls.iter().all(is_small) || !self.server.book.has_scripts() {
+        if self.scripts.is_empty() || !self.calls.iter().all(is_small) {
             self.run_waiting().await?;
         }
         let steps = self.calls.drain(..).map(Step::Call).chain([script]);
@@ -254,16 +247,13 @@ impl Connection {
         }
         let calls = std::mem::take(&mut self.operations);
         let answered = self.server.operate(&calls).await;
-        let (memory, rest) = (self.replies.memory().clone(), &calls[answered.len()..]);
+        let memory = self.replies.memory().clone();
         let _held = memory.hold_for_replies(answered.iter().filter_map(Said::value));
         for said in answered {
             match said {
                 Said::Reply(reply) => self.replies.send(reply).await?,
                 Said::Escaped(prefix, value) => self.replies.send_escaped(prefix, &value).await?,
             }
-        }
-        for call in rest {
-            self.older_leader.pass_on(&self.server, &call.words, &mut self.replies).await?;
         }
         Ok(())
     }

@@ -19,6 +19,8 @@ use crate::server::resp::{HTTP, LONG_ARGUMENT, LONGEST_COMMAND, Refusal, Splitte
 
 /// The buffer that each connection has for itself, in bytes.
 const OWN_BUFFER: usize = 16 << 10;
+/// Commands that have arrived are carried out together, up to about so many bytes.
+const MOST_GATHERED: usize = 1 << 20;
 /// A client that sends nothing for so long in the middle of a large command loses its connection if others wait for the memory.
 const IDLE: Duration = Duration::from_secs(2);
 /// A client must complete a command within this time. While others wait for its memory, it has only [`SLOWEST`].
@@ -40,18 +42,62 @@ pub(super) struct Intake {
     memory: Arc<Memory>,
     /// What `buffer` has of the shared memory.
     taken: Option<OwnedSemaphorePermit>,
+    /// What the commands have of it that were gathered, and have left `buffer`.
+    gathered: Vec<OwnedSemaphorePermit>,
 }
 
 impl Intake {
     pub(super) fn new(backlog: SharedBacklog, memory: Arc<Memory>) -> Self {
         let buffer = BytesMut::with_capacity(OWN_BUFFER);
-        Self { backlog, buffer, splitter: Splitter::default(), begun: None, memory, taken: None }
+        Self { backlog, buffer, splitter: Splitter::default(), begun: None, memory, taken: None, gathered: Vec::new() }
     }
 
-    /// All commands that have come whole, [`AHEAD`] at most, and the reason to close the connection after them.
-    pub(super) fn split(&mut self) -> (Vec<Received>, Option<Refusal>) {
+    /// Like [`split`](Self::split), but also takes the further commands of a pipeline that are waiting in the socket.
+    /// This waits neither for the client nor for memory.
+    pub(super) async fn gather(&mut self) -> (Vec<Received>, Option<Refusal>) {
+        let (mut commands, mut refusal) = self.split(AHEAD);
+        let (mut counted, mut bytes) = (0, 0);
+        // After a read that has not filled the buffer, the socket is empty.
+        while refusal.is_none() && (1..AHEAD).contains(&commands.len()) && self.buffer.len() == self.buffer.capacity() {
+            let words = commands[counted..].iter().flatten().flatten();
+            let new_bytes: usize = words.map(Wire::len).sum();
+            (counted, bytes) = (commands.len(), bytes + new_bytes);
+            if new_bytes > 0 {
+                let Some(share) = self.memory.try_take_for_command(new_bytes) else { break };
+                self.gathered.push(share);
+                self.release_buffer();
+            }
+            let is_small = bytes + self.splitter.argument_end().0.max(self.buffer.len()) <= MOST_GATHERED;
+            if !is_small || !self.read_arrived().await {
+                break;
+            }
+            let (more, end) = self.split(AHEAD - commands.len());
+            if end == Some(HTTP) {
+                commands.clear();
+            }
+            commands.extend(more);
+            refusal = end;
+        }
+        (commands, refusal)
+    }
+
+    /// Reads what has arrived, if there is memory for it now. The next [`read`](Self::read) reports an error again.
+    async fn read_arrived(&mut self) -> bool {
+        let reading = async {
+            self.make_room().await?;
+            self.backlog.lock().await.read(&mut self.buffer).await
+        };
+        tokio::select! {
+            biased;
+            read = reading => read.is_ok(),
+            () = async {} => false,
+        }
+    }
+
+    /// The commands that have come whole, up to `most`, and the reason to close the connection after them.
+    pub(super) fn split(&mut self, most: usize) -> (Vec<Received>, Option<Refusal>) {
         let mut commands = Vec::new();
-        while commands.len() < AHEAD {
+        while commands.len() < most {
             match self.splitter.next(&mut self.buffer) {
                 Ok(Some(command)) if command.is_empty() => {}
                 Ok(Some(command)) => commands.push(Ok(command)),
@@ -70,6 +116,11 @@ impl Intake {
 
     /// Gives back the shared memory, once all commands that were split off are answered.
     pub(super) fn release(&mut self) {
+        self.gathered.clear();
+        self.release_buffer();
+    }
+
+    fn release_buffer(&mut self) {
         if self.taken.is_some() && self.buffer.len() < OWN_BUFFER {
             self.move_to(OWN_BUFFER);
             self.taken = None;
@@ -142,7 +193,7 @@ impl Intake {
     /// If a connection is closed while bytes of the client are unread, the client's system drops the last reply.
     pub(super) async fn discard_rest(&mut self) {
         self.buffer = BytesMut::with_capacity(OWN_BUFFER);
-        self.taken = None;
+        (self.taken, self.gathered) = Default::default();
         let end = Instant::now() + SLOWEST;
         let mut discarded = 0;
         while discarded < MOST_DISCARDED {

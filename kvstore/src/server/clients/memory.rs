@@ -82,11 +82,15 @@ impl Memory {
     /// Waits for the memory of a large command; `None` where there was none for too long.
     pub(super) async fn take_for_command(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let units = u32::try_from(bytes.div_ceil(UNIT)).ok()?;
-        if let Ok(taken) = self.for_commands.clone().try_acquire_many_owned(units) {
+        if let Some(taken) = self.try_take_for_command(bytes) {
             return Some(taken);
         }
         let _waits = Counted::new(&self.waiting, 1);
         timeout(SLOWEST, self.for_commands.clone().acquire_many_owned(units)).await.ok()?.ok()
+    }
+
+    pub(super) fn try_take_for_command(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        self.for_commands.clone().try_acquire_many_owned(u32::try_from(bytes.div_ceil(UNIT)).ok()?).ok()
     }
 
     pub(super) fn take_for_backlog(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {

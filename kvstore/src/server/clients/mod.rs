@@ -3,7 +3,7 @@
 //! | Concern | Files |
 //! |---|---|
 //! | One client's commands, in their order | `connection.rs`, `multi.rs` |
-//! | Commands that need the replica | `asking.rs` (retries and redirects), `operations.rs` (`KV.` commands), `relay.rs` (to older leaders) |
+//! | Commands that need the replica | `asking.rs` (retries and redirects), `operations.rs` (`KV.` commands) |
 //! | Commands that the server answers itself | `catalogue.rs` (their table), `profile.rs` (about the connection), `about.rs` (about the server), `topology.rs` (`CLUSTER`) |
 //! | Scripts | `scripting.rs` (their commands), `groups.rs` (those with the same keys), `batch.rs` (on one copy), `evaluating.rs` (threads and conflicts) |
 //! | Bytes, and limits on memory | `intake.rs`, `backlog.rs`, `replies.rs`, `memory.rs` |
@@ -22,7 +22,6 @@ mod multi;
 mod operations;
 mod pipeline;
 mod profile;
-mod relay;
 mod replies;
 mod scripting;
 #[cfg(test)]
@@ -36,7 +35,7 @@ use std::time::Duration;
 
 use raft_core::NodeId;
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
@@ -141,7 +140,7 @@ impl Clients {
         let (listener, mut places) = (port.listener().await, Places::new(count, GRACE));
         is_open.send_replace(true);
         if let Ok(address) = listener.local_addr() {
-            self.security.warn_if_open(address);
+            self.security.describe_port(address);
         }
         self.metrics.most_clients.set(count as u64);
         let (memory, security, metrics) = (Arc::new(Memory::default()), self.security.clone(), self.metrics.clone());
@@ -154,9 +153,9 @@ impl Clients {
             };
             self.metrics.clients.add(1);
             set_keepalive(&socket, LONGEST_SILENCE);
-            let (server, memory, free_places) = (self.clone(), memory.clone(), places.free());
+            let (server, memory) = (self.clone(), memory.clone());
             tokio::spawn(async move {
-                if let Err(Closed::Refused(reason)) = server.serve(socket, address, place, &memory, free_places).await {
+                if let Err(Closed::Refused(reason)) = server.serve(socket, address, place, &memory).await {
                     reason.limit.inspect(|limit| server.metrics.limits.note(*limit, &reason.text));
                     server.note_refusal(address, &reason.text);
                 }
@@ -170,10 +169,12 @@ impl Clients {
         address: SocketAddr,
         mut place: Place,
         memory: &Arc<Memory>,
-        free_places: Arc<Semaphore>,
     ) -> Result<(), Closed> {
-        // Without a password or TLS, a client that has sent nothing yet is as good as any.
-        let is_open_to_all = !self.security.has_password() && self.security.tls().is_none_or(|tls| tls.is_optional);
+        let own = socket.local_addr().map_err(|_| Closed::ByClient)?.ip();
+        // A client that needs neither a password nor TLS is as good as any, even if it has sent nothing yet.
+        let needs_no_proof = !self.security.has_password()
+            && self.security.tls().is_none_or(|tls| tls.is_optional)
+            && self.security.admits(address.ip(), own, false);
         let (id, mut connection) = (place.number, None);
         let entry = async {
             let stream = match Stream::accept(socket, &self.security).await {
@@ -184,12 +185,16 @@ impl Clients {
                     return Err(Closed::ByClient);
                 }
             };
-            let connection = connection.insert(Connection::new(self.clone(), id, stream, address, memory, free_places));
+            let is_admitted = self.security.admits(address.ip(), own, stream.is_tls());
+            let connection = connection.insert(Connection::new(self.clone(), id, stream, address, memory));
+            if !is_admitted {
+                return connection.deny().await;
+            }
             connection.serve_until(Connection::is_authenticated).await
         };
         // On the heap, since most of a connection's life comes after it.
         let entry = Box::pin(entry);
-        let entered = match is_open_to_all {
+        let entered = match needs_no_proof {
             true => {
                 place.admit();
                 Some(entry.await)

@@ -133,12 +133,6 @@ impl Replies {
         self.flush_if_long().await
     }
 
-    /// Sends bytes that are encoded already.
-    pub(super) async fn send_encoded(&mut self, bytes: &[u8]) -> Result<(), Closed> {
-        self.output.extend_from_slice(bytes);
-        self.flush_if_long().await
-    }
-
     async fn flush_if_long(&mut self) -> Result<(), Closed> {
         if self.output.len() >= PIECE { self.flush().await } else { Ok(()) }
     }

@@ -93,7 +93,7 @@ fn leader_where(conflicts: fn(&Transaction) -> bool) -> Clients {
         while let Some(Event::Submitted { task: Task::Transaction(transaction), answer }) = inbox.recv().await {
             sleep(Duration::from_millis(100)).await;
             let entry = (!conflicts(&transaction)).then(|| transaction.encode(machine.now_ms() + 100, 0));
-            let _ = answer.send(Completion::Replied(match machine.apply_entry(1, entry.as_deref()) {
+            let _ = answer.send(Completion::Replied(match machine.apply_entry(1, entry.as_deref(), drop) {
                 Applied::Replies(replies) => replies,
                 Applied::Answer(_) => None,
             }));
@@ -162,8 +162,10 @@ async fn a_script_whose_keys_keep_changing_gets_tryagain_after_30_s() {
     let replica = async {
         while let Some(Event::Submitted { task: Task::Transaction(transaction), answer }) = inbox.recv().await {
             sleep(Duration::from_secs(1)).await;
-            machine.apply_entry(1, Some(&Transaction::new(Vec::new(), vec![set("1".into())]).encode(0, 0)));
-            let Applied::Replies(replies) = machine.apply_entry(1, Some(&transaction.encode(0, 0))) else { break };
+            machine.apply_entry(1, Some(&Transaction::new(Vec::new(), vec![set("1".into())]).encode(0, 0)), drop);
+            let Applied::Replies(replies) = machine.apply_entry(1, Some(&transaction.encode(0, 0)), drop) else {
+                break;
+            };
             let _ = answer.send(Completion::Replied(replies));
         }
     };
@@ -233,14 +235,14 @@ async fn seconds_for_upload(pause_ms: u64, others_wait: bool) -> u64 {
     // The first read fills the connection's own buffer, and the second takes shared memory.
     for _ in 0..2 {
         intake.read().await.expect("the first bytes");
-        intake.split();
+        intake.split(AHEAD);
     }
     let receive = async {
         loop {
             if let Err(closed) = intake.read().await {
                 return closed;
             }
-            intake.split();
+            intake.split(AHEAD);
         }
     };
     let send = async {

@@ -12,7 +12,7 @@ use crate::transaction::{Attempts, Transaction};
 const SMALL: Budget = Budget { steps: 200_000, memory_bytes: 4 << 20, time: Duration::from_secs(3_600) };
 
 fn apply(machine: &mut StateMachine, time_ms: u64, transaction: &Transaction) -> Option<Vec<Reply>> {
-    match machine.apply_entry(1, Some(&transaction.encode(time_ms, 0))) {
+    match machine.apply_entry(1, Some(&transaction.encode(time_ms, 0)), drop) {
         Applied::Replies(replies) => replies,
         Applied::Answer(answer) => panic!("{answer}"),
     }

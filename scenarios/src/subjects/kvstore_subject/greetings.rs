@@ -90,7 +90,7 @@ impl Greetings {
         if let Some(cluster) = machine.cluster() {
             self.is_dirty |= self.registry.set_cluster(cluster);
         }
-        self.is_dirty |= machine.has_transactions() && self.registry.set_has_transactions();
+        self.is_dirty |= self.registry.raise_level(machine.level());
         let index = raft.membership_index();
         if index <= raft.last_applied() && self.members_index.replace(index) != Some(index) {
             let members = raft.membership().members().iter().map(|member| member.id.0).collect();

@@ -365,7 +365,7 @@ impl Subject for KvstoreServer {
         let (next_expiry_ms, log_time_ms) = (self.machine().next_expiry_ms(), self.machine().now_ms());
         // Before the input, so that clients cannot take all room for uncommitted entries.
         if self.is_upgraded {
-            self.replica.allow_scripts(clock);
+            self.replica.raise_level(clock, kvstore::Level::AbsoluteDeadlines);
         }
         if let Some(input) = self.replica_input(clock, input, out) {
             let term = match &input {

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use kvstore::transaction::Transaction;
-use kvstore::{Answer, Bytes, Command, Operation, Stamp, StateMachine};
+use kvstore::{Answer, Bytes, Command, Level, Operation, Stamp, StateMachine};
 use raft_core::Payload;
 
 use super::limits::is_small;
@@ -189,7 +189,9 @@ fn read(payload: &Payload<Bytes>, index: u64) -> Option<(u64, u64, Option<Comman
     match Command::decode(bytes) {
         Ok(command) => Some((index, command.time_ms, Some(command))),
         Err(_) if bytes.first() == Some(&CORRECTION) => Some((index, CORRECTED, None)),
-        Err(_) => Some((index, Transaction::decode(bytes).ok()?.1, None)),
+        Err(_) => {
+            Some((index, Level::time_of_entry(bytes).or_else(|| Some(Transaction::decode(bytes).ok()?.1))?, None))
+        }
     }
 }
 

@@ -1,5 +1,5 @@
 //! Checks what servers promise about wrong clocks. One wrong clock must not move a leader's time far ahead. And once the clocks
-//! are right, keys must expire on time, whatever has happened before.
+//! are right, keys must expire on time, whatever has happened before. No correction may move an absolute deadline.
 //!
 //! Clients cannot check this: their histories have no wall clock.
 
@@ -32,6 +32,8 @@ pub(super) struct TimeAudit {
     round_ends: Option<u64>,
     failed_rounds: u8,
     tried_ms: u64,
+    /// The absolute deadlines after the last step, with the revisions of their keys. Empty until a clock is wrong.
+    absolute: Vec<(u64, u64)>,
 }
 
 /// A server after one of its steps.
@@ -58,6 +60,9 @@ impl TimeAudit {
     /// # Errors
     /// If the server has followed a single wrong clock, or its keys would not expire on time.
     pub(super) fn follow(&mut self, at: &Moment<'_>) -> Result<(), String> {
+        if !self.wrong.is_empty() {
+            self.follow_absolute_deadlines(at.machine)?;
+        }
         let members = at.raft.membership();
         let is_alone = members.voters().take(2).count() == 1;
         self.is_excused |= at.machine.now_ms() > at.right_ms + HOUR_MS || is_alone && at.was_wrong_at_start;
@@ -84,11 +89,19 @@ impl TimeAudit {
         self.failed_rounds = if result.is_ok() { 0 } else { self.failed_rounds + 1 };
         if self.failed_rounds < ROUNDS { Ok(()) } else { result }
     }
+
+    fn follow_absolute_deadlines(&mut self, machine: &StateMachine) -> Result<(), String> {
+        let to_come = machine.deadlines(true).filter(|(_, ms)| *ms > machine.now_ms());
+        let before = std::mem::replace(&mut self.absolute, to_come.collect());
+        let has_moved = |(revision, ms): &(u64, u64)| before.iter().any(|old| old.0 == *revision && old.1 != *ms);
+        if self.absolute.iter().any(has_moved) { Err("an absolute deadline has moved".to_owned()) } else { Ok(()) }
+    }
 }
 
 /// Checks the keys that exist, and tries two new ones on a copy of the state machine.
 fn try_deadlines(at: &Moment<'_>, knows_the_date: bool) -> Result<(), String> {
-    let left_ms = at.machine.next_expiry_ms().map_or(0, |deadline| deadline.saturating_sub(at.time_ms));
+    // A script may have computed an absolute deadline from a wrong time.
+    let left_ms = at.machine.deadlines(false).next().map_or(0, |(_, deadline)| deadline.saturating_sub(at.time_ms));
     if (SHORT_MS..AGE_MS.unsigned_abs() / 2).contains(&left_ms) {
         return Err(format!("all clocks are right, but a short-lived key has {left_ms} ms left"));
     }
