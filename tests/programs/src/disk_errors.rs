@@ -91,8 +91,8 @@ fn after_a_disk_error_a_program_may_return_at_any_time_but_panic_only_at_once() 
 #[test]
 fn a_disk_error_excuses_no_panic_that_names_another_bug() {
     let failure = failure_under(FULL, async |_| {
-        let written = Vec::from_iter(fs::write("file", "four").await.ok());
-        Ok(written[0])
+        let lengths = Vec::from_iter(fs::write("file", "four").await.map(|()| 4));
+        Err(format!("{} bytes are written", lengths[0]).into())
     });
     assert!(failure.unwrap().detail.contains("out of bounds"));
 }
