@@ -27,8 +27,9 @@ impl fmt::Debug for Access {
 pub(crate) const TOO_MANY_CLIENTS: &str = "max number of clients reached";
 
 /// Why a server refuses a client on another machine. Its reply begins with `DENIED`, as in Redis's protected mode.
-pub(crate) const PROTECTED: &str = "this server has no password, so it refuses clients on other machines. Start it with \
-    --password-file, or with --tls-auth-clients. If you trust everybody who can reach it, start it with --open-to-all";
+pub(crate) const PROTECTED: &str = "this server has no password, so it refuses clients on other machines. Start it \
+    with --password-file, or with --tls-auth-clients. If you trust everybody who can reach it, start it with \
+    --open-to-all";
 
 #[derive(Debug)]
 pub(super) struct Connection {
@@ -50,7 +51,8 @@ impl Connection {
         Ok(connection)
     }
 
-    /// Sends a command that sets the connection up. Other errors than these are dropped, since they may quote the password.
+    /// Sends a command that sets the connection up. Other errors than these are dropped, since they may quote the
+    /// password.
     fn prepare(&mut self, words: &[&[u8]], patience: Duration) -> io::Result<()> {
         let problem = match self.ask(words, patience)? {
             Frame::Error(error) if error.starts_with("WRONGPASS") => "WRONGPASS the password is wrong",

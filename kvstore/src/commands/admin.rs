@@ -40,7 +40,7 @@ pub(super) struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Begin a new cluster although some of its founders do not run. If those have data, it is lost
+    /// Begin a cluster although some founders do not run. Never use it for servers that have lost their data
     Found,
     /// Add a server, which votes once it has caught up
     Add {
@@ -157,7 +157,12 @@ fn found(addresses: &[String], access: &Access) -> Result<String, Refused> {
     let refuses = |answer: &&Answer| answer.reply.as_ref().is_ok_and(|reply| !matches!(reply.status, 200 | 503));
     match answers.iter().find(refuses) {
         Some(answer) => Err(Refused::Finally(format!("{}: {}", answer.address, answer.text()))),
-        None => ready(addresses, access, false),
+        None if !answers.iter().any(Answer::is_ok) => ready(addresses, access, false),
+        None => ready(addresses, access, false).map_err(|(Refused::NobodyLeads(why) | Refused::Finally(why))| {
+            Refused::NobodyLeads(format!(
+                "the running servers no longer wait for all founders, but need a majority: {why}"
+            ))
+        }),
     }
 }
 

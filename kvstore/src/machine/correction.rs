@@ -1,5 +1,6 @@
 //! Corrections of the log's time. Other entries only move it forward, and keys expire on the way. A correction moves it in either
-//! direction, and each key and each session keeps the time that it has left. Only absolute deadlines stay where they are.
+//! direction, and each key and each session keeps the time that it has left. Only absolute deadlines stay where they
+//! are.
 
 use super::StateMachine;
 use crate::bytes::Bytes;

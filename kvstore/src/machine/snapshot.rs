@@ -1,8 +1,8 @@
 //! The state machine in bytes: a version, all of the state, and a checksum over both.
 //!
 //! Version 2 adds the identity of the cluster, and version 3 the deadlines and revisions of keys. Version 4 says that the log allows
-//! scripts, and version 5 which deadlines are absolute. A state is written in the oldest version that can hold it, so that
-//! older servers read it during an upgrade.
+//! scripts, and version 5 which deadlines are absolute. A state is written in the oldest version that can hold it, so
+//! that older servers read it during an upgrade.
 
 use super::StateMachine;
 use super::correction::Setback;

@@ -1,7 +1,8 @@
 //! How a server learns that its own directory is out of date.
 //!
-//! A refusal is no proof: the peer may have met a copy of this server, and the good data may be here. The proof is a state
-//! of this server that the peer knows, that comes after all work on this directory, and that the directory never had.
+//! A refusal is no proof: the peer may have met a copy of this server, and the good data may be here. The proof is a
+//! state of this server that the peer knows, that comes after all work on this directory, and that the directory never
+//! had.
 
 use std::collections::BTreeMap;
 
@@ -51,6 +52,8 @@ impl Registry {
     /// Notes that no server may run on this directory again.
     pub fn set_out_of_date(&mut self) {
         self.is_out_of_date = true;
+        // A release that does not know this mark must not open the directory either.
+        self.raise_level(crate::Level::AbsoluteDeadlines);
     }
 
     /// True if no server may run on this directory again.

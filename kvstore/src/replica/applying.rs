@@ -1,5 +1,5 @@
-//! Applies committed entries. One that takes long is applied to a copy of the state on another thread, so that heartbeats
-//! go on. Later entries and the ends of requests wait for it, in their order.
+//! Applies committed entries. One that takes long is applied to a copy of the state on another thread, so that
+//! heartbeats go on. Later entries and the ends of requests wait for it, in their order.
 
 use std::collections::VecDeque;
 

@@ -117,6 +117,8 @@ pub struct Replica<F, R> {
     snapshot_state_bytes: u64,
     /// How many bytes the log had written then.
     written_at_snapshot: u64,
+    /// The bytes of the entries that stay in the log for followers, although the snapshot covers them.
+    trailing_bytes: u64,
     /// `None` if the driver does not measure the disk.
     space: Option<Space>,
     /// `None` if the wall clock is taken as it is. Boxed, because every input takes it out and puts it back.
@@ -194,6 +196,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         raft.check_received_snapshots();
         let applied = raft.last_applied();
         Ok(Self {
+            trailing_bytes: storing::trailing_bytes(&raft),
             raft,
             snapshot_state_bytes: machine.size_bytes(),
             machine,
@@ -251,8 +254,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
         }
     }
 
-    /// From now on, `discard` gets the keys that a command has flushed, and a state that a snapshot has replaced. Freeing
-    /// them takes long, so a server does that on another thread.
+    /// From now on, `discard` gets the keys that a command has flushed, and a state that a snapshot has replaced.
+    /// Freeing them takes long, so a server does that on another thread.
     pub fn discard_with(&mut self, discard: fn(Box<dyn Send>)) {
         self.discard = discard;
     }
@@ -361,6 +364,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             Input::SnapshotStored { last, size, checksum } => return self.snapshot_stored(last, size, checksum),
             Input::PeerUnreachable { peer } => {
                 self.outbox.iter_mut().for_each(|outbox| outbox.note_unreachable(self.clock.now, peer));
+                self.space.iter_mut().for_each(|space| space.forget(peer));
                 CoreInput::PeerUnreachable { peer }
             }
             Input::DeadlineReached => CoreInput::DeadlineReached,
@@ -388,6 +392,9 @@ impl<F: Files, R: Rng> Replica<F, R> {
         match effect {
             Effect::Persist(write) => {
                 self.note_log_change(&write);
+                if write.snapshot.is_some() {
+                    self.trailing_bytes = storing::trailing_bytes(&self.raft);
+                }
                 self.checking.is_outdated |= matches!(write.snapshot.as_deref(), Some(SnapshotWrite::Chunk { .. }));
                 self.waiting.push(write);
             }

@@ -62,6 +62,11 @@ impl Space {
         self.peers.insert(from, (self.ended.saturating_add(room_bytes), now));
     }
 
+    /// A peer that is down gets no writes, so its last report must not stop any.
+    pub(super) fn forget(&mut self, peer: NodeId) {
+        self.peers.remove(&peer);
+    }
+
     /// The other voters that have reported lately, each with the highest `admitted` that its disk can take.
     fn limits(&self, members: &Membership, now: Time) -> impl Iterator<Item = (NodeId, u64)> + Clone {
         let counts = move |id: NodeId, at: Time| now.0.saturating_sub(at.0) <= FRESH_NS && members.is_voter(id);
@@ -160,7 +165,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
     /// Whether a snapshot would free more than the room that is left.
     pub(super) fn needs_snapshot_for_room(&self) -> bool {
         let state_bytes = self.machine.size_bytes();
-        let on_disk = self.snapshot_state_bytes + self.log.written_bytes() - self.written_at_snapshot;
+        let on_disk =
+            self.snapshot_state_bytes + self.trailing_bytes + self.log.written_bytes() - self.written_at_snapshot;
         let freed = on_disk.saturating_sub(state_bytes);
         self.room_bytes().is_some_and(|room| freed >= room)
             && LEAST_FREED_BYTES.is_reached_by(freed.saturating_sub(state_bytes / 16))

@@ -83,12 +83,12 @@ fn a_rejected_write_gives_its_room_back() {
 
 #[test]
 fn a_follower_that_is_down_takes_no_room_from_writes() {
-    let count = |is_up| {
+    let count = |down_from| {
         let mut cluster = with_disks(&[40, 40, 40]);
-        cluster.servers[2].is_up = is_up;
-        cluster.pass_ms(6_000);
         // A refusal may only mean that a snapshot is under way.
         let mut is_taken = |key: &usize| {
+            cluster.servers[2].is_up = *key < down_from;
+            cluster.pass_ms(if *key == down_from + 15 { 6_000 } else { 0 });
             set(&mut cluster, *key) == "OK" || {
                 cluster.pass_ms(1_000);
                 set(&mut cluster, *key) == "OK"
@@ -96,8 +96,11 @@ fn a_follower_that_is_down_takes_no_room_from_writes() {
         };
         (0..).take_while(|key| is_taken(key)).count()
     };
-    let (all_up, one_down) = (count(true), count(false));
-    assert!(one_down + 5 >= all_up, "{one_down} writes in place of {all_up}");
+    let all_up = count(1_000);
+    for down_from in [0, 32, 60, 80] {
+        let one_down = count(down_from);
+        assert!(one_down + 15 >= all_up, "down from {down_from}: {one_down} writes in place of {all_up}");
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! When the replica takes a snapshot, how much log it keeps behind one, and how it restores one.
 
 use raft_core::{
-    Entry, Flow, Input as CoreInput, LogIndex, LogPosition, Payload, Persist, Snapshot, SnapshotId, SnapshotWrite,
+    Entry, Flow, Input as CoreInput, LogIndex, LogPosition, Payload, Persist, Raft, Snapshot, SnapshotId, SnapshotWrite,
 };
 use rand_chacha::rand_core::Rng;
 
@@ -47,9 +47,15 @@ pub(super) fn data_bytes(write: &Persist<Bytes>) -> usize {
     of_snapshot + of_log.sum::<usize>()
 }
 
+/// The bytes of the entries that are in the log, and in the snapshot too.
+pub(super) fn trailing_bytes<R>(raft: &Raft<Bytes, R>) -> u64 {
+    raft.log().slice(LogIndex(0)..=raft.snapshot_index()).iter().map(Entry::size_bytes).sum()
+}
+
 impl<F: Files, R: Rng> Replica<F, R> {
-    /// The snapshots whose files must stay for a follower that they are being sent to. A follower that may be down for long
-    /// keeps no file that is much larger than the latest snapshot, nor one whose room writes need. It gets the latest one.
+    /// The snapshots whose files must stay for a follower that they are being sent to. A follower that may be down for
+    /// long keeps no file that is much larger than the latest snapshot, nor one whose room writes need. It gets the
+    /// latest one.
     pub(super) fn sent_snapshots(&self) -> Vec<SnapshotId> {
         let most_bytes = 2 * self.raft.snapshot().map_or(0, |latest| latest.size) + LONG_LOG_BYTES.get();
         let sent = self.raft.progress().filter_map(|(follower, progress)| match progress.flow() {
@@ -59,8 +65,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
         sent.filter(|id| id.size <= most_bytes && self.raft.snapshots_in_use().any(|used| used == *id)).collect()
     }
 
-    /// A batch removes the files that it leaves without use. But a follower may let go of a snapshot later, and on a full
-    /// disk no write comes that would remove it then.
+    /// A batch removes the files that it leaves without use. But a follower may let go of a snapshot later, and on a
+    /// full disk no write comes that would remove it then.
     pub(super) fn remove_unused_snapshots(&mut self, outputs: &mut Vec<Output>) {
         if !self.log.has_several_snapshots() {
             return;
@@ -102,7 +108,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// Takes a snapshot that had to wait, or that the disk needs. The policy does not apply: nothing else frees any room.
     pub(super) fn take_owed_snapshot(&mut self, outputs: &mut Vec<Output>) {
-        if std::mem::take(&mut self.owes_snapshot) || self.needs_snapshot_for_room() {
+        let needs_room = self.needs_snapshot_for_room();
+        // A snapshot needs a later entry than the last one has, and a full disk admits none of a client.
+        self.ticks.is_wanted = needs_room && !self.is_new_snapshot(self.applied) && self.machine.has_transactions();
+        if std::mem::take(&mut self.owes_snapshot) || needs_room {
             self.take_snapshot(outputs);
         }
     }

@@ -14,6 +14,8 @@ const PAUSE_NS: u64 = 10 * NS_PER_MS;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ticks {
     pub(super) is_under_way: bool,
+    /// True if the log needs an entry, whatever the time is.
+    pub(super) is_wanted: bool,
     /// When the next tick is due.
     pub(super) due: Option<Time>,
     earliest_ns: u64,
@@ -31,7 +33,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
     /// Ticks if a key has expired by this server's clock, and otherwise notes when one will.
     pub(super) fn tick_if_due(&mut self, clock: Clock) {
         self.ticks.due = None;
-        let Some(deadline_ms) = self.machine.next_tick_ms().filter(|_| self.may_tick()) else { return };
+        let deadline_ms = if self.ticks.is_wanted { Some(0) } else { self.machine.next_tick_ms() };
+        let Some(deadline_ms) = deadline_ms.filter(|_| self.may_tick()) else { return };
         // An earlier entry may have left some expired keys, and this clock may be behind the log's time.
         let left_ms = if deadline_ms <= self.machine.now_ms() { 0 } else { deadline_ms.saturating_sub(self.time_ms()) };
         let due_ns = clock.now.0.saturating_add(left_ms.saturating_mul(NS_PER_MS)).max(self.ticks.earliest_ns);

@@ -56,6 +56,7 @@ impl<F, R> Replica<F, R> {
             applied_bytes: _,
             snapshot_state_bytes: _,
             written_at_snapshot: _,
+            trailing_bytes: _,
             echoes: _,
             reached: _,
             clock: _,

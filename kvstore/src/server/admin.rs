@@ -129,7 +129,8 @@ impl Admin {
             },
             _ => plain(
                 404,
-                "unknown command: use add, add-learner, promote, remove, move, replace, transfer, found, snapshot or backup",
+                "unknown command: use add, add-learner, promote, remove, move, replace, transfer, found, snapshot or \
+                 backup",
             ),
         }
     }
@@ -357,8 +358,8 @@ impl Admin {
         }
     }
 
-    /// The state with all that was acknowledged before this request. One backup is taken at a time, since each keeps the values
-    /// that clients replace meanwhile.
+    /// The state with all that was acknowledged before this request. One backup is taken at a time, since each keeps
+    /// the values that clients replace meanwhile.
     async fn backup(&self) -> Reply {
         // For all servers in this process, since they share its memory.
         static PERMITS: Semaphore = Semaphore::const_new(1);

@@ -1,7 +1,7 @@
 //! When a server takes part in the first election of a new cluster.
 //!
-//! Empty servers cannot tell a first start from one on lost volumes, but a founder that has data can. So they wait until
-//! every founder has accepted them, or an operator decides. No time is long enough in place of that.
+//! Empty servers cannot tell a first start from one on lost volumes, but a founder that has data can. So they wait
+//! until every founder has accepted them, or an operator decides. No time is long enough in place of that.
 
 use std::time::{Duration, Instant};
 
@@ -57,7 +57,7 @@ impl Founding {
 pub(super) fn waits_for(founders: &[u64]) -> String {
     let founders = founders.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
     format!(
-        "this server has no data, and a new cluster needs all its founders. It waits for these servers: {founders}. Start them. \
-         If they have no data either, 'kvstore admin found' begins the cluster without them"
+        "this server has no data, so it needs a word from every founder of the cluster. It waits for these servers: \
+         {founders}. Start them. If this server has never had data, 'kvstore admin found' lets it go on without them"
     )
 }

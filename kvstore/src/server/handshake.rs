@@ -7,8 +7,8 @@
 //! dialer ─▶ frames
 //! ```
 //!
-//! Both sides then say which cluster and which data directory they are of (`greeting.rs`). The version before the latest
-//! is spoken while a cluster is upgraded, until its log has an entry that this version does not know.
+//! Both sides then say which cluster and which data directory they are of (`greeting.rs`). The version before the
+//! latest is spoken while a cluster is upgraded, until its log has an entry that this version does not know.
 
 use std::fmt;
 

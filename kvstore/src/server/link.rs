@@ -40,7 +40,8 @@ const WRITE: usize = 1 << 20;
 /// So many waiting bytes are a backlog. Fewer are not worth a new connection.
 const BACKLOG_BYTES: usize = 256 << 10;
 const HANDSHAKE: Duration = Duration::from_secs(3);
-/// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone (`founding.rs`).
+/// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone
+/// (`founding.rs`).
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 /// A trial that has failed is repeated after this time. An older peer does not tell of its reloads.
 const RETRIAL: Duration = Duration::from_secs(2);

@@ -28,7 +28,8 @@ use crate::storage::{Backup, DirectoryReader};
 const AT_ONCE: usize = 512;
 /// How often a server looks whether it has met all founders.
 const FOUNDING_LOOK: Duration = Duration::from_millis(10);
-/// After an earlier start on an empty directory was refused, a server looks for a leader for this long, and its patience.
+/// After an earlier start on an empty directory was refused, a server looks for a leader for this long, and its
+/// patience.
 const AFTER_REFUSAL: Duration = Duration::from_secs(2);
 /// A removed server goes on for so long, for the others to hear of it too.
 const LINGER: Duration = Duration::from_secs(1);
@@ -514,7 +515,7 @@ impl Node {
             Output::FollowerLostLog { follower } => {
                 error!(
                     peer = follower.0,
-                    "a follower has lost what it had acknowledged: start it on its current directory, or run 'kvstore admin replace'"
+                    "a follower has lost what it had acknowledged: give it its current directory, or replace it"
                 );
             }
             Output::Restored { last } => {

@@ -30,9 +30,10 @@ pub(super) fn hear_objection(
 pub(super) fn out_of_date(own: NodeId, directory: &Path, witness: &str) -> String {
     let directory = directory.display();
     format!(
-        "{directory} is a copy or an old backup: the cluster has seen a later state of server {own}, as {witness} has shown. \
-         No server runs on it again. Start server {own} on its current directory. If that is lost, run 'kvstore admin replace \
-         {own}', and start the server with --join on an empty directory. If a majority has lost its data, use 'kvstore restore'"
+        "{directory} is a copy or an old backup: the cluster has seen a later state of server {own}, as {witness} has \
+         shown. No server runs on it again. Start server {own} on its current directory. If that is lost, run \
+         'kvstore admin replace {own}', and start the server with --join on a new directory. Keep this one until you \
+         have checked your data: 'kvstore restore' can still make a cluster from it"
     )
 }
 

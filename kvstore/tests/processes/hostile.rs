@@ -126,8 +126,10 @@ fn strangers_among_peers(cluster: &Cluster, target: u64) {
     let (mut stream, mut seal) = shake(&right, &right);
     let mut bytes = Vec::new();
     seal.write(&frame::Content::Introduction { clients: "127.0.0.1:1".to_owned() }, &mut bytes);
-    // The same frame twice.
-    stream.write_all(&bytes).and_then(|()| stream.write_all(&bytes)).expect("sent");
+    // The frame is left out, and the next one is sent.
+    bytes.clear();
+    seal.write(&frame::Content::Introduction { clients: "127.0.0.1:1".to_owned() }, &mut bytes);
+    stream.write_all(&bytes).expect("sent");
     hangs_up(stream);
     let (mut stream, _) = shake(&right, &right);
     stream.write_all(&[255, 255, 255, 255, 1, 0]).expect("sent");

@@ -42,6 +42,7 @@ fn an_old_copy_that_was_refused_once_forms_no_majority_with_a_server_that_was_aw
     cluster.start_servers(&[2, 3]);
     let words = last_words(&mut cluster, 2);
     assert!(words.contains("an earlier start") && words.contains("'kvstore admin replace 2'"), "{words}");
+    assert!(fs::read_to_string(cluster.data(2).join("server.json")).expect("a file").contains("\"format\": 5"));
     let (is_done, text) = restore(&cluster.data(2), 1, &copy);
     assert!(is_done && text.contains("Warning: this directory is out of date"), "{text}");
 
