@@ -293,7 +293,9 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.resume_unclaimed(outputs);
         let is_full = MOST_HELD_BYTES.is_reached_by(self.proposed_bytes as u64);
         // No command is applied before the current batch is durable, so holding it costs no time. A follower refuses at once.
-        if self.writing.is_none() || is_full || self.raft.role() != RoleName::Leader {
+        // Commands wait only for a write of the core, which hands over its leadership if that write hangs.
+        let is_core_writing = matches!(self.writing, Some(Writing::UpTo(_)));
+        if !is_core_writing || is_full || self.raft.role() != RoleName::Leader {
             self.propose(clock.now, outputs);
         }
         self.hand_over_if_full(outputs);

@@ -404,6 +404,18 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn a_command_reaches_the_core_while_a_removal_of_files_hangs() {
+        let mut alone = Alone::start();
+        let before = alone.replica.raft().log().last_index();
+        alone.replica.writing = Some(Writing::Cleanup);
+        alone.step(Input::Request { id: 9, request: Request::Command { stamp: None, trace: 0, operation: put(2, 1) } });
+        assert_eq!(alone.replica.raft().log().last_index(), before.next());
+        assert_eq!(alone.last_outcome, None);
+        alone.step(Input::Written);
+        assert!(alone.last_outcome.is_some());
+    }
+
+    #[test]
     fn a_policy_without_entries_takes_no_snapshot_by_itself() {
         let mut alone = Alone::start();
         alone.replica.policy.entries = None;
