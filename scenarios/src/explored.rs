@@ -4,7 +4,7 @@ use sim::engine::search_plan;
 use sim::{Explorable, Plan, Replayed, Subject};
 
 use crate::subjects::kvstore_go::{self, KvstoreGo};
-use crate::subjects::kvstore_subject::{Kvstore, KvstoreServer, ServerSettings};
+use crate::subjects::kvstore_subject::{KvstoreServer, ServerSettings};
 use crate::subjects::raft_core_subject::{self, RaftCore, Settings};
 #[cfg(feature = "tikv-raft")]
 use crate::subjects::tikv_raft::{Settings as TikvSettings, TikvRaft};
@@ -33,12 +33,6 @@ impl ExploredSubject for KvstoreGo {
 impl ExploredSubject for Replayed<KvstoreServer> {
     fn explored_settings(has_pre_vote_and_check_quorum: bool) -> ServerSettings {
         RaftCore::explored_settings(has_pre_vote_and_check_quorum).into()
-    }
-}
-
-impl ExploredSubject for Replayed<Kvstore> {
-    fn explored_settings(has_pre_vote_and_check_quorum: bool) -> Settings {
-        RaftCore::explored_settings(has_pre_vote_and_check_quorum)
     }
 }
 

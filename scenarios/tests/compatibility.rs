@@ -36,7 +36,6 @@ fn every_option_of_every_verb_is_still_known() {
         // Commit cfa28aff also has these.
         "fuzz --without growth --known FILE --out DIR --shard 0/4".to_owned(),
         "fuzz --forever --out DIR".to_owned(),
-        "fuzz --guided --corpus DIR".to_owned(),
         "merge DIR --jobs 1 --shrink-time 5m --out DIR --against DIR --known FILE --json".to_owned(),
         "merge DIR DIR --no-shrink".to_owned(),
         "replay 42 --without growth --html FILE --beside PAGE --history FILE --until 9s --disks DIR".to_owned(),

@@ -37,7 +37,6 @@ fn stopped_and_repeated_shards_merge_to_the_report_of_one_process() {
     assert_eq!(document(&here, &format!("{FAILING} --shard 1/3 --out a"), 0)["seeds_stored_before"], 1);
     let whole = document(&here, &format!("{FAILING} --no-shrink"), 1);
     assert_eq!(document(&here, "raft-sim merge b a a --no-shrink --out all", 1), whole);
-    run(&here, &format!("{FAILING} --no-shrink --guided --corpus all"), 1);
     run(&here, "raft-sim merge a b --known all", 0);
 }
 
@@ -86,14 +85,6 @@ fn a_failure_without_a_tape_is_not_called_fixed_while_its_seed_fails() {
 }
 
 #[test]
-fn a_damaged_tape_in_a_corpus_is_named_with_advice() {
-    let here = folder("torn");
-    let line = format!("mkdir tapes; printf '{{\"sub' > tapes/torn.json; {CLEAN} --guided --corpus tapes");
-    let (_, err) = run(&here, &line, 2);
-    assert!(err.contains("torn.json") && err.contains("delete this file") && !err.contains('?'), "{err}");
-}
-
-#[test]
 fn results_of_different_campaigns_are_never_mixed() {
     let here = folder("mixed");
     run(&here, &format!("{CLEAN} --shard 0/2 --out a && {CLEAN} --scenario elections --shard 1/2 --out b"), 0);
@@ -129,7 +120,6 @@ fn an_endless_campaign_continues_and_keeps_its_failures_for_another_build() {
     assert_eq!(first["failures"][0]["signature"], first["ways"][0]["signature"]);
     let run = first["ways"][0]["folder"].as_str().unwrap();
     assert!(here.join(run).join("run.html").exists() && here.join("a/index.html").exists());
-    assert!(fs::read_dir(here.join("a/corpus")).unwrap().count() > 0);
     pretend_another_build(&here.join("a"));
     let third: Value = serde_json::from_slice(&shell(&here, &format!("{line} --json")).stdout).unwrap();
     assert_eq!((&third["first_seed"], &third["runs"]), (&json!(2), &json!(1)));
@@ -181,45 +171,6 @@ fn an_endless_campaign_keeps_the_example_of_an_earlier_campaign_in_its_folder() 
     let later = document(&here, &format!("{fuzz} --forever --seeds 100..102"), 1);
     assert!(later["ways"].as_array().unwrap().iter().any(|way| way["state"] == "ongoing"), "{later}");
     run(&here, "ls a/kvstore-go-swarm-0x0/original.json", 0);
-}
-
-/// The tests below show that the options work.
-#[test]
-fn help_does_not_name_guided_search() {
-    let here = folder("hidden");
-    for command in ["", "fuzz", "merge"] {
-        let help = run(&here, &format!("raft-sim {command} --help"), 0).0.to_lowercase();
-        assert!(help.contains("usage:") && !help.contains("guid") && !help.contains("corpus"), "{help}");
-    }
-}
-
-#[test]
-fn a_short_campaign_does_not_delete_the_corpus_in_its_folder() {
-    let here = folder("kept");
-    let tapes_after = |line: &str| run(&here, &format!("{line} --guided --out a >&2 && ls a/corpus"), 0).0;
-    let (before, after) = (tapes_after(CLEAN), tapes_after("raft-sim fuzz --seeds 50..52"));
-    assert!(before.lines().count() > 2 && before.lines().all(|tape| after.contains(tape)), "{before}\n{after}");
-}
-
-#[test]
-fn a_corpus_changes_a_guided_campaign_and_the_number_of_threads_does_not() {
-    let here = folder("corpus");
-    run(&here, &format!("for k in 0 1; do {CLEAN} --guided --shard $k/2 --out a; done; raft-sim merge a --out a"), 0);
-    let guided = |options| document(&here, &format!("raft-sim fuzz --seeds 20..30 --guided {options}"), 0);
-    let with_corpus = guided("--corpus a --jobs 1");
-    assert_eq!(with_corpus, guided("--corpus a/corpus --jobs 3"));
-    assert_ne!(with_corpus["trace_hash"], guided("")["trace_hash"]);
-}
-
-#[test]
-fn a_changed_run_that_fails_is_saved_as_a_tape_that_fails_alike() {
-    let here = folder("changed");
-    let found = document(&here, "raft-sim fuzz --subject kvstore-go --count 150 --guided --no-shrink --out a", 1);
-    let tape_of = |way: &Value| Some(way["replay"].as_str()?.split_once("--tape ")?.1.to_owned());
-    let (way, tape) = found["ways"].as_array().unwrap().iter().find_map(|way| Some((way, tape_of(way)?))).unwrap();
-    let again: Value =
-        serde_json::from_slice(&shell(&here, &format!("raft-sim replay --json --tape {tape}")).stdout).unwrap();
-    assert_eq!(again["failure"]["detail"], way["detail"]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Each class of faults does what it says, and is counted where it does.
 
 use scenarios::catalogue;
-use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::{
     Aim, Clients, DiskPlan, Fault, FaultClass, LatencyShape, LinkLatency, Moment, Network, NodeId, NodeSet, Plan,
@@ -245,7 +245,7 @@ fn a_process_that_is_killed_while_it_writes_leaves_the_write_in_the_page_cache()
     (plan.disk.loses, plan.disk.tears) = (false, false);
     let counts = run(&plan).totals().faults;
     assert!(counts[FaultClass::Crash] > 10 && counts[FaultClass::ProcessCrash] == 0, "{counts:?}");
-    let report = run_plan::<Kvstore>(&plan, 1).expect("a plan that makes sense");
+    let report = run_plan::<KvstoreServer>(&plan.with_settings(plan.settings.clone().into()), 1).expect("a plan that makes sense");
     let counts = report.totals.faults;
     assert!(report.failure.is_none() && counts[FaultClass::ProcessCrash] > 10, "{:?}", report.failure);
     assert_eq!(counts[FaultClass::ProcessCrash], counts[FaultClass::Crash], "each while it wrote");
@@ -271,7 +271,7 @@ fn a_power_failure_takes_what_a_killed_process_left_in_the_page_cache() {
             fault: Fault::Crash { nodes, down_ns: 20 * MS },
         },
     ];
-    let report = run_plan::<Kvstore>(&plan, 1).expect("a plan that makes sense");
+    let report = run_plan::<KvstoreServer>(&plan.with_settings(plan.settings.clone().into()), 1).expect("a plan that makes sense");
     let counts = report.totals.faults;
     assert_eq!((report.failure, counts[FaultClass::ProcessCrash], counts[FaultClass::LostWrite]), (None, 1, 1));
 }
@@ -337,4 +337,15 @@ fn clients_begin_no_request_in_a_lull_and_go_on_after_it() {
     assert!(commits(1_200) > 10);
     assert_eq!(commits(1_200), commits(1_990));
     assert!(commits(2_500) > commits(1_990) + 10);
+}
+
+#[test]
+fn each_salt_of_a_redraw_gives_another_run() {
+    let hash = |salt| {
+        let mut plan = scenarios::catalogue::find::<RaftCore>("swarm", None).unwrap().plan(1);
+        plan.faults.push(TimedFault::at(plan.duration_ns / 2, Fault::Redraw { salt }));
+        run_plan::<RaftCore>(&plan, 1).unwrap().trace_hash
+    };
+    assert_eq!(hash(1), hash(1));
+    assert_ne!(hash(1), hash(2));
 }

@@ -4,7 +4,6 @@
 mod faults;
 mod features;
 mod flawed;
-mod guidance;
 mod hasty_reader;
 #[path = "../../sim/tests/harness/healed.rs"]
 mod healed;

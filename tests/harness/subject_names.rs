@@ -13,7 +13,6 @@ fn each_subject_is_named_as_another_crate_must_name_it() {
     }
     let named = named![
         scenarios_light::subjects::raft_core_subject::RaftCore,
-        scenarios::subjects::kvstore_subject::Kvstore,
         scenarios::subjects::kvstore_subject::KvstoreServer,
         scenarios_light::subjects::kvstore_go::KvstoreGo,
         scenarios::subjects::tikv_raft::TikvRaft

@@ -124,7 +124,6 @@ fn shards_of_other_plans_merge_to_their_results_and_give_no_tape_of_a_seed() {
         let written = files_below(&here.join("report"));
         assert_eq!(written.iter().filter(|file| file.ends_with("original.json")).count(), with_tape);
         assert_eq!(with_tape > 0, found["guided"] == true, "{found}");
-        assert_eq!(here.join("report/corpus").exists(), found["guided"] == true);
     }
 }
 

@@ -1,7 +1,7 @@
 //! The workload of the subject `kvstore`.
 
 use scenarios::catalogue;
-use scenarios::subjects::kvstore_subject::{Commands, Kvstore, KvstoreServer, ServerSettings, WrongClocks};
+use scenarios::subjects::kvstore_subject::{Commands, KvstoreServer, ServerSettings, WrongClocks};
 use scenarios::subjects::raft_core_subject::Settings;
 use sim::tape::{CLEAN, Decisions};
 use sim::{Clients, DiskPlan, Fault, Network, Scenario, Tape, TimedFault, run_plan, run_seed};
@@ -19,14 +19,6 @@ fn seed_with(commands: Commands) -> u64 {
 fn tape_with(commands: Commands) -> Tape<ServerSettings> {
     let (seed, decisions) = (seed_with(commands), Decisions::default());
     Tape { scenario: "swarm".into(), seed, expects: CLEAN.into(), plan: swarm().plan(seed), decisions }
-}
-
-#[test]
-fn the_released_subject_has_the_same_runs() {
-    let released = catalogue::find::<Kvstore>(catalogue::DEFAULT, None).expect("every subject takes part");
-    for seed in [Commands::KeyValue, Commands::Scripts, Commands::Drills, Commands::Mixed].map(seed_with) {
-        assert_eq!(run_seed(&released, seed).expect("a plan"), run_seed(&swarm(), seed).expect("a plan"));
-    }
 }
 
 #[test]

@@ -26,13 +26,13 @@ pub fn with_raft_core() -> Program {
             "Simulate a cluster with as many nodes as this file lists (like peers.json: Peers, each with P_id and \
              Host). Nothing connects to the hosts",
         )
-        .with(protocol::<RaftCore, RaftCore>(Scenario::with_copies, raft_core_subject::explored_settings))
+        .with(protocol::<RaftCore, RaftCore>(raft_core_subject::explored_settings))
 }
 
 /// Adds the subject `kvstore-go`.
 #[must_use]
 pub fn with_kvstore_go(program: Program) -> Program {
-    program.with(protocol::<KvstoreGo, KvstoreGo>(Scenario::with_copies, kvstore_go::explored_settings))
+    program.with(protocol::<KvstoreGo, KvstoreGo>(kvstore_go::explored_settings))
 }
 
 /// Runs a plan of `raft-core` without the subject's own checkers, for `bench`.
@@ -47,23 +47,19 @@ pub fn run_raft_core(plan: &Plan<raft_core_subject::Settings>, seed: u64) -> Res
     run_plan::<RaftCore>(plan, seed)
 }
 
-/// A change to each scenario of a protocol.
-type Adapt<S> = fn(Scenario<S>) -> Scenario<S>;
-
 /// A protocol with all scenarios of the catalogue. `explore` searches `E` with `settings`.
 pub fn protocol<S: CatalogueSubject, E: Explorable + 'static>(
-    adapt: Adapt<S>,
     settings: fn(bool) -> E::Settings,
 ) -> Protocol<S> {
-    Protocol::from_files(S::ABOUT, move |files| scenarios(files, adapt)).explored_as::<E>(settings)
+    Protocol::from_files(S::ABOUT, scenarios).explored_as::<E>(settings)
 }
 
-fn scenarios<S: CatalogueSubject>(files: &Files, adapt: Adapt<S>) -> Result<Scenarios<S>, String> {
+fn scenarios<S: CatalogueSubject>(files: &Files) -> Result<Scenarios<S>, String> {
     let (conf, peers) = (files.get("conf"), files.get("peers"));
     if conf.is_none() && peers.is_none() {
-        return Ok(catalogue::all::<S>(None).into_iter().map(adapt).collect());
+        return Ok(catalogue::all::<S>(None).into_iter().collect());
     }
     let files = cluster_files::read(conf, peers)?;
-    let scenarios: Scenarios<S> = catalogue::all::<S>(Some(&files)).into_iter().map(adapt).collect();
+    let scenarios: Scenarios<S> = catalogue::all::<S>(Some(&files)).into_iter().collect();
     Ok(scenarios.with_note(files.describe()))
 }

@@ -30,12 +30,12 @@ Installed on Linux for x86-64, it also tests real servers: raft-sim fuzz --clust
 #[must_use]
 pub fn program() -> Program {
     let explored = Replayed::<KvstoreServer>::explored_settings;
-    let kvstore = protocol::<KvstoreServer, Replayed<KvstoreServer>>(Scenario::with_copies, explored);
+    let kvstore = protocol::<KvstoreServer, Replayed<KvstoreServer>>(explored);
     let program = with_raft_core().about(ABOUT).started_by("-p scenarios").with(kvstore);
     let program = with_kvstore_go(program);
     #[cfg(feature = "tikv-raft")]
     let program = program
-        .with(protocol::<TikvRaft, Replayed<TikvRaft>>(|scenario| scenario, Replayed::<TikvRaft>::explored_settings));
+        .with(protocol::<TikvRaft, Replayed<TikvRaft>>(Replayed::<TikvRaft>::explored_settings));
     program
         .command(
             "check",

@@ -17,7 +17,7 @@ pub enum SubjectName {
     /// [`RaftCore`](raft_core_subject::RaftCore).
     #[default]
     RaftCore,
-    /// [`Kvstore`](kvstore_subject::Kvstore).
+    /// [`KvstoreServer`](kvstore_subject::KvstoreServer).
     Kvstore,
     /// [`KvstoreGo`](kvstore_go::KvstoreGo).
     KvstoreGo,
@@ -77,7 +77,7 @@ macro_rules! with_subject {
     ($name:expr, $S:ident => $body:expr) => {
         $crate::with_subjects!($name, $S => $body,
             RaftCore = $crate::subjects::raft_core_subject::RaftCore,
-            Kvstore = $crate::subjects::kvstore_subject::Kvstore,
+            Kvstore = $crate::subjects::kvstore_subject::KvstoreServer,
             KvstoreGo = $crate::subjects::kvstore_go::KvstoreGo,
         )
     };

@@ -273,8 +273,8 @@ impl Choices {
         Choice::new(self.seed, Kind::Plan, [0; 3])
     }
 
-    /// The stream from which a guided campaign draws its changes. No run uses it.
-    pub(crate) fn guidance(self) -> Choice {
+    /// The stream from which the shrinker draws other plans. No run uses it.
+    pub(crate) fn other_plans(self) -> Choice {
         Choice::new(self.seed, Kind::Plan, [1, 0, 0])
     }
 

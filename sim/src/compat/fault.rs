@@ -218,7 +218,7 @@ pub enum Fault {
         down_ns: u64,
     },
     /// Nothing breaks, but the network, the times of writes, restarted nodes and the recovery phase get other random
-    /// numbers from here on. Guided search uses it to continue a run in several ways.
+    /// numbers from here on.
     Redraw {
         /// Chooses the new numbers.
         salt: u32,

@@ -55,7 +55,8 @@ impl<Settings> Plan<Settings> {
     }
 
     /// A copy of the plan with other settings.
-    pub(crate) fn with_settings<T>(&self, settings: T) -> Plan<T> {
+    #[must_use]
+    pub fn with_settings<T>(&self, settings: T) -> Plan<T> {
         Plan {
             settings,
             nodes: self.nodes,

@@ -77,7 +77,7 @@ fn a_plan_with_groups_or_roles_comes_back_with_the_same_schedule() {
 #[test]
 fn what_shrinking_makes_of_a_schedule_survives_as_a_plan() {
     for seed in 0..200 {
-        let (choice, roles) = (&mut Choices::new(seed).guidance(), seed as usize % 3);
+        let (choice, roles) = (&mut Choices::new(seed).other_plans(), seed as usize % 3);
         let mut schedule = any_plan(seed, [5, 12][seed as usize % 2]).lower(roles);
         schedule.retain_entries(&mut || choice.chance_ppm(700_000));
         schedule.remove_node(NodeId(choice.below(5) as u8));

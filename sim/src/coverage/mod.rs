@@ -1,5 +1,4 @@
-//! How thorough runs were, and searches that make them more thorough.
+//! How thorough runs were, and searches that try all orders of events.
 
 pub mod engine;
-pub mod guided;
 pub mod states;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use super::any_world::AnyWorld;
 use super::supported::{add_supported_faults, names_sizes};
 use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
@@ -16,7 +15,7 @@ use crate::plan::{
 use crate::program::kind_of_data;
 use crate::schedule::without::{SHUTDOWNS, SMALL_CLUSTERS};
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
-use crate::subject::{AnyAdapter, AnyPlan, AnySchedule, AnySettings, SubjectInfo};
+use crate::subject::{AnyPlan, AnySchedule, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
 /// A [`Scenario`](crate::Scenario) without the type of its subject. That type documents most fields and functions.
@@ -60,16 +59,9 @@ pub(crate) struct RunSource {
     pub(crate) is_standard: bool,
     /// True if the subject is known to be a Raft before any run.
     is_raft: bool,
-    /// `None` unless the user has said that runs [can be copied](crate::Scenario::with_copies).
-    pub(crate) with_copies: Option<WithCopies>,
 }
 
 type DrawPlan = dyn Fn(&mut Choice) -> AnyPlan + Send + Sync;
-
-/// Gives nodes to a run that has not begun, and calls the first function with that run. Then calls the second function
-/// with one new copy of the run after the other, as long as the latest call returns true.
-type WithCopies = fn(AnyWorld, UseWorld<'_>, UseWorld<'_>);
-type UseWorld<'a> = &'a mut dyn FnMut(&mut AnyWorld, &mut dyn AnyAdapter) -> bool;
 
 impl AnyScenario {
     pub(crate) fn new(
@@ -101,7 +93,6 @@ impl AnyScenario {
                 declared_features: Vec::new(),
                 is_standard: false,
                 is_raft: false,
-                with_copies: None,
             },
         };
         scenario.without(&Vec::from_iter(subject.options.without.names()))

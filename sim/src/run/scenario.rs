@@ -8,7 +8,6 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::any_scenario::{AnyScenario, RunSource};
-use super::world::World;
 use crate::base::Choice;
 use crate::plan::{Nemesis, Plan};
 use crate::schedule::{Engine, FaultClass, Moment};
@@ -263,25 +262,6 @@ impl<S: Subject> Scenario<S> {
     pub fn with_settings(self, draw: impl Fn(&mut Choice) -> S::Settings + Send + Sync + 'static) -> Self {
         let draw = erasing_settings(SubjectInfo::of::<S>(), draw);
         Self::of(self.erased().with_settings(Arc::new(draw)))
-    }
-
-    /// Lets guided campaigns continue copies of a run. Otherwise they repeat its beginning each time, which takes
-    /// longer. A clone of a node must share nothing that changes with the original.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_copies(mut self) -> Self
-    where
-        World<S>: Clone,
-    {
-        self.source.with_copies = Some(|any, prepare, each| {
-            let mut original = World::<S>::of(any);
-            let mut goes_on = prepare(&mut original.any, &mut original.adapter);
-            while goes_on {
-                let mut copy = original.clone();
-                goes_on = each(&mut copy.any, &mut copy.adapter);
-            }
-        });
-        self
     }
 
     /// How its runs choose the next event.

@@ -49,7 +49,6 @@ use crate::tape::{AnyTape, CLEAN, Tape};
 use crate::world::Recording;
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
-pub use crate::old_paths::in_shrink::*;
 
 /// How to shrink a run, and how much work to spend on it.
 #[derive(Clone, Copy)]

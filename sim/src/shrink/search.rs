@@ -54,7 +54,7 @@ fn counted_ns(failing: &FailingRun) -> u64 {
 /// Makes one run with less time than `model`, and with no more events. Returns it if it fails in the same way.
 fn try_one(tries: &mut Tries<'_>, model: &FailingRun, others: Others<'_>) -> Option<FailingRun> {
     let number = tries.made() + 1;
-    let choice = &mut Choices::new(model.seed).rerolled(number).guidance();
+    let choice = &mut Choices::new(model.seed).rerolled(number).other_plans();
     let most_ns = counted_ns(model) >> choice.below(MOST_HALVINGS);
     let kept_ns = choice.within((most_ns / 2, most_ns)).max(1);
     // Other plans may show the bug more often.

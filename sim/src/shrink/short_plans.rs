@@ -174,7 +174,7 @@ pub(super) fn find(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<Found>
         if tries.events_left() < reserve || tries.are_over() {
             break;
         }
-        let choice = &mut Choices::new(failing.seed).rerolled(number).guidance();
+        let choice = &mut Choices::new(failing.seed).rerolled(number).other_plans();
         let mut plan = ShortPlan { rest: rest.clone(), outages: source.draw(number, choice) };
         // Lost messages mostly spoil the elections that a plan counts on.
         if choice.below(4) > 0 {
@@ -252,7 +252,7 @@ impl Found {
     /// Changes the plan so that it has fewer faults, and fails with more seeds, as a regression test needs.
     pub(super) fn made_reliable(self, tries: &mut Tries<'_>) -> FailingRun {
         let Self { source, plan, failing } = self;
-        let (choice, mut simpler) = (&mut Choices::new(failing.seed).guidance(), source.simpler(&plan));
+        let (choice, mut simpler) = (&mut Choices::new(failing.seed).other_plans(), source.simpler(&plan));
         let mut best = Entrant { plan, runs: 0, failures: 0, failing };
         for _ in 0..MOST_CHANGES {
             // The winner of each contest has had luck, which further seeds correct.

@@ -39,7 +39,6 @@ use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::schedule::WriteError;
 use crate::workload::Workload;
 
-pub use crate::old_paths::in_subject::*;
 pub(crate) use claim::ImplicitClaim;
 pub use claim::{Candidacy, Claim, LeadershipMessage, Promise, Silence};
 pub use condition::{ClusterState, Condition, NoClients};

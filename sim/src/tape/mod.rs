@@ -26,7 +26,6 @@ use crate::base::{Choices, MAX_HOSTS, NodeId, WITHOUT, node_names, one_line, par
 use crate::checkers::to_switch_off;
 pub(crate) use crate::compat::split_label;
 use crate::compat::static_name;
-pub use crate::old_paths::in_tape::*;
 use crate::plan::Plan;
 pub use crate::schedule::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
 use crate::schedule::{LONGEST_NS, PlanError};

@@ -4,7 +4,6 @@
 mod addresses;
 mod checkers;
 mod command;
-mod compat;
 mod disk;
 mod drill;
 mod drill_model;
@@ -146,12 +145,6 @@ features! {
 /// The features, and then the limits.
 const DEFINITIONS: [(&str, &str); Feature::DEFINITIONS.len() + limits::DEFINITIONS.len()] =
     joined(Feature::DEFINITIONS, limits::DEFINITIONS);
-
-/// [`KvstoreServer`] with the settings and commands of released versions, in which the number of keys and the election
-/// timeout imply the [`Mode`]. It ignores the `mode` of a tape.
-// It is declared here because a generated test names its subject by the path of the declaration.
-#[derive(Clone, Debug)]
-pub struct Kvstore(KvstoreServer);
 
 /// A simulated server.
 #[derive(Clone, Debug)]

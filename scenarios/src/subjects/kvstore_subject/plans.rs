@@ -68,7 +68,7 @@ impl CatalogueSubject for KvstoreServer {
 
     fn catch_up_ns(plan: &Plan<ServerSettings>) -> u64 {
         let cluster = &plan.settings.cluster;
-        snapshot_catch_up_ns(&with_settings(plan, cluster.clone()), largest_snapshot(cluster))
+        snapshot_catch_up_ns(&plan.with_settings(cluster.clone()), largest_snapshot(cluster))
     }
 
     /// A snapshot that is on its way is on a disk only for a moment. So in plans with bit rot, some of it strikes then.
@@ -84,24 +84,5 @@ impl CatalogueSubject for KvstoreServer {
 
     fn trust_clocks(settings: &mut ServerSettings, drift_ppm: u32) {
         RaftCore::trust_clocks(&mut settings.cluster, drift_ppm);
-    }
-}
-
-/// The same plan with other settings.
-pub(super) fn with_settings<Old, New>(plan: &Plan<Old>, settings: New) -> Plan<New> {
-    Plan {
-        settings,
-        nodes: plan.nodes,
-        members: plan.members,
-        duration_ns: plan.duration_ns,
-        network: plan.network,
-        links: plan.links.clone(),
-        disk: plan.disk,
-        clock_drift_ppm: plan.clock_drift_ppm.clone(),
-        clients: plan.clients,
-        faults: plan.faults.clone(),
-        operations: plan.operations.clone(),
-        heal: plan.heal.clone(),
-        engine: plan.engine,
     }
 }

@@ -6,7 +6,7 @@ use serde::de::value::{MapAccessDeserializer, StringDeserializer};
 use serde::de::{DeserializeSeed, Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::mode::Mode;
+use super::mode::{Commands, Mode, WrongClocks};
 use crate::subjects::raft_core_subject::Settings;
 
 /// The settings of [`KvstoreServer`](super::KvstoreServer). A tape has the fields of `cluster`, and `mode` beside them.
@@ -20,7 +20,27 @@ pub struct ServerSettings {
     pub mode: Mode,
 }
 
-/// A tape without a `mode` gets the one that its other settings had in released versions.
+/// Chooses the mode by the number of keys and the election timeout, which a seed has drawn. Tapes without a `mode` rely
+/// on this rule, so it must not change.
+impl From<Settings> for ServerSettings {
+    fn from(cluster: Settings) -> Self {
+        let commands = match cluster.keys {
+            keys if !keys.is_multiple_of(3) => Commands::KeyValue,
+            9 if !cluster.sessions => Commands::Drills,
+            12 | 15 if !cluster.sessions => Commands::Mixed,
+            _ => Commands::Scripts,
+        };
+        let wrong_clocks = match cluster.election_timeout_ms.1 % 6 {
+            _ if commands == Commands::KeyValue => WrongClocks::Random,
+            0 => WrongClocks::All,
+            2 | 5 => WrongClocks::OfLeaders,
+            _ => WrongClocks::Random,
+        };
+        Self { mode: Mode { commands, greetings: cluster.keys % 8 == 5, wrong_clocks }, cluster }
+    }
+}
+
+/// A tape without a `mode` gets the one that its other settings imply.
 impl<'de> Deserialize<'de> for ServerSettings {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(SettingsVisitor)

@@ -39,13 +39,6 @@ pub(in crate::command_line) struct FuzzArgs {
     /// other limit
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) budget_events: Option<u64>,
-    /// For each seed, make two more runs, which continue an earlier run from a rare state with other faults
-    // Hidden, because it finds bugs later than plain seeds do: see "Guided search" in DECISIONS.md.
-    #[arg(long, hide = true)]
-    pub(super) guided: bool,
-    /// With --guided: start from the corpus of an earlier campaign, in the folder that its --out named
-    #[arg(long, value_name = "DIR", requires = "guided", hide = true)]
-    pub(super) corpus: Option<PathBuf>,
     /// Run part K of N of the seeds, counted from 0, and store the results in --out for `merge`. auto/N takes K from
     /// SLURM_ARRAY_TASK_ID or JOB_COMPLETION_INDEX. A finished shard exits with 0 even if runs failed. Repeat the
     /// command to resume an interrupted shard

@@ -55,6 +55,7 @@ pub(super) struct Identity {
     /// The folder in which their relative paths begin. Early versions do not write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) started_in: Option<String>,
+    /// True only in the files of releases that had `fuzz --guided`. Such a campaign has several runs for each seed.
     pub(super) is_guided: bool,
     /// The seeds of all shards together.
     pub(super) seeds: Range<u64>,
@@ -86,7 +87,7 @@ impl Identity {
                 ("--without", format!("[{}]", of.without.join(", "))),
                 ("the options", format!("[{}]", of.narrowing.options().trim_start())),
                 ("the engine", format!("{:?}", of.engine)),
-                ("guidance", if of.is_guided { "on" } else { "off" }.to_owned()),
+                ("guidance", if of.is_guided && of.shard.is_some() { "on" } else { "off" }.to_owned()),
                 ("the seeds", format!("{:?}", of.seeds)),
                 ("the number of shards", of.shard.map_or(0, |shard| shard.count).to_string()),
             ]

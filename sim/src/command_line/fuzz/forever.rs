@@ -18,7 +18,6 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcom
     let (reporter, seeds) = (&fuzzer.reporter, identity.own_seeds());
     let (mut checkpoints, earlier) = Checkpoints::open(out, identity, reporter.scenario.subject().features)?;
     let mut triage = Triage::read_if_there(out, reporter)?;
-    let tapes = fuzzer.first_tapes(Some(out))?;
     let mut tally = match earlier {
         Earlier::Nothing => Tally::new(seeds.start),
         Earlier::Same(tally) => *tally,
@@ -34,12 +33,11 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcom
         out.display()
     ));
     let mut announced = LiteMap::new();
-    fuzzer.run(&mut tally, seeds.end, tapes, &mut |tally, write_corpus, is_over| {
+    fuzzer.run(&mut tally, seeds.end, &mut |tally, is_over| {
         if !is_over && !checkpoints.is_due() {
             return Ok(());
         }
         checkpoints.write(tally)?;
-        write_corpus(tally, out)?;
         if !is_over {
             let written = triage.take();
             announce(triage.insert(reporter.write_files(tally, written)), &mut announced);

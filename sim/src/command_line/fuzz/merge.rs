@@ -1,4 +1,4 @@
-//! `merge`: makes one report, one set of failures and one corpus from the shards of a campaign.
+//! `merge`: makes one report and one set of failures from the shards of a campaign.
 
 use std::cmp::Reverse;
 use std::fs;
@@ -10,7 +10,6 @@ use serde::Deserialize;
 
 use super::args::MergeArgs;
 use super::checkpoint::{Identity, PROGRESS, Progress, hash_of_program};
-use super::corpus_folder;
 use super::plan_hashes::PlanHashes;
 use super::report::{Missing, Reporter, Sample};
 use super::shard_number::Shard;
@@ -24,10 +23,8 @@ use crate::command_line::numbers::counted;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::coverage::guided::AnyGuide;
 use crate::findings::Class;
 use crate::report::conclusion::{Cause, Gap};
-use crate::run::AnyScenario;
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
 const MOST_LEVELS: u32 = 3;
@@ -133,14 +130,13 @@ impl Shards {
             ));
         }
         let earlier = Triage::earlier(&reporter)?;
-        let (mut tally, mut folders) = (Tally::default(), Vec::new());
+        let mut tally = Tally::default();
         let count = shard.map_or(0, |shard| shard.count);
         for index in 0..count {
             let mut left = Shard { index, count }.seeds(seeds);
-            if let Some((folder, results)) = self.read(index, reporter.scenario.subject().features) {
+            if let Some(results) = self.read(index, reporter.scenario.subject().features) {
                 left.start = results.next_seed();
                 tally.append(results);
-                folders.push(folder);
             }
             if !left.is_empty() {
                 reporter.missing.push(Missing { shard: index, seeds: left });
@@ -150,14 +146,7 @@ impl Shards {
             renew_signatures(&mut reporter, &mut tally);
         }
         reporter.left_out = (!reporter.missing.is_empty()).then(|| gap_of(&reporter.missing));
-        let scenario = &reporter.scenario;
-        let written = match &args.report.out {
-            None => Ok(()),
-            Some(out) if is_guided => merge_corpora(scenario, &tally, &folders, out),
-            Some(_) if reporter.has_other_plans => Ok(()),
-            Some(out) => corpus_folder::add(out, scenario, &corpus_folder::of_seeds(scenario, &tally.coverage)),
-        };
-        reporter.conclude(&tally, earlier, written.err().into_iter().collect())
+        reporter.conclude(&tally, earlier, Vec::new())
     }
 
     /// Refuses copies of a shard that disagree.
@@ -176,10 +165,10 @@ impl Shards {
     }
 
     /// The results of the longest copy of a shard that is not damaged.
-    fn read(&self, index: u64, features: &[&'static str]) -> Option<(&Path, Tally)> {
+    fn read(&self, index: u64, features: &[&'static str]) -> Option<Tally> {
         self.copies.get(&index)?.iter().find_map(|(folder, _)| {
             let tally = Progress::read(folder).and_then(|progress| progress.into_tally(folder, features));
-            Some((folder.as_path(), tally.inspect_err(|problem| leave_out_damaged(problem)).ok()?))
+            tally.inspect_err(|problem| leave_out_damaged(problem)).ok()
         })
     }
 }
@@ -235,17 +224,4 @@ fn search(folder: &Path, levels: u32, found: &mut Vec<PathBuf>) -> Result<(), St
         }
     }
     Ok(())
-}
-
-/// Writes the tapes of guided shards to `out` that have the rarest states of the whole campaign.
-fn merge_corpora(scenario: &AnyScenario, tally: &Tally, folders: &[&Path], out: &Path) -> Result<(), String> {
-    let mut guide = AnyGuide::new(scenario.clone()).map_err(|problem| problem.to_string())?;
-    guide.remember(&tally.coverage);
-    for folder in folders {
-        for (path, tape) in corpus_folder::read(folder, scenario)? {
-            guide.import(tape).map_err(at(&path))?;
-        }
-    }
-    guide.rank();
-    corpus_folder::add(out, scenario, &guide.tapes().cloned().collect::<Vec<_>>())
 }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | Arguments | `args.rs`, `shard_number.rs` |
 //! | Running | `running.rs` runs seeds, `tally.rs` has their results. `servers/` adds to both for real servers |
-//! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs`, `corpus_folder.rs` |
+//! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs` |
 //! | Failures | `triage.rs` lists the distinct ones, `shrinking.rs` writes their folders |
 //! | `--out` | `campaign_files.rs` names the files of a campaign |
 //! | Reports | `report.rs` makes them: `summary.rs` (text, with `counters.rs` and `properties.rs`), `document.rs` (JSON), `page.rs` (HTML) |
@@ -12,7 +12,6 @@
 mod args;
 mod campaign_files;
 mod checkpoint;
-mod corpus_folder;
 mod counters;
 mod document;
 mod forever;
@@ -50,12 +49,9 @@ use crate::base::map_of;
 
 pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     let (started, seeds) = (Instant::now(), seeds_of(session, args, &found)?);
-    // No seed repeats a run that guidance has changed.
-    let options = (!args.guided).then(|| session.options(&args.target, &args.engine));
-    let _called = options.map(|options| super::again::runs_seeds(session.command.clone(), options));
+    let _called = super::again::runs_seeds(session.command.clone(), session.options(&args.target, &args.engine));
     let sample = sample_of(args, &found);
     let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, sample)?;
-    reporter.is_guided = args.guided;
     let names_seeds = args.seeds.is_some() || args.count.is_none() && session.environment.seed.is_some();
     reporter.is_replay = names_seeds && reporter.seeds.end - reporter.seeds.start == 1;
     let is_replay =
@@ -78,16 +74,10 @@ fn sample_of(args: &FuzzArgs, found: &Found) -> Sample {
 
 /// Runs a campaign that begins and ends with this process.
 fn run_whole(mut fuzzer: Fuzzer<'_>, sample: Sample) -> Outcome {
-    let Fuzzer { args, reporter, .. } = &fuzzer;
-    let tapes = fuzzer.first_tapes(None)?;
+    let reporter = &fuzzer.reporter;
     let earlier = Triage::earlier(reporter)?;
     let (mut tally, mut problems) = (Tally::new(reporter.seeds.start), Vec::new());
-    fuzzer.run(&mut tally, reporter.seeds.end, tapes, &mut |tally, write_corpus, is_over| {
-        if let Some(out) = args.report.out.as_ref().filter(|_| is_over && args.guided) {
-            problems.extend(write_corpus(tally, out).err());
-        }
-        Ok(())
-    })?;
+    fuzzer.run(&mut tally, reporter.seeds.end, &mut |_, _| Ok(()))?;
     fuzzer.reporter.left_out = fuzzer.left_out(&tally);
     if matches!(sample, Sample::FirstSeed) {
         problems.extend(fuzzer.reporter.end_sample(&tally).err());
@@ -106,7 +96,7 @@ fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
         engine: reporter.scenario.engine(),
         files: map_of(reporter.session.files.0.iter().map(|(option, path)| ((*option).to_owned(), path.clone()))),
         started_in: here.and_then(|folder| folder.into_os_string().into_string().ok()),
-        is_guided: args.guided,
+        is_guided: false,
         seeds: reporter.seeds.clone(),
         shard: args.shard,
         plans,

@@ -47,6 +47,7 @@ pub(super) struct Reporter<'a> {
     /// As the sample before the campaign shows them.
     checkers: ActiveCheckers,
     pub(super) shrinks: bool,
+    /// See [`Identity::is_guided`](super::checkpoint::Identity::is_guided).
     pub(super) is_guided: bool,
     /// True if the user has named the only seed, and not just a number of runs.
     pub(super) is_replay: bool,

@@ -1,30 +1,23 @@
-//! Runs the seeds of a campaign, with or without guidance.
+//! Runs the seeds of a campaign.
 
-use std::path::Path;
 use std::time::Instant;
 
 use super::FuzzArgs;
-use super::corpus_folder::{self, Tapes};
 use super::report::Reporter;
 use super::shrinking::remove_example;
 use super::tally::{Keep, Tally};
 use crate::base::Threads;
-use crate::command_line::files::at;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
-use crate::coverage::guided::{AnyGuide, AnyRun};
 use crate::coverage::states::{self, State};
 use crate::findings::Failed;
 use crate::report::conclusion::{Cause, Gap};
-use crate::run::{Judged, RunReport};
+use crate::run::Judged;
 use crate::schedule::PlanError;
 use crate::shrink::folder::TAPE;
 
-/// Writes the corpus of the campaign so far to a folder.
-pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String>;
-
 /// Called after each seed, and once more at the end, when its last argument is true. An error ends the campaign.
-pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, WriteCorpus<'_>, bool) -> Result<(), String>;
+pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, bool) -> Result<(), String>;
 
 /// Adds the run of the next seed. Returns false if no more are wanted.
 pub(super) type Take<'a> = &'a mut dyn FnMut(&mut Tally, Judged, Vec<State>) -> Result<bool, String>;
@@ -38,38 +31,22 @@ pub(super) struct Fuzzer<'a> {
 }
 
 impl Fuzzer<'_> {
-    /// The tapes that guidance starts from: those of a stopped campaign in the folder `resumed`, or else those of `--corpus`.
-    pub(super) fn first_tapes(&self, resumed: Option<&Path>) -> Result<Tapes, String> {
-        let scenario = &self.reporter.scenario;
-        let own = resumed.filter(|_| self.args.guided).map(|folder| corpus_folder::read(folder, scenario));
-        match (own.transpose()?.unwrap_or_default(), &self.args.corpus) {
-            (own, Some(folder)) if own.is_empty() => corpus_folder::read_named(folder, scenario),
-            (own, _) => Ok(own),
-        }
-    }
-
     /// Runs the seeds from the next one of `tally` up to `end`, or until a limit is reached.
-    pub(super) fn run(&self, tally: &mut Tally, end: u64, tapes: Tapes, watch: Watch<'_>) -> Result<(), String> {
+    pub(super) fn run(&self, tally: &mut Tally, end: u64, watch: Watch<'_>) -> Result<(), String> {
         let (wall_before, started, mut progress) = (tally.wall, Instant::now(), Progress::new());
         let total = (end < u64::MAX).then(|| end - tally.first_seed());
-        let mut watch = |tally: &mut Tally, write_corpus: WriteCorpus<'_>, is_over| {
+        let mut watch = |tally: &mut Tally, is_over| {
             tally.wall = wall_before + started.elapsed();
             progress.show(|| progress_line(tally, total));
-            watch(tally, write_corpus, is_over)
+            watch(tally, is_over)
         };
-        let result = match self.args.guided {
-            true => self.run_guided(tally, end, tapes, &mut watch),
-            false => self.run_unguided(tally, end, &mut watch),
-        };
+        let result = self.run_seeds(tally, end, &mut watch);
         progress.clear();
         result
     }
 
-    fn run_unguided(&self, tally: &mut Tally, end: u64, watch: Watch<'_>) -> Result<(), String> {
+    fn run_seeds(&self, tally: &mut Tally, end: u64, watch: Watch<'_>) -> Result<(), String> {
         let scenario = &self.reporter.scenario;
-        let write_corpus = |tally: &Tally, out: &Path| {
-            corpus_folder::add(out, scenario, &corpus_folder::of_seeds(scenario, &tally.coverage))
-        };
         let threads = Threads::new(self.args.report.jobs());
         let may_stop_early = tally.keep != Keep::Failures || self.args.time.is_some();
         let is_slow = scenario.subject().platform.is_slow;
@@ -81,14 +58,14 @@ impl Fuzzer<'_> {
         let take: Take<'_> = &mut |tally, report, states| {
             self.add(tally, report, states);
             tally.end_seed();
-            watch(tally, &write_corpus, false).map(|()| {
+            watch(tally, false).map(|()| {
                 if is_slow { self.wants_more(tally) && !self.is_futile(tally) } else { self.may_go_on(tally) }
             })
         };
         #[cfg(feature = "os")]
         if is_slow {
             self.run_servers(threads, tally, end, take)?;
-            return watch(tally, &write_corpus, true);
+            return watch(tally, true);
         }
         let seeds = tally.next_seed()..end;
         let take = |run: Result<_, PlanError>| {
@@ -96,7 +73,7 @@ impl Fuzzer<'_> {
             take(tally, report, states)
         };
         threads.in_order(seeds, |seed| states::of_any_seed(scenario, seed), take)?;
-        watch(tally, &write_corpus, true)
+        watch(tally, true)
     }
 
     /// Adds a run. If it becomes the example of a failure, its tape is written at once, in case the process is killed.
@@ -104,10 +81,10 @@ impl Fuzzer<'_> {
     fn add(&self, tally: &mut Tally, run: Judged, states: impl IntoIterator<Item = State>) {
         let is_saved = |failure: &&Failed| tally.keep == Keep::Failures && !self.reporter.known.has(failure);
         let Some(signature) = run.failure.as_ref().filter(is_saved).map(|failure| failure.signature.clone()) else {
-            return tally.add(run, states, None);
+            return tally.add(run, states);
         };
         let (seed, before) = (run.seed, tally.group(&signature).map(|group| group.seed));
-        tally.add(run, states, None);
+        tally.add(run, states);
         // The end of the campaign tries again, and reports what cannot be written.
         if tally.group(&signature).is_some_and(|group| group.seed == seed && self.reporter.save_original(group).is_ok())
             && let Some(folder) = before.map(|seed| self.reporter.folder_of_seed(seed, &signature))
@@ -115,36 +92,6 @@ impl Fuzzer<'_> {
         {
             remove_example(&folder);
         }
-    }
-
-    fn run_guided(&self, tally: &mut Tally, end: u64, tapes: Tapes, watch: Watch<'_>) -> Result<(), String> {
-        let scenario = &self.reporter.scenario;
-        let mut guide = AnyGuide::new(scenario.clone()).map_err(|error| format!("--guided: {}", error.problem))?;
-        guide.remember(&tally.coverage);
-        for (path, tape) in tapes {
-            add_guided(tally, &guide.import(tape).map_err(at(&path))?);
-            if !self.may_go_on(tally) {
-                // The guide has only a part of the corpus, which must not replace the one on disk.
-                return watch(tally, &|_, _| Ok(()), true);
-            }
-        }
-        let write_corpus = |guide: &AnyGuide, out: &Path| {
-            let tapes: Vec<_> = guide.tapes().cloned().collect();
-            match self.args.shard {
-                // The corpus of a shard must not depend on the times of its checkpoints.
-                Some(_) => corpus_folder::write(out, scenario, &tapes, 0),
-                None => corpus_folder::add(out, scenario, &tapes),
-            }
-        };
-        let mut watched = Ok(());
-        let ran = guide.run(tally.next_seed()..end, self.args.report.jobs(), &mut |guide, _, runs| {
-            runs.iter().for_each(|run| add_guided(tally, run));
-            tally.end_seed();
-            watched = watch(tally, &|_, out| write_corpus(guide, out), false);
-            watched.is_ok() && self.may_go_on(tally)
-        });
-        ran.map_err(|problem| problem.to_string()).and(watched)?;
-        watch(tally, &|_, out| write_corpus(&guide, out), true)
     }
 
     /// Called after the last run. Says why the campaign has not run what the user has asked for.
@@ -180,13 +127,6 @@ impl Fuzzer<'_> {
         enough.is_none_or(|enough| reporter.failed(tally) < enough)
             && args.budget_events.is_none_or(|budget| tally.report.totals.events < budget)
     }
-}
-
-fn add_guided(tally: &mut Tally, run: &AnyRun) {
-    let tape = (run.is_changed && run.report.failure.is_some()).then(|| run.tape.to_json());
-    let RunReport { seed, nodes, trace_hash, totals, failure, divergence } = run.report.clone();
-    let failure = failure.map(Failed::from);
-    tally.add(Judged { seed, nodes, trace_hash, totals, failure, divergence }, run.states(), tape);
 }
 
 /// How far the campaign is, in one line. `total` is the number of its seeds, if it has an end.

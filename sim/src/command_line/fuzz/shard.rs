@@ -17,9 +17,9 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &P
     let seeds = identity.own_seeds();
     let folder = folder_of_shard(&out.join(format!("shard-{}-of-{}", shard.index, shard.count)));
     let (mut checkpoints, earlier) = Checkpoints::open(&folder, identity, fuzzer.reporter.scenario.subject().features)?;
-    let (mut tally, resumed) = match earlier {
-        Earlier::Nothing => (Tally::new(seeds.start), None),
-        Earlier::Same(tally) => (*tally, Some(folder.as_path())),
+    let (mut tally, is_resumed) = match earlier {
+        Earlier::Nothing => (Tally::new(seeds.start), false),
+        Earlier::Same(tally) => (*tally, true),
         Earlier::Outdated { .. } => {
             return Err(format!(
                 "{} has results of another build of the program, or of other files of the scenario; name another --out, \
@@ -30,21 +30,13 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &P
     };
     tally.keep = Keep::Everything;
     let stored = tally.seed_count();
-    if resumed.is_none() || tally.next_seed() < seeds.end {
-        let tapes = fuzzer.first_tapes(resumed)?;
+    if !is_resumed || tally.next_seed() < seeds.end {
         // So `merge` knows the campaign even if every shard is killed early.
-        if resumed.is_none() {
+        if !is_resumed {
             checkpoints.write(&mut tally)?;
         }
-        fuzzer.run(&mut tally, seeds.end, tapes, &mut |tally, write_corpus, is_over| {
-            if !is_over && !checkpoints.is_due() {
-                return Ok(());
-            }
-            // Without guidance, `merge` makes the corpus from the states.
-            if fuzzer.args.guided {
-                write_corpus(tally, &folder)?;
-            }
-            checkpoints.write(tally)
+        fuzzer.run(&mut tally, seeds.end, &mut |tally, is_over| {
+            if is_over || checkpoints.is_due() { checkpoints.write(tally) } else { Ok(()) }
         })?;
     }
     let (done, left, failed) = (tally.seed_count(), seeds.end - tally.next_seed(), tally.failed(|_| true));

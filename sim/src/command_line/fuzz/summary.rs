@@ -39,7 +39,7 @@ pub(super) fn text(
     }
     if reporter.is_guided {
         let changed = counted(report.runs.saturating_sub(tally.seed_count()), "more run");
-        row(&mut text, "guidance", &format!("{changed} from the corpus"));
+        row(&mut text, "guidance", &format!("{changed} that an earlier release has derived from these seeds"));
     }
     if let Some(promise) = engine::promise(scenario.engine(), report) {
         row(&mut text, "engine", &promise);
@@ -139,8 +139,7 @@ fn verdict(
         return;
     }
     let next = tally.next_seed();
-    let guided = if reporter.is_guided { " --guided" } else { "" };
-    let campaign_options = format!("{options}{guided}{}", reporter.args.known.options());
+    let campaign_options = format!("{options}{}", reporter.args.known.options());
     let verdict = match (
         known.is_empty(),
         conclusion.gaps.is_empty() && checkers.unanswered.is_none() && tally.unfinished.is_empty(),

@@ -81,7 +81,7 @@ pub(super) struct FailingRun {
     pub(super) failure: Failed,
     /// The events of all runs up to this failure.
     pub(super) events_until: u64,
-    /// True if guidance has changed the run, so that the seed alone does not repeat it.
+    /// True if the seed alone does not repeat the run. Only the guided shards of earlier releases have such runs.
     pub(super) is_changed: bool,
 }
 
@@ -91,7 +91,7 @@ pub(super) struct Group {
     pub(super) runs: u64,
     pub(super) seed: u64,
     pub(super) failure: Failed,
-    /// The text of the example's tape, if guidance has changed it.
+    /// The text of the example's tape, if it [is changed](FailingRun::is_changed).
     pub(super) tape: Option<String>,
 }
 
@@ -101,8 +101,8 @@ impl Tally {
         Self { seeds: std::iter::once(first_seed..first_seed).collect(), ..Self::default() }
     }
 
-    /// Adds a run of the [next seed](Self::next_seed). `tape` is needed for a changed run that failed.
-    pub(super) fn add(&mut self, mut run: Judged, states: impl IntoIterator<Item = State>, tape: Option<String>) {
+    /// Adds a run of the [next seed](Self::next_seed).
+    pub(super) fn add(&mut self, mut run: Judged, states: impl IntoIterator<Item = State>) {
         let (seed, failure) = (run.seed, run.failure.take());
         self.coverage.add(self.next_seed(), states);
         self.virtual_time += Duration::from_nanos(run.totals.virtual_ns);
@@ -112,10 +112,10 @@ impl Tally {
         self.report.add(run.into_report());
         let Some(failure) = failure else { return };
         if !self.is_endless() {
-            let (events_until, is_changed) = (self.report.totals.events, tape.is_some());
-            self.details.failing.push(FailingRun { seed, failure: failure.clone(), events_until, is_changed });
+            let events_until = self.report.totals.events;
+            self.details.failing.push(FailingRun { seed, failure: failure.clone(), events_until, is_changed: false });
         }
-        self.add_group(Group { runs: 1, seed, failure, tape });
+        self.add_group(Group { runs: 1, seed, failure, tape: None });
     }
 
     fn add_group(&mut self, new: Group) {
@@ -231,7 +231,7 @@ mod tests {
         for (seed, checker) in (0..).zip(["a", "b", "c", "a"]) {
             let failure = Some(Failure::new(FailureKind::Safety, checker, String::new(), 9 - seed, 0).into());
             let totals = Totals { virtual_ns: u64::MAX, ..Totals::default() };
-            tally.add(Judged { seed, nodes: 3, trace_hash: seed, totals, failure, divergence: None }, [], None);
+            tally.add(Judged { seed, nodes: 3, trace_hash: seed, totals, failure, divergence: None }, []);
         }
         let groups: Vec<_> = tally.groups().iter().map(|group| (group.seed, group.runs)).collect();
         assert_eq!((groups, tally.failed(|_| true)), (vec![(0, 2), (1, 1)], 4));

@@ -57,18 +57,12 @@ impl Coverage {
     /// run could have been the last one (the Good-Turing estimate).
     #[must_use]
     pub fn seeds_with_own_states(&self) -> Vec<u64> {
-        self.first_seeds(1)
-    }
-
-    /// The seeds that were the first in a state which at most `most_runs` reached. Those with many rare states come
-    /// first.
-    pub(crate) fn first_seeds(&self, most_runs: u64) -> Vec<u64> {
-        let mut weights = BTreeMap::<u64, u64>::new();
-        for (seed, runs) in self.0.values().filter(|(_, runs)| *runs <= most_runs) {
-            *weights.entry(*seed).or_default() += (1 << 20) / runs.max(&1);
+        let mut own_states = BTreeMap::<u64, u64>::new();
+        for (seed, _) in self.0.values().filter(|(_, runs)| *runs <= 1) {
+            *own_states.entry(*seed).or_default() += 1;
         }
-        let mut seeds: Vec<(u64, u64)> = weights.into_iter().collect();
-        sort_by_key(&mut seeds, |(_, weight)| Reverse(*weight));
+        let mut seeds: Vec<(u64, u64)> = own_states.into_iter().collect();
+        sort_by_key(&mut seeds, |(_, count)| Reverse(*count));
         seeds.into_iter().map(|(seed, _)| seed).collect()
     }
 }

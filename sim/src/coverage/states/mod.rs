@@ -25,15 +25,6 @@ use crate::run::{AnyScenario, AnyWorld, Judged, RunReport, Scenario};
 use crate::schedule::PlanError;
 use crate::subject::{AnyAdapter, Subject};
 
-/// The first time that a run was seen in a state.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Visit {
-    pub(crate) state: State,
-    /// The number of events until then.
-    pub(crate) event: u64,
-    pub(crate) at_ns: u64,
-}
-
 /// Like [`run_seed`](crate::run::run_seed), and also returns the distinct states of the run.
 ///
 /// # Errors
@@ -43,30 +34,26 @@ pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunRepo
 }
 
 pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(Judged, Vec<State>), PlanError> {
-    let (report, visits) = visits_of_seed(scenario, seed)?;
-    Ok((report, visits.iter().map(|visit| visit.state).collect()))
+    let (report, states) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
+    Ok((scenario.check_repeatable(report)?, states))
 }
 
-/// Like [`of_seed`], with the moment at which each state was reached.
-pub(crate) fn visits_of_seed(scenario: &AnyScenario, seed: u64) -> Result<(Judged, Vec<Visit>), PlanError> {
-    let (report, visits) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
-    Ok((scenario.check_repeatable(report)?, visits))
-}
-
-/// Runs `world` to its end, after which its nodes may be gone. Returns its report, and the distinct states from here on.
-pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (Judged, Vec<Visit>) {
-    let mut visits: Vec<Visit> = Vec::new();
-    // A bit for each hash of a visited state. It spares most searches in `visits`.
-    let mut hashes = [0_u64; 64];
+/// Runs `world` to its end, after which its nodes may be gone. Returns its report and its distinct states.
+pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (Judged, Vec<State>) {
+    let mut states = Vec::new();
+    // A filter of 4,096 bits, with one bit set for each visited state. It spares most searches in `states`.
+    let mut filter = [0_u64; 64];
     world.finish_for_good(adapter, &mut |world, adapter| {
         while let Some(state) = world.run_to_next_state(adapter) {
+            // The highest 12 bits of a multiplicative hash.
             let hash = state.0.wrapping_mul(0x9E37_79B1) as usize >> 20;
-            let (word, bit) = (&mut hashes[hash / 64], 1 << (hash % 64));
-            if *word & bit == 0 || visits.iter().rev().all(|visit| visit.state != state) {
+            let word = &mut filter[hash / 64];
+            let bit = 1 << (hash % 64);
+            if *word & bit == 0 || states.iter().rev().all(|visited| *visited != state) {
                 *word |= bit;
-                visits.push(Visit { state, event: world.events(), at_ns: world.now_ns() });
+                states.push(state);
             }
         }
     });
-    (Judged::of(world, seed), visits)
+    (Judged::of(world, seed), states)
 }

@@ -9,4 +9,5 @@ pub(crate) mod fast_forward;
 pub(crate) mod injection;
 pub(crate) mod outages;
 pub(crate) mod processes;
+mod reseeding;
 pub(crate) mod steps;

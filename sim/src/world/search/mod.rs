@@ -1,7 +1,6 @@
-//! What searches need of a run: other orders of events than by time, abstract states, and other futures.
+//! What searches need of a run: other orders of events than by time, and abstract states.
 
 pub(crate) mod abstraction;
-pub(crate) mod branching;
 pub(crate) mod by_priority;
 pub(crate) mod exploring;
 pub(crate) mod moves;

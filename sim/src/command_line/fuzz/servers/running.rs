@@ -78,7 +78,7 @@ impl Runner<'_> {
         SPENT.take();
         let (began, mut costs) = (Instant::now(), Costs::default());
         let mut world = self.reporter.scenario.world(seed)?;
-        let (mut report, visits) = world.with_nodes(|world, adapter| states::finish(world, adapter, seed));
+        let (mut report, states) = world.with_nodes(|world, adapter| states::finish(world, adapter, seed));
         costs.spent_us.extend(SPENT.take().0);
         costs.missing_calls.extend(MISSING_CALLS.take().0.into_iter().map(|(call, _)| call));
         let first_us = began.elapsed().as_micros() as u64;
@@ -102,7 +102,7 @@ impl Runner<'_> {
             costs.spent_us.insert(REPEATS.to_owned(), began.elapsed().as_micros() as u64 - first_us);
             costs.repeated_runs = 1;
         }
-        let states = visits.iter().map(|visit| visit.state).collect();
+        let states = states;
         let requests = world.history().request_counts();
         Ok(Run { report, states, is_unfinished, requests, costs })
     }
