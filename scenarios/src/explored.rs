@@ -1,7 +1,7 @@
 //! The small clusters that `raft-sim explore` searches exhaustively.
 
-use sim::engine::search_plan;
-use sim::{Explorable, Plan, Replayed, Subject};
+use sim::engine::{Explorable, search_plan};
+use sim::{Plan, Replayed, Subject};
 
 use crate::subjects::kvstore_go::{self, KvstoreGo};
 use crate::subjects::kvstore_subject::{KvstoreServer, ServerSettings};
@@ -46,7 +46,7 @@ impl ExploredSubject for Replayed<TikvRaft> {
     }
 }
 
-/// The plan of a search by [`sim::explore`], for a cluster of `nodes`. `loses` is as in [`search_plan`].
+/// The plan of a search by [`sim::engine::explore`], for a cluster of `nodes`. `loses` is as in [`search_plan`].
 #[must_use]
 pub fn plan<S: ExploredSubject>(
     nodes: u8,

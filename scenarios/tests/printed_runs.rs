@@ -13,13 +13,13 @@ use scenarios::subjects::raft_core_subject::RaftCore;
 use serde_json::Value;
 use sim::choices::Choices;
 use sim::environment::Environment;
-use sim::subject::{Claim, Membership, Promise};
-use sim::{Choice, Input, LogEntry, NodeId, Observation, Outputs, PassedOn, Role, Scenario, Setup, Subject};
+use sim::subject::{Claim, Membership, Observation, PassedOn, Promise, Role};
+use sim::{Choice, Input, LogEntry, NodeId, Outputs, Scenario, Setup, Subject};
 
 use crate::shell::folder;
 
 thread_local! {
-    static PRINTED: RefCell<[Vec<String>; sim::MAX_NODES]> = RefCell::default();
+    static PRINTED: RefCell<[Vec<String>; sim::subject::MAX_NODES]> = RefCell::default();
 }
 
 fn state(node: NodeId, fact: &str) {

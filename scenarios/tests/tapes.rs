@@ -128,7 +128,7 @@ fn the_target_of_a_request_may_be_a_name() {
     let read = |target: &str| {
         let decision = format!("\"decisions\": {{\"target c1 #1\": {target},");
         let tape = fs::read_to_string(KEPT).expect("a tape").replace("\"decisions\": {", &decision);
-        sim::Tape::read::<scenarios::subjects::raft_core_subject::RaftCore>(&tape).map(|tape| tape.decisions)
+        sim::tape::Tape::read::<scenarios::subjects::raft_core_subject::RaftCore>(&tape).map(|tape| tape.decisions)
     };
     assert_eq!(read("\"n2\"").expect("a name"), read("2").expect("a number"));
     assert!(read("\"c2\"").is_err_and(|error| error.to_string().contains("target c1 #1")));

@@ -14,7 +14,8 @@ use proptest::test_runner::{Config, TestError, TestRunner};
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::environment::Environment;
 use sim::strategies::check_plan;
-use sim::{Plan, Subject, Totals, run_plan};
+use sim::campaign::Totals;
+use sim::{Plan, Subject, run_plan};
 
 #[test]
 fn elections_hold_under_any_plan() {

@@ -2,7 +2,8 @@
 
 use raft_core::{Message, Persist, Sequence, Term, TermAndVote};
 use scenarios::subjects::raft_core_subject::{RaftCore, RaftDisk, Settings, Write};
-use sim::{Choice, Disk, Input, Outputs, PassedOn, Plan, Setup, Subject};
+use sim::subject::PassedOn;
+use sim::{Choice, Disk, Input, Outputs, Plan, Setup, Subject};
 use tests::seen_as_within;
 
 /// The bug that all nodes of a run have.

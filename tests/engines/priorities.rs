@@ -2,7 +2,8 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::RaftCore;
-use sim::{Campaign, Engine, Pct};
+use sim::engine::Pct;
+use sim::{Campaign, Engine};
 
 fn swarm(seeds: std::ops::Range<u64>, pct: Pct) -> sim::CampaignReport {
     let scenario = catalogue::find::<RaftCore>("swarm", None).expect("the catalogue has it").under(Engine::Pct(pct));

@@ -10,7 +10,9 @@ use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::tikv_raft::TikvRaft;
 use sim::trace::{Length, Slice, timeline};
-use sim::{Campaign, Clients, DiskPlan, Fault, Network, NodeId, NodeSet, Plan, TimedFault, World};
+use sim::faults::{Fault, TimedFault};
+use sim::run::World;
+use sim::{Campaign, Clients, DiskPlan, Network, NodeId, NodeSet, Plan};
 
 const MS: u64 = 1_000_000;
 
@@ -53,7 +55,7 @@ fn nobody() -> Clients {
 
 fn whole_run(plan: Plan<Settings>, seed: u64) -> String {
     let mut world = World::<RaftCore>::recording(plan, seed).expect("the plan makes sense");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     assert_eq!(world.failure(), None);
     timeline(3, world.records(), &Slice::default(), Length::Full)
 }
@@ -68,7 +70,7 @@ fn a_failed_over_replication() {
     let one_client = Clients::Closed { count: 1, think_ns: (20 * MS, 40 * MS), timeout_ns: 60 * MS };
     // The node that this seed makes the first leader goes down, and a client's command with it.
     let mut world = World::<RaftCore>::new(calm(200, one_client, Vec::new()), 1).expect("the plan makes sense");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     let leader = NodeId::all(3).find(|node| world.node(*node).is_some_and(RaftCore::is_leader)).expect("a leader");
     let crash = Fault::Crash { nodes: NodeSet::default().with(leader), down_ns: 150 * MS };
     assert_golden(

@@ -3,10 +3,10 @@
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::{
-    Aim, Clients, DiskPlan, Fault, FaultClass, LatencyShape, LinkLatency, Moment, Network, NodeId, NodeSet, Plan,
-    Shape, Subject, TimedFault, Trigger, World, WriteError, run_plan,
-};
+use sim::faults::{Aim, Fault, Moment, Shape, TimedFault, Trigger, WriteError};
+use sim::plan::{LatencyShape, LinkLatency};
+use sim::run::World;
+use sim::{Clients, DiskPlan, FaultClass, Network, NodeId, NodeSet, Plan, Subject, run_plan};
 
 const MS: u64 = 1_000_000;
 const ALL: NodeSet = NodeSet(0b11111);

@@ -2,7 +2,9 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::{Fault, NodeSet, Plan, Subject, Totals, run_plan};
+use sim::campaign::Totals;
+use sim::faults::Fault;
+use sim::{NodeSet, Plan, Subject, run_plan};
 
 /// How often each of `features` is counted in 150 runs of a scenario, whose plans `change` alters.
 fn counts<const N: usize>(scenario: &str, features: [&str; N], change: impl Fn(&mut Plan<Settings>)) -> [u64; N] {

@@ -1,7 +1,8 @@
 //! A Raft with a flaw that breaks no safety property.
 
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::{Choice, Input, NodeId, Outputs, PassedOn, Response, Setup, Subject};
+use sim::subject::PassedOn;
+use sim::{Choice, Input, NodeId, Outputs, Response, Setup, Subject};
 use tests::seen_as_within;
 
 /// The flaw that servers show after a time.

@@ -3,7 +3,8 @@
 
 use scenarios::kv::{Command, Verb};
 use scenarios::subjects::raft_core_subject::RaftCore;
-use sim::{Choice, Input, Outputs, PassedOn, Response, Setup, Subject};
+use sim::subject::PassedOn;
+use sim::{Choice, Input, Outputs, Response, Setup, Subject};
 use tests::seen_as_within;
 
 /// As it is today.

@@ -3,9 +3,8 @@
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::trace::{Record, What};
-use sim::{
-    Fault, FaultClass, Moment, Nemesis, NodeId, NodeSet, Plan, Scenario, Subject, TimedFault, run_plan, run_seed,
-};
+use sim::faults::{Fault, Moment, TimedFault};
+use sim::{FaultClass, Nemesis, NodeId, NodeSet, Plan, Scenario, Subject, run_plan, run_seed};
 
 use crate::harness::MS;
 use crate::harness::faults::{plan, run};
@@ -103,7 +102,7 @@ fn the_swarm_holds_messages_of_rare_types() {
             plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Hold { kind: held, .. } if held == kind(name)))
         };
         if missing.iter().any(is_wanted) {
-            let mut world = sim::World::<RaftCore>::recording(plan, seed).unwrap();
+            let mut world = sim::run::World::<RaftCore>::recording(plan, seed).unwrap();
             world.run();
             let is_held = |name| {
                 world.records().iter().any(|record| matches!(&record.what, What::Held(held) if held.message == name))

@@ -3,7 +3,9 @@
 
 use raft_core::{Persist, Sequence};
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings, Write};
-use sim::{Choice, Clients, Input, LogEntry, Network, Observation, Outputs, Outside, PassedOn, Plan, Setup, Subject};
+use sim::plan::Outside;
+use sim::subject::{Observation, PassedOn};
+use sim::{Choice, Clients, Input, LogEntry, Network, Outputs, Plan, Setup, Subject};
 
 use crate::harness::healed::{FAULTS_END_NS, MS, TIMEOUTS_MS, healed, plan};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::RaftCore;
-use sim::record_seed;
+use sim::run::record_seed;
 use sim::trace::{Change, Record, Request, What};
 
 const SEEDS: u64 = 200;

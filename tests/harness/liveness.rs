@@ -2,9 +2,10 @@
 
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::trace::{Record, Request, What};
-use sim::{
-    Failure, FailureKind, Fault, Heal, NodeSet, OperationClass, Outside, Plan, RunReport, TimedFault, World, run_plan,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::plan::{Heal, Outside};
+use sim::run::{Failure, World};
+use sim::{FailureKind, NodeSet, OperationClass, Plan, RunReport, run_plan};
 
 use crate::harness::flawed::{BAD, Flaw, Flawed};
 use crate::harness::healed::{FAULTS_END_NS, MS, TEMPO_NS, TIMEOUTS_MS, heal, healed, plan, since_healed};

@@ -27,7 +27,7 @@ use sim::{Subject, run_plan};
 const MS: u64 = 1_000_000;
 
 /// The failure of the first of `seeds` seeds of the swarm in which this subject fails.
-fn first_failure<S: Subject<Settings = Settings>>(seeds: u64) -> Option<sim::Failure> {
+fn first_failure<S: Subject<Settings = Settings>>(seeds: u64) -> Option<sim::run::Failure> {
     let scenario = catalogue::find::<RaftCore>("swarm", None).expect("the catalogue has it");
     (0..seeds).find_map(|seed| run_plan::<S>(&scenario.plan(seed), seed).expect("a plan").failure)
 }

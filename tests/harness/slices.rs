@@ -3,7 +3,9 @@
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::trace::{Change, Message, Record, Sent, Slice, What};
-use sim::{Failure, FailureKind, Role, record_seed, run_plan};
+use sim::run::{Failure, record_seed};
+use sim::subject::Role;
+use sim::{FailureKind, run_plan};
 
 /// In runs of the swarm, with every kind of fault.
 #[test]

@@ -70,7 +70,7 @@ fn these_seeds_raise_no_false_alarm() {
     ] {
         // These runs had no holds, which come last in a plan.
         let mut plan = scenario("swarm").plan(seed);
-        let holds = plan.faults.iter().position(|timed| matches!(timed.fault, sim::Fault::Hold { .. }));
+        let holds = plan.faults.iter().position(|timed| matches!(timed.fault, sim::faults::Fault::Hold { .. }));
         plan.faults.truncate(holds.unwrap_or(usize::MAX));
         assert_eq!(sim::run_plan::<RaftCore>(&plan, seed).unwrap().failure, None, "{about}");
     }

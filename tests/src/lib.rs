@@ -17,11 +17,11 @@ macro_rules! seen_as_within {
             <$Inner>::outcome(answer)
         }
 
-        fn claim(from: sim::NodeId, to: sim::NodeId, message: &Self::Message) -> Option<sim::Claim> {
+        fn claim(from: sim::NodeId, to: sim::NodeId, message: &Self::Message) -> Option<sim::subject::Claim> {
             <$Inner>::claim(from, to, message)
         }
 
-        fn observe(&mut self) -> Option<sim::Observation> {
+        fn observe(&mut self) -> Option<sim::subject::Observation> {
             self.$inner.observe()
         }
 
@@ -29,7 +29,7 @@ macro_rules! seen_as_within {
             self.$inner.log_entry(index)
         }
 
-        fn log_membership(&self, index: u64) -> Option<sim::Membership> {
+        fn log_membership(&self, index: u64) -> Option<sim::subject::Membership> {
             self.$inner.log_membership(index)
         }
 

@@ -3,11 +3,8 @@
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::linearizability::{Access, Outcome};
-use sim::subject::PassedOn;
-use sim::{
-    Choice, Claim, Disk, Input, LogEntry, Membership, NodeId, Observation, Outputs, RequestId, Response, Setup,
-    Subject, Synchronous, run_plan,
-};
+use sim::subject::{Claim, Membership, Observation, PassedOn};
+use sim::{Choice, Disk, Input, LogEntry, NodeId, Outputs, RequestId, Response, Setup, Subject, Synchronous, run_plan};
 
 /// Tells the core within the step that its writes are durable.
 struct InStep(RaftCore);

@@ -3,8 +3,9 @@
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::{Commands, KvstoreServer, ServerSettings, WrongClocks};
 use scenarios::subjects::raft_core_subject::Settings;
-use sim::tape::{CLEAN, Decisions};
-use sim::{Clients, DiskPlan, Fault, Network, Scenario, Tape, TimedFault, run_plan, run_seed};
+use sim::tape::{CLEAN, Decisions, Tape};
+use sim::faults::{Fault, TimedFault};
+use sim::{Clients, DiskPlan, Network, Scenario, run_plan, run_seed};
 
 fn swarm() -> Scenario<KvstoreServer> {
     catalogue::find(catalogue::DEFAULT, None).expect("every subject takes part")

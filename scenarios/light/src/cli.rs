@@ -4,7 +4,9 @@
 
 use sim::command_line::{Files, Program, Protocol, Scenarios};
 use sim::run::run_plan_with_general_checkers;
-use sim::{Explorable, Plan, PlanError, RunReport, Scenario, run_plan};
+use sim::engine::Explorable;
+use sim::plan::PlanError;
+use sim::{Plan, RunReport, Scenario, run_plan};
 
 use crate::subjects::CatalogueSubject;
 use crate::subjects::kvstore_go::{self, KvstoreGo};

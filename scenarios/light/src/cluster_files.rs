@@ -22,8 +22,8 @@ pub fn read(conf: Option<&Path>, peers: Option<&Path>) -> Result<ClusterFiles, S
         return Err(format!("{path}: HTout: {count} heartbeats in EToutEnd; the simulator supports {MOST_HEARTBEATS}"));
     }
     match (peers, files.peers()) {
-        (Some(path), Some(servers)) if servers.len() > sim::MAX_NODES => {
-            let (path, count, most) = (path.display(), servers.len(), sim::MAX_NODES);
+        (Some(path), Some(servers)) if servers.len() > sim::subject::MAX_NODES => {
+            let (path, count, most) = (path.display(), servers.len(), sim::subject::MAX_NODES);
             Err(format!("{path}: Peers: {count} servers, but the simulator supports at most {most}; remove some"))
         }
         _ => Ok(files),

@@ -15,7 +15,8 @@ use serde::Serialize;
 use sim::choices::Choices;
 use sim::command_line::numbers::{counted, grouped, per_second};
 use sim::command_line::{exit_code, hex, print, print_json};
-use sim::{CampaignReport, Plan, PlanError, RunReport, Subject, run_plan};
+use sim::plan::PlanError;
+use sim::{CampaignReport, Plan, RunReport, Subject, run_plan};
 
 use super::bench_swarm::{self, Swarm};
 use super::{VERSION, parsed};

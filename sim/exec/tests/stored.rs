@@ -11,7 +11,7 @@ use std::process::{Command, ExitCode};
 use std::{env, fs};
 
 use serde_json::Value;
-use sim::Tape;
+use sim::tape::Tape;
 use sim_exec::{Server, is_available as can_run};
 
 use crate::servers::{folder, run_command};

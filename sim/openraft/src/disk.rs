@@ -4,7 +4,8 @@ use std::fmt::Debug;
 use std::rc::Rc;
 
 use openraft::EntryPayload;
-use sim::{AppliedDigest, Choice, Disk, LogEntry, Membership, NodeSet, TermAndVote};
+use sim::subject::{AppliedDigest, Membership, TermAndVote};
+use sim::{Choice, Disk, LogEntry, NodeSet};
 
 use crate::directory::{self, Change, Directory};
 use crate::log::Log;

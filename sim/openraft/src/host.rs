@@ -6,7 +6,7 @@ use std::rc::Rc;
 use futures_util::future::Either;
 use openraft::{RaftTypeConfig, ServerState};
 use sim::program::Node;
-use sim::{AppliedDigest, Role};
+use sim::subject::{AppliedDigest, Role};
 
 use crate::disk::{Record, Snapshot, Stored, Write};
 use crate::files::Written;
@@ -28,7 +28,7 @@ pub(crate) struct Host<S: Service> {
     /// The last vote that is durable.
     pub(crate) durable_vote: RefCell<Option<VoteOf<S::Types>>>,
     /// By follower, what this node has sent to it as the leader.
-    pub(crate) replications: RefCell<[Replication; sim::MAX_NODES]>,
+    pub(crate) replications: RefCell<[Replication; sim::subject::MAX_NODES]>,
     /// The term and the role that the checkers see.
     pub(crate) role: Cell<(u64, Role)>,
     /// The last entry that openraft has reported as committed.

@@ -8,7 +8,8 @@ use std::time::Duration;
 use fragile::Fragile;
 use openraft::network::RaftNetworkFactory;
 use openraft::raft::AppendEntriesResponse;
-use sim::{NodeId, Role};
+use sim::subject::Role;
+use sim::NodeId;
 
 use crate::disk::Image;
 use crate::host::{Host, PeerOf};

@@ -12,7 +12,9 @@ use openraft::{AsyncRuntime, ChangeMembers};
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Op, Outcome, Verdict};
 use sim::program::{Client, Incoming, Node, OperatorRequest, Program, Received};
-use sim::{Choice, Claim, Membership, NodeId, Operation};
+use sim::plan::Operation;
+use sim::subject::{Claim, Membership};
+use sim::{Choice, NodeId};
 
 use crate::disk::{Image, NodeDisk};
 use crate::host::{Host, PeerOf};

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use fragile::Fragile;
 use openraft::storage::RaftStateMachine;
-use sim::AppliedDigest;
+use sim::subject::AppliedDigest;
 
 use crate::disk::{Image, Snapshot};
 use crate::files::Written;

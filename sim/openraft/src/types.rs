@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use sim::{Membership, NodeId, NodeSet};
+use sim::subject::Membership;
+use sim::{NodeId, NodeSet};
 
 pub(crate) use crate::version::types::*;
 
@@ -23,7 +24,7 @@ pub(crate) fn to_sim(id: u64) -> NodeId {
 
 /// The ids of `nodes`.
 pub(crate) fn ids(nodes: NodeSet) -> BTreeSet<u64> {
-    NodeId::all(sim::MAX_NODES as u8).filter(|node| nodes.contains(*node)).map(to_openraft).collect()
+    NodeId::all(sim::subject::MAX_NODES as u8).filter(|node| nodes.contains(*node)).map(to_openraft).collect()
 }
 
 /// The configuration as the checkers see it.

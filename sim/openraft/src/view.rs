@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use sim::program::{RaftView, View};
-use sim::{AppliedDigest, LogEntry, Membership, Observation};
+use sim::subject::{AppliedDigest, Membership, Observation};
+use sim::LogEntry;
 
 use crate::disk::Record;
 use crate::types::Types;

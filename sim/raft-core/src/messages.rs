@@ -1,7 +1,7 @@
 //! What the checkers and the timeline need to know of a message.
 
 use raft_core::{AppendOutcome, Command, Config, Entry, LogPosition, Message, RequestVote, Term};
-use sim::Moment;
+use sim::faults::Moment;
 use sim::subject::{Candidacy, Claim, LeadershipMessage, NodeId, Promise};
 
 /// What the sender of `message` is bound to from now on, even after a crash.

@@ -15,7 +15,8 @@ use sim::subject::{
     ChangeOutcome, Claim, LeadershipMessage, LogEntry, Membership, NodeSet, Observation, RequestId, Role, Silence,
     TermAndVote,
 };
-use sim::{Choice, Input, NodeId, Operation, Options, Outputs, Response, Setup, Subject};
+use sim::plan::Operation;
+use sim::{Choice, Input, NodeId, Options, Outputs, Response, Setup, Subject};
 
 use crate::disk::{Disk, Write};
 use crate::log::{LogCopy, command_digest, identify};

@@ -1,7 +1,8 @@
 //! Draws runs that keep to the conditions which [`Config`] states for leases and for progress.
 
 use raft_core::Config;
-use sim::{CampaignReport, Choice, Nemesis, OperationClass, Outside, Plan, Scenario};
+use sim::plan::Outside;
+use sim::{CampaignReport, Choice, Nemesis, OperationClass, Plan, Scenario};
 
 use crate::messages::late_messages;
 use crate::node::FEATURES;

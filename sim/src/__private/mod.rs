@@ -3,6 +3,7 @@
 pub use crate::base::last_words::{names_disk_error, names_other_bug};
 pub use crate::base::logs::{Heard, MachineFact};
 pub use crate::base::outputs::{Reason, named_file, new_folder};
+pub use crate::base::text_file;
 use crate::base::{Choice, NodeId, RequestId};
 use crate::context::{RunContext, buggify};
 use crate::plan::Plan;

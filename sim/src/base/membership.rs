@@ -12,7 +12,8 @@ use super::node::{NodeId, NodeSet};
 /// until the log loses it again.
 ///
 /// ```
-/// use sim::{Membership, NodeId, NodeSet};
+/// use sim::subject::Membership;
+/// use sim::{NodeId, NodeSet};
 ///
 /// let [n1, n2, n3] = [0, 1, 2].map(|node| NodeSet::default().with(NodeId(node)));
 /// let of_three = Membership::of_all(3);

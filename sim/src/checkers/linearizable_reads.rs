@@ -3,7 +3,7 @@
 //!
 //! A leader fulfils both if it confirms its leadership after the read has arrived. The checker compares the answer with
 //! the state of the whole cluster, so it notices a wrong answer even if its value is not stale. The
-//! [history](crate::History) judges the values.
+//! [history](crate::history::History) judges the values.
 //!
 //! If followers may [relay reads](crate::Options::relays_reads), the rule is about the server that has read its state.
 

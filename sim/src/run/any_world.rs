@@ -26,7 +26,7 @@ pub(crate) fn work_of_thread() -> u64 {
     WORK.get()
 }
 
-/// A [`World`](crate::World) without its nodes. They are in an adapter, which each step borrows.
+/// A [`World`](crate::run::World) without its nodes. They are in an adapter, which each step borrows.
 pub(crate) struct AnyWorld(Simulator<Checkers>);
 
 // Not derived: a derived function is compiled again in each crate that calls it.

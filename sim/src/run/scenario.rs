@@ -199,7 +199,7 @@ impl<S: Subject> Scenario<S> {
     /// | `catch_up`, `operate`, `retry`, `calm`, `rounds`, `follow`, `stable_leader`, `failover` | the recovery phase skips that stage |
     /// | `small_clusters` | no cluster has one or two servers, unless the nemesis has no other size |
     /// | `shutdowns` | no service gets SIGTERM |
-    /// | `deaf_servers`, `connected_servers` | no server stays [deaf](crate::Outside::Deaf) or [connected](crate::Outside::Connected) |
+    /// | `deaf_servers`, `connected_servers` | no server stays [deaf](crate::plan::Outside::Deaf) or [connected](crate::plan::Outside::Connected) |
     ///
     /// Runs fail with an error if there is nothing of such a name.
     ///
@@ -232,11 +232,11 @@ impl<S: Subject> Scenario<S> {
     /// The same scenario, in which late messages often arrive at the moments when they are dangerous. Each pair is a
     /// message type, as an index into [`Subject::MESSAGE_KINDS`], and a moment.
     ///
-    /// Plans with [reordering](FaultClass::Reordering) get a [hold](crate::Fault::Hold) for some of the pairs. Nothing
+    /// Plans with [reordering](FaultClass::Reordering) get a [hold](crate::faults::Fault::Hold) for some of the pairs. Nothing
     /// that a seed had in its plan changes.
     ///
     /// ```
-    /// use sim::Moment;
+    /// use sim::faults::Moment;
     ///
     /// # fn of<S: sim::Subject + 'static>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
     /// let (vote, append, snapshot) = (1, 2, 4);

@@ -145,7 +145,7 @@ impl Options {
 
     /// For a Raft in which a new voter is elected even if it needs the vote of a server that has missed the change of
     /// members, and campaigns more often. In plain Raft that server can stay a term ahead for ever, so without this
-    /// option no [recovery phase](crate::Heal) depends on such a vote.
+    /// option no [recovery phase](crate::plan::Heal) depends on such a vote.
     #[must_use]
     pub const fn outpaces_stale_voters(self) -> Self {
         Self { outpaces_stale_voters: true, ..self }

@@ -15,7 +15,7 @@ const FALSE_PASS_ONE_IN: u128 = 100;
 /// How often the variations of a tape failed while its bug was there. A variation is the run of the tape with other
 /// times, orders and random numbers.
 ///
-/// [`check_tape`](crate::check_tape) tries more variations the fewer have failed. [`Tape`](crate::Tape) does not keep
+/// [`check_tape`](crate::check_tape) tries more variations the fewer have failed. [`Tape`](crate::tape::Tape) does not keep
 /// these counts, since they do not hold for a changed run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

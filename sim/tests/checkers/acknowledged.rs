@@ -1,7 +1,8 @@
 //! Answers to clients are true: a command that was acknowledged has taken effect, and one that was refused never does.
 
 use sim::checkers::acknowledged::Acknowledged;
-use sim::{NodeId, RequestId, Violation};
+use sim::run::Violation;
+use sim::{NodeId, RequestId};
 
 use crate::checkers::entries::{entry, forged, log};
 use crate::checkers::verdicts::assert_rejected;

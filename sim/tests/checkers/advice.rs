@@ -4,8 +4,8 @@ use std::process::Command;
 
 use sim::raft::{Meaning, Node, NodeId, Role};
 use sim::subject::Synchronous;
-use sim::tape::Decisions;
-use sim::{Scenario, Tape, replay_tape, run_tape};
+use sim::tape::{Decisions, Tape};
+use sim::{Scenario, replay_tape, run_tape};
 
 use crate::checkers::scripted_raft::Deed::{Becomes, Sends, Votes, Writes};
 use crate::checkers::scripted_raft::{Actor, Step, elected, scenario_of, verdict, verdict_on};

@@ -1,7 +1,8 @@
 //! Every state machine is given the committed log: each entry once, in order.
 
 use sim::checkers::applied::{self, Applied};
-use sim::{AppliedDigest, LogEntry};
+use sim::subject::AppliedDigest;
+use sim::LogEntry;
 
 use crate::checkers::entries::{entry, forged, given, log};
 use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};

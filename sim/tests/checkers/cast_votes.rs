@@ -1,7 +1,8 @@
 //! A vote is what a server sends or counts for itself, not any value in the field for its vote.
 
 use sim::raft::{Entry, Meaning, Node};
-use sim::{NodeId, Promise};
+use sim::subject::Promise;
+use sim::NodeId;
 
 use crate::checkers::freedoms::checker;
 use crate::checkers::puppets::Act::{Crashes, Promises, Shows, Votes, WakesWith};

@@ -1,7 +1,8 @@
 //! A leader that hears from no quorum steps down.
 
 use sim::checkers::check_quorum::Contacts;
-use sim::{Membership, NodeSet};
+use sim::subject::Membership;
+use sim::NodeSet;
 
 use crate::checkers::verdicts::{N1, N2, N3, N4, assert_rejected};
 

@@ -1,6 +1,7 @@
 //! Short constructors for configurations.
 
-use sim::{Membership, NodeId, NodeSet};
+use sim::subject::Membership;
+use sim::{NodeId, NodeSet};
 
 fn set(nodes: &[NodeId]) -> NodeSet {
     nodes.iter().fold(NodeSet::default(), |set, node| set.with(*node))

@@ -4,10 +4,9 @@
 use std::cell::{Cell, RefCell};
 
 use sim::checkers::decided::Decided;
-use sim::{
-    Choice, Clients, Disk, DiskPlan, Engine, Failure, Fault, Input, Network, NodeId, NodeSet, Outputs, Plan, RequestId,
-    Response, Setup, Subject, TimedFault, Violation, run_plan,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::run::{Failure, Violation};
+use sim::{Choice, Clients, Disk, DiskPlan, Engine, Input, Network, NodeId, NodeSet, Outputs, Plan, RequestId, Response, Setup, Subject, run_plan};
 
 use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 

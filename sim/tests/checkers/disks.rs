@@ -1,6 +1,7 @@
 //! The smallest possible disk: a term, a vote, a log, and how much of the log is a snapshot.
 
-use sim::{Disk, LogEntry, NodeId, TermAndVote};
+use sim::subject::TermAndVote;
+use sim::{Disk, LogEntry, NodeId};
 
 use crate::checkers::entries::log;
 

@@ -2,7 +2,9 @@
 
 use sim::checkers::durability::Durability;
 use sim::checkers::state_machine_safety::StateMachineSafety;
-use sim::{Disk, Membership, NodeId, Violation};
+use sim::run::Violation;
+use sim::subject::Membership;
+use sim::{Disk, NodeId};
 
 use crate::checkers::configurations::{joint, voters, with_learners};
 use crate::checkers::disks::{PaperDisk, PaperWrite, disk};

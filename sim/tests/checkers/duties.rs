@@ -1,6 +1,8 @@
 //! `heartbeats`, `leader_duties` and `stranded_requests`, in whole runs of scripted servers.
 
-use sim::{Failure, Membership, NodeId, NodeSet, Promise};
+use sim::run::Failure;
+use sim::subject::{Membership, Promise};
+use sim::{NodeId, NodeSet};
 
 use crate::checkers::configurations::voters;
 use crate::checkers::puppets::Act::{Answers, HandsOver, IsAsked, Promises, Shows, Stores, Votes, WouldVote};

@@ -1,6 +1,6 @@
 //! No server votes for a candidate whose log is older than its own.
 
-use sim::Candidacy;
+use sim::subject::Candidacy;
 use sim::checkers::election_restriction::{votes, would_vote};
 
 use crate::checkers::verdicts::{N1, N2, assert_rejected};

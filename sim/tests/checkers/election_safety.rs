@@ -2,7 +2,9 @@
 
 use sim::checkers::election_safety::ElectionSafety;
 use sim::raft::Meaning;
-use sim::{Membership, NodeId, Violation};
+use sim::run::Violation;
+use sim::subject::Membership;
+use sim::NodeId;
 
 use crate::checkers::configurations::{joint, voters, with_learners};
 use crate::checkers::scripted_raft::Deed::{Sends, Votes, Writes};

@@ -1,6 +1,6 @@
 //! A voter that hears no leader campaigns after an election timeout, no sooner and no later.
 
-use sim::Role;
+use sim::subject::Role;
 use sim::checkers::election_timeout::{ElectionTimeouts, Since};
 
 use crate::checkers::verdicts::{N1, N2, assert_rejected};

@@ -1,6 +1,7 @@
 //! Short constructors for log entries. As in the paper's figures, index and term say which entry it is.
 
-use sim::{AppliedDigest, LogEntry};
+use sim::subject::AppliedDigest;
+use sim::LogEntry;
 
 /// The entry of `term` at `index`.
 pub(crate) fn entry(index: u64, term: u64) -> LogEntry {

@@ -1,8 +1,10 @@
 //! What Raft leaves open. Each test has a run that `raft-core` would never make and that is right, and a wrong run that
 //! comes close to it.
 
-use sim::LeadershipMessage::{Campaigns, Leads, WouldCampaign};
-use sim::{Candidacy, Failure, Membership, NodeId, NodeSet, Promise};
+use sim::subject::LeadershipMessage::{Campaigns, Leads, WouldCampaign};
+use sim::run::Failure;
+use sim::subject::{Candidacy, Membership, Promise};
+use sim::{NodeId, NodeSet};
 
 use crate::checkers::puppets::Act::{
     Both, Crashes, Follows, HandsOver, IsAsked, IsToLead, Promises, Says, Shows, ShowsWhenWritten, Stores, Tells,

@@ -1,7 +1,7 @@
 //! A leader asks a server to campaign at once only if that server has a vote, and has acknowledged the leader's whole
 //! log.
 
-use sim::Membership;
+use sim::subject::Membership;
 use sim::checkers::handovers::{asked, to_voter};
 
 use crate::checkers::configurations::{joint, voters, with_learners};

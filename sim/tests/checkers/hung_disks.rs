@@ -1,6 +1,8 @@
 //! `hung_disks`, in whole runs of scripted servers.
 
-use sim::{Failure, Membership, NodeId, NodeSet};
+use sim::run::Failure;
+use sim::subject::Membership;
+use sim::{NodeId, NodeSet};
 
 use crate::checkers::puppets::Act::{self, Crashes, HandsOver, Shows, Votes};
 use crate::checkers::puppets::{ACT_NS, Manners, play_with, play_with_duties, shows, with_manners};

@@ -1,6 +1,7 @@
 //! A checker that is switched off makes no other one wrong.
 
-use sim::{NodeId, Promise};
+use sim::subject::Promise;
+use sim::NodeId;
 
 use crate::checkers::advice::{check_three_seeds, output_of};
 use crate::checkers::freedoms::checker;

@@ -3,7 +3,8 @@
 
 use sim::checkers::leader_completeness::LeaderCompleteness;
 use sim::checkers::log_matching::LogMatching;
-use sim::{LogEntry, NodeId, Violation};
+use sim::run::Violation;
+use sim::{LogEntry, NodeId};
 
 use crate::checkers::entries::log;
 use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};

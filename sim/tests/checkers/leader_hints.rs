@@ -1,6 +1,6 @@
 //! Who a server may name as the leader.
 
-use sim::Role;
+use sim::subject::Role;
 use sim::checkers::leader_hints::named;
 
 use crate::checkers::verdicts::{N1, N2, assert_rejected};

@@ -1,7 +1,8 @@
 //! Log Matching: if two logs share an entry (by index and term), they share everything before it.
 
 use sim::checkers::log_matching::{LogMatching, present, unchanged};
-use sim::{NodeId, Violation};
+use sim::run::Violation;
+use sim::NodeId;
 
 use crate::checkers::entries::{entry, forged};
 use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};

@@ -1,6 +1,8 @@
 //! Marks are counted when a run reaches them, and not when it merely comes close.
 
-use sim::{Mark, MarkCounts, Membership, NodeId};
+use sim::campaign::{Mark, MarkCounts};
+use sim::subject::Membership;
+use sim::NodeId;
 
 use crate::checkers::configurations::{joint, voters};
 use crate::checkers::puppets::Act::{Crashes, Shows, Snapshots, Stores, Votes};

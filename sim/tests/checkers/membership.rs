@@ -1,7 +1,9 @@
 //! Configurations follow each other so that no two majorities decide apart, and each server goes by the last of its log.
 
 use sim::checkers::membership::{Memberships, keeps_one_half, stands};
-use sim::{Membership, NodeId, Violation};
+use sim::run::Violation;
+use sim::subject::Membership;
+use sim::NodeId;
 
 use crate::checkers::configurations::{joint, voters, with_learners};
 use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};

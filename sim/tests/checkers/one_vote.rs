@@ -1,7 +1,8 @@
 //! Each server has one vote in a term, which it never moves and never forgets.
 
 use sim::checkers::one_vote::OneVote;
-use sim::{NodeId, TermAndVote};
+use sim::subject::TermAndVote;
+use sim::NodeId;
 
 use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 

@@ -1,6 +1,6 @@
 //! A server that asks for pre-votes begins a term only when a quorum would elect it.
 
-use sim::Membership;
+use sim::subject::Membership;
 use sim::checkers::pre_vote::PreVotes;
 
 use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};

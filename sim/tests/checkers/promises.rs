@@ -1,7 +1,9 @@
 //! A server promises only what is on its disk.
 
 use sim::checkers::promises::made;
-use sim::{NodeId, Promise, Violation};
+use sim::run::Violation;
+use sim::subject::Promise;
+use sim::NodeId;
 
 use crate::checkers::disks::{PaperDisk, disk};
 use crate::checkers::entries::{entry, forged, log};

@@ -1,7 +1,8 @@
 //! A leader answers a read only after a quorum has answered messages that it sent after the read came.
 
 use sim::checkers::read_confirmation::Confirmations;
-use sim::{Membership, NodeId, RequestId};
+use sim::subject::Membership;
+use sim::{NodeId, RequestId};
 
 use crate::checkers::configurations::joint;
 use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};

@@ -1,7 +1,8 @@
 //! A relayed read is judged where the state was read.
 
 use sim::linearizability::{Access, Verb};
-use sim::{LeadershipMessage, Membership, NodeId};
+use sim::subject::{LeadershipMessage, Membership};
+use sim::NodeId;
 
 use crate::checkers::freedoms::checker;
 use crate::checkers::puppets::Act::{IsAsked, Says, Shows, Tells};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use sim::faults::TimedFault;
+use sim::faults::{Fault, TimedFault};
 use sim::raft::{Entry, Input, Log, Meaning, Membership, Node, NodeSet, Outputs, Raft, Role, Rules, Start};
 use sim::subject::Synchronous;
 use sim::trace::Record;
-use sim::{Fault, World};
+use sim::run::World;
 
 use crate::checkers::scripted_raft::State;
 use crate::checkers::verdicts::N1;
@@ -86,7 +86,7 @@ fn a_server_may_restart_with_the_commit_of_such_a_step_and_compact_it() {
         fault: Fault::Crash { nodes: NodeSet::all(1), down_ns: 50 * MS },
     });
     let mut world = World::<Synchronous<Node<Lone>>>::recording(plan, 0).expect("a plan");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     let changes = Vec::from_iter(world.records().iter().map(Record::changes_in_words)).join("\n");
     assert_eq!(world.failure(), None);
     assert!(changes.contains("commit 1") && changes.contains("snapshot") && !changes.contains("LEADER"), "{changes}");

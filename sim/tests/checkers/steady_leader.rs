@@ -1,7 +1,8 @@
 //! A leader that a quorum answers stays in office.
 
 use sim::checkers::steady_leader::Answers;
-use sim::{Membership, NodeSet};
+use sim::subject::Membership;
+use sim::NodeSet;
 
 use crate::checkers::verdicts::{N1, N2, N3, N4, assert_rejected};
 

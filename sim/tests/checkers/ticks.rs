@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use sim::faults::TimedFault;
+use sim::faults::{Fault, TimedFault};
 use sim::raft::{Input, Log, Meaning, Node, NodeId, NodeSet, Outputs, Raft, Role, Rules, Start};
 use sim::subject::Synchronous;
 use sim::trace::{Record, What};
-use sim::{Fault, Subject, World, run_plan};
+use sim::run::World;
+use sim::{Subject, run_plan};
 
 use crate::checkers::freedoms::checker;
 use crate::checkers::scripted_raft::State;
@@ -133,7 +134,7 @@ fn a_server_may_write_as_it_starts() {
     let mut plan = plan(3, Habits { timeout: 10, sleeps: 1, counts: 1, skips_term: true }, &[]);
     (plan.heal, plan.duration_ns) = (None, 50 * MS);
     let mut world = World::<Synchronous<Node<Campaigner<false>>>>::recording(plan, 0).expect("a plan");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     let is_written = |record: &&Record| record.what != What::Begins && record.changes_in_words().contains("in t1");
     assert_eq!((world.failure(), world.records().iter().filter(is_written).count()), (None, 3));
 }

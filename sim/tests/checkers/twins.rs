@@ -10,7 +10,8 @@ use proptest::test_runner::TestRunner;
 use sim::checkers::election_safety::ElectionSafety;
 use sim::checkers::log_matching::LogMatching;
 use sim::checkers::state_machine_safety::StateMachineSafety;
-use sim::{LogEntry, Membership, NodeId};
+use sim::subject::Membership;
+use sim::{LogEntry, NodeId};
 
 use crate::checkers::entries::{entry, forged};
 use crate::property;

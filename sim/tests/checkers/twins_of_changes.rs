@@ -2,7 +2,8 @@
 
 use proptest::prelude::*;
 use sim::checkers::membership::Memberships;
-use sim::{Membership, NodeId, NodeSet};
+use sim::subject::Membership;
+use sim::{NodeId, NodeSet};
 
 use crate::checkers::twins::assert_both_verdicts_are_drawn;
 use crate::property;

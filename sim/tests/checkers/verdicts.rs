@@ -2,7 +2,8 @@
 
 use std::fmt::Debug;
 
-use sim::{NodeId, Violation};
+use sim::run::Violation;
+use sim::NodeId;
 
 pub(crate) const N1: NodeId = NodeId(0);
 pub(crate) const N2: NodeId = NodeId(1);

@@ -1,7 +1,9 @@
 //! A checker is of no use if the world does not report the facts to it. For each checker there is a run of servers that
 //! break its property, and none that is checked before it.
 
-use sim::{Failure, LogEntry, NodeId, Promise};
+use sim::run::Failure;
+use sim::subject::Promise;
+use sim::{LogEntry, NodeId};
 
 use crate::checkers::entries::{entry, log};
 use crate::checkers::puppets::Act::{
@@ -710,7 +712,7 @@ fn steady_leader_is_told_of_answers_and_of_leaders_that_step_down() {
     assert_eq!(play_with(patient, then(then(led(), waits()), steps_down())), None);
     let failure = play_with(patient, then(then(then(led(), waits()), answers()), steps_down())).expect("n2 answers");
     assert_eq!(failure.checker, "steady_leader", "{}", failure.detail);
-    let is_then_alone = [(N1, Shows(shows(1).voted_for(N1).goes_by(sim::Membership::of_all(1))))];
+    let is_then_alone = [(N1, Shows(shows(1).voted_for(N1).goes_by(sim::subject::Membership::of_all(1))))];
     assert_eq!(play_with(patient, then(then(led(), waits()), is_then_alone)), None, "it had no quorum until then");
 
     let enters_term_2 = |before: Vec<_>| {

@@ -1,7 +1,9 @@
 //! Whole runs, like those of `whole_runs`, of servers that change who votes, compact their logs and answer reads.
 
 use sim::linearizability::{Access, Value, Verb};
-use sim::{Failure, Membership, NodeId, Promise};
+use sim::run::Failure;
+use sim::subject::{Membership, Promise};
+use sim::NodeId;
 
 use crate::checkers::configurations::{joint, voters, with_learners};
 use crate::checkers::entries::{entry, log};

@@ -1,6 +1,7 @@
 //! Random priorities find bugs as often as promised, and a seed finds the same one again.
 
-use sim::{Engine, Pct, Plan, RunReport, run_plan};
+use sim::engine::Pct;
+use sim::{Engine, Plan, RunReport, run_plan};
 
 use crate::engines::toys::{BALLS, Game, Toy, plan};
 

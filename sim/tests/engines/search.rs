@@ -1,7 +1,7 @@
 //! Exhaustive search visits each state once, and finds a shortest run that breaks something.
 
-use sim::engine::{Bounds, Exploration, Verdict};
-use sim::{FailureKind, Replayed, explore};
+use sim::engine::{Bounds, Exploration, Verdict, explore};
+use sim::{FailureKind, Replayed};
 
 use crate::engines::toys::{GAMES, Game, Toy, plan};
 

@@ -2,10 +2,8 @@
 
 use std::hash::Hash;
 
-use sim::engine::Fingerprint;
-use sim::{
-    Choice, Clients, Disk, DiskPlan, Engine, Explorable, Input, Network, NodeId, NodeSet, Outputs, Plan, Setup, Subject,
-};
+use sim::engine::{Explorable, Fingerprint};
+use sim::{Choice, Clients, Disk, DiskPlan, Engine, Input, Network, NodeId, NodeSet, Outputs, Plan, Setup, Subject};
 
 /// What the nodes do when their timers fire, which they do once, and with what they get.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

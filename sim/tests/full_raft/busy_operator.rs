@@ -2,7 +2,8 @@
 
 use sim::plan::{Operation, Plan};
 use sim::raft::scenario;
-use sim::{Fault, Nemesis};
+use sim::faults::Fault;
+use sim::Nemesis;
 
 use super::Server;
 use super::bug::Bug;

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use sim::raft::{Node, scenario};
-use sim::{Nemesis, OperationClass, Outside, Scenario, run_seed};
+use sim::plan::Outside;
+use sim::{Nemesis, OperationClass, Scenario, run_seed};
 
 use super::adapter::Kv;
 use super::bug::Bug;

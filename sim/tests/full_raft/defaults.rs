@@ -3,8 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use sim::raft::{Node, scenario};
-use sim::run::run_seed;
-use sim::{Failure, FaultClass, Nemesis, Scenario, Subject};
+use sim::run::{Failure, run_seed};
+use sim::{FaultClass, Nemesis, Scenario, Subject};
 
 use super::adapter::{Kv, quirk};
 use super::bug::Bug;

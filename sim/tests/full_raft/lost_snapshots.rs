@@ -2,7 +2,8 @@
 
 use sim::raft::scenario;
 use sim::run::run_seed;
-use sim::{Fault, FaultClass, Nemesis, Scenario};
+use sim::faults::Fault;
+use sim::{FaultClass, Nemesis, Scenario};
 
 use super::Server;
 use super::bug::Bug;

@@ -14,10 +14,10 @@ mod stored;
 mod stories;
 mod waiting;
 
-use sim::plan::{Operation, TimedOperation};
+use sim::plan::{Operation, Outside, TimedOperation};
 use sim::raft::{Node, NodeSet, scenario};
-use sim::run::run_seed;
-use sim::{Clients, Failure, FaultClass, Nemesis, Outside, Scenario};
+use sim::run::{Failure, run_seed};
+use sim::{Clients, FaultClass, Nemesis, Scenario};
 
 use self::bug::Bug;
 use crate::harness::healed::{FAULTS_END_NS, MS, healed, plan};

@@ -1,11 +1,12 @@
 //! The same Raft, if it waits for its writes. It gets the same verdicts.
 
-use sim::plan::{Operation, Plan, TimedOperation};
+use sim::plan::{Operation, Outside, Plan, TimedOperation};
 use sim::raft::{Connected, scenario};
 use sim::run::run_seed;
 use sim::story::{Story, Verdict};
 use sim::subject::Synchronous;
-use sim::{Clients, Fault, Nemesis, NodeSet, Outside, TimedFault, run_plan};
+use sim::faults::{Fault, TimedFault};
+use sim::{Clients, Nemesis, NodeSet, run_plan};
 
 use super::Server;
 use super::adapter::WAITS;

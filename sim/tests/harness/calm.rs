@@ -3,10 +3,8 @@
 use serde::{Deserialize, Serialize};
 use sim::checkers::{About, CALM};
 use sim::linearizability::{Access, Verb};
-use sim::{
-    Choice, Input, LogEntry, NodeId, Observation, Outputs, RequestId, Response, Role, Setup, Subject, TermAndVote,
-    run_plan,
-};
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Input, LogEntry, NodeId, Outputs, RequestId, Response, Setup, Subject, run_plan};
 
 use crate::harness::healed::{MS, plan};
 use crate::harness::toy::NoDisk;

@@ -18,7 +18,7 @@ struct Counter {
     nodes: u8,
     /// The last number sent. It starts with the time, so that a restarted server goes on above its earlier numbers.
     last: u64,
-    heard: [u64; sim::MAX_NODES],
+    heard: [u64; sim::subject::MAX_NODES],
     deadline_ns: u64,
 }
 
@@ -34,7 +34,7 @@ impl Subject for Counter {
     const FEATURES: &'static [&'static str] = &["gaps"];
 
     fn start(Setup { node, nodes, now_ns, .. }: Setup<'_, ()>, _: &NoDisk) -> Result<Self, String> {
-        Ok(Self { node, nodes, last: now_ns, heard: [0; sim::MAX_NODES], deadline_ns: now_ns })
+        Ok(Self { node, nodes, last: now_ns, heard: [0; sim::subject::MAX_NODES], deadline_ns: now_ns })
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {

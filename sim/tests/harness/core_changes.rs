@@ -1,7 +1,10 @@
 //! How the healed core changes while members still come and go, and which nodes the probing client asks.
 
 use sim::trace::{Change, Record, Request, What};
-use sim::{Membership, NodeId, NodeSet, Outside, World};
+use sim::plan::Outside;
+use sim::run::World;
+use sim::subject::Membership;
+use sim::{NodeId, NodeSet};
 
 use crate::harness::cores::{Idle, State, from_the_start};
 use crate::harness::healed::{healed, plan, since_healed};

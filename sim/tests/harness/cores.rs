@@ -1,10 +1,9 @@
 //! Which nodes are in the healed core. The servers here show a given configuration and log, and never do anything.
 
 use sim::linearizability::{Access, Value, Verb};
-use sim::{
-    Choice, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Outputs, Outside, Response, Setup, Subject,
-    TermAndVote,
-};
+use sim::plan::Outside;
+use sim::subject::{Membership, Observation, TermAndVote};
+use sim::{Choice, Input, LogEntry, NodeId, NodeSet, Outputs, Response, Setup, Subject};
 
 use crate::harness::healed::{healed, plan};
 use crate::harness::toy::NoDisk;

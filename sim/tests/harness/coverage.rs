@@ -1,7 +1,9 @@
 //! Features that are counted, and campaigns that must have met what their scenario is for.
 
 use sim::environment::Environment;
-use sim::{CampaignReport, Engine, FaultClass, Mark, Pct, Scenario, Totals, never_met, run_plan};
+use sim::campaign::{Mark, Totals, never_met};
+use sim::engine::Pct;
+use sim::{CampaignReport, Engine, FaultClass, Scenario, run_plan};
 
 use crate::harness::toy::{Habit, Toy};
 use crate::harness::{plan, scenario};

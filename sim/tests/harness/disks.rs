@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use sim::trace::What;
-use sim::{
-    Choice, Disk, DiskPlan, Fault, Input, LogEntry, NodeSet, Observation, Outputs, Plan, Setup, Subject, TimedFault,
-    World, WriteError, run_plan,
-};
+use sim::faults::{Fault, TimedFault, WriteError};
+use sim::run::World;
+use sim::subject::Observation;
+use sim::{Choice, Disk, DiskPlan, Input, LogEntry, NodeSet, Outputs, Plan, Setup, Subject, run_plan};
 
 use crate::harness::healed::{FAULTS_END_NS, MS, healed, plan, since_healed};
 

@@ -1,7 +1,9 @@
 //! Runs that end with a healed core, of any subject.
 
 use sim::trace::{Record, What};
-use sim::{Clients, DiskPlan, Heal, Network, NodeSet, Outside, Plan, Subject, World};
+use sim::plan::{Heal, Outside};
+use sim::run::World;
+use sim::{Clients, DiskPlan, Network, NodeSet, Plan, Subject};
 
 pub(crate) const MS: u64 = 1_000_000;
 /// The virtual time at which the faults end and the core is healed.
@@ -49,7 +51,7 @@ pub(crate) fn since_healed<S: Subject>(world: &World<S>) -> impl Iterator<Item =
 /// What the trace says of the core.
 pub(crate) fn healed<S: Subject>(plan: Plan<S::Settings>, seed: u64) -> (World<S>, String) {
     let mut world = World::<S>::recording(plan, seed).expect("a plan that makes sense");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     let mut changes = since_healed(&world).next().expect("it is healed").changes.iter().map(ToString::to_string);
     let words = changes.find(|words| words.starts_with("RECOVERY PHASE")).expect("a core");
     (world, words)

@@ -1,7 +1,8 @@
 //! Which of the plans that are drawn end with a healed core.
 
 use sim::choices::Choices;
-use sim::{Nemesis, Outside, Plan};
+use sim::plan::Outside;
+use sim::{Nemesis, Plan};
 
 const MS: u64 = 1_000_000;
 

@@ -1,9 +1,8 @@
 //! `Synchronous`: a Raft of one server that writes inside its steps, as it is judged by the checkers of every Raft.
 
-use sim::{
-    Choice, Clients, Disk, DiskPlan, Engine, Fault, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Observation,
-    Outputs, Plan, Response, Role, RunReport, Setup, Subject, Synchronous, TermAndVote, TimedFault, run_plan,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Outputs, Plan, Response, RunReport, Setup, Subject, Synchronous, run_plan};
 
 const MS: u64 = 1_000_000;
 

@@ -1,7 +1,9 @@
 //! Plans far beyond real use are refused, and large ones that users bring are not.
 
-use sim::tape::{Decision, Decisions, Otherwise, Request};
-use sim::{Clients, Engine, Fault, Nemesis, NodeSet, Pct, Plan, Scenario, Tape, TimedFault, run_plan, run_seed};
+use sim::tape::{Decision, Decisions, Otherwise, Request, Tape};
+use sim::engine::Pct;
+use sim::faults::{Fault, TimedFault};
+use sim::{Clients, Engine, Nemesis, NodeSet, Plan, Scenario, run_plan, run_seed};
 
 use crate::harness::toy::{Habit, Toy};
 use crate::harness::{MS, plan};

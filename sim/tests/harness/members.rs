@@ -3,11 +3,9 @@
 use serde::{Deserialize, Serialize};
 use sim::checkers::{About, CHANGES_END, MEMBERS_SERVE};
 use sim::linearizability::{Access, Verb};
-use sim::plan::TimedOperation;
-use sim::{
-    Choice, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Operation, Options, Outputs, Outside, Response,
-    Role, Setup, Subject, TermAndVote,
-};
+use sim::plan::{Operation, Outside, TimedOperation};
+use sim::subject::{Membership, Observation, Role, TermAndVote};
+use sim::{Choice, Input, LogEntry, NodeId, NodeSet, Options, Outputs, Response, Setup, Subject};
 
 use crate::harness::healed::{MS, healed, plan};
 use crate::harness::toy::NoDisk;

@@ -1,7 +1,7 @@
 //! A violation in the middle of a step ends the run, whatever the node shows afterwards.
 
-use sim::subject::{LogEntry, Membership};
-use sim::{Choice, Input, NodeId, NodeSet, Observation, Outputs, Plan, Role, Setup, Subject, TermAndVote, run_plan};
+use sim::subject::{LogEntry, Membership, Observation, Role, TermAndVote};
+use sim::{Choice, Input, NodeId, NodeSet, Outputs, Plan, Setup, Subject, run_plan};
 
 use crate::harness::healed::plan;
 

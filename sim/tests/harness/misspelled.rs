@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sim::program::{Node, Process, Program};
-use sim::tape::Decisions;
-use sim::{Choice, Nemesis, OperationClass, Scenario, Tape};
+use sim::tape::{Decisions, Tape};
+use sim::{Choice, Nemesis, OperationClass, Scenario};
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 struct Settings {

@@ -38,9 +38,8 @@ mod toy;
 mod traces;
 mod verdicts;
 
-use sim::{
-    Campaign, Clients, DiskPlan, FailureKind, Fault, Network, NodeSet, Plan, Scenario, TimedFault, run_plan, run_seed,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::{Campaign, Clients, DiskPlan, FailureKind, Network, NodeSet, Plan, Scenario, run_plan, run_seed};
 use toy::{Habit, Toy};
 
 const MS: u64 = 1_000_000;
@@ -79,7 +78,7 @@ fn scenario(habit: Habit) -> Scenario<Toy> {
     Scenario::new("toy", "a protocol with a habit", &[], move |_| plan(habit))
 }
 
-fn failure(habit: Habit) -> sim::Failure {
+fn failure(habit: Habit) -> sim::run::Failure {
     run_seed(&scenario(habit), 1).expect("a plan").failure.expect("a failure")
 }
 
@@ -117,7 +116,7 @@ fn a_panic_at_the_first_start_is_a_crash_too() {
 #[test]
 fn a_recorded_run_has_the_hash_of_the_run() {
     let scenario = scenario(Habit::Chats);
-    let (_, recorded) = sim::record_seed(&scenario, 1).expect("a plan");
+    let (_, recorded) = sim::run::record_seed(&scenario, 1).expect("a plan");
     assert_eq!(recorded, run_seed(&scenario, 1).expect("a plan"));
 }
 

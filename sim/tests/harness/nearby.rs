@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::program::{Node, Process, Program, Request};
-use sim::tape::{CLEAN, Decision};
-use sim::{Choice, Nemesis, NodeId, Scenario, Shrinking, Tape};
+use sim::tape::{CLEAN, Decision, Tape};
+use sim::shrink::Shrinking;
+use sim::{Choice, Nemesis, NodeId, Scenario};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -146,7 +147,7 @@ fn tapes(count: usize) -> Vec<Tape<()>> {
     let scenario = Scenario::<Subject>::from_nemesis("register", Nemesis::crashes(), (), (100_000_000, 200_000_000));
     // These tests are about the crash after an answer. A failed write would stop the node too.
     let scenario = scenario.without(&["io_error", "disk_full"]);
-    let shrunk = |seed| sim::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan");
+    let shrunk = |seed| sim::shrink::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan");
     (0..).filter_map(shrunk).map(|shrunk| shrunk.tape).take(count).collect()
 }
 
@@ -166,7 +167,7 @@ fn the_first_try_cuts_a_run_at_the_violation_of_its_history() {
         let (plan, decisions) = (scenario.plan(seed), sim::tape::Decisions::default());
         let latest_ns = (failure.virtual_ms + 1) * 1_000_000 + plan.network.latency_ns.1;
         let tape = Tape { scenario: "register".to_owned(), seed, expects: String::new(), plan, decisions };
-        let shrunk = sim::shrink_tape::<Subject>(tape, &Shrinking { most_events: 1, ..Shrinking::usual() });
+        let shrunk = sim::shrink::shrink_tape::<Subject>(tape, &Shrinking { most_events: 1, ..Shrinking::usual() });
         let duration_ns = shrunk.expect("a plan").expect("it fails").tape.plan.duration_ns;
         assert!(duration_ns <= latest_ns, "seed {seed}: {duration_ns} ns, {failure:?}");
     }

@@ -1,7 +1,8 @@
 //! What `stranded_requests` demands of a former leader whose proposal is still open.
 
 use sim::checkers::{About, STRANDED_REQUESTS};
-use sim::{Choice, Input, Network, NodeId, Observation, Outputs, Plan, Role, Setup, Subject, TermAndVote, run_plan};
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Input, Network, NodeId, Outputs, Plan, Setup, Subject, run_plan};
 
 use crate::harness::healed::plan;
 use crate::harness::toy::NoDisk;

@@ -2,10 +2,11 @@
 
 use sim::choices::Choices;
 use sim::trace::What;
-use sim::{
-    Choice, Clients, Disk, DiskPlan, Fault, Input, LogEntry, Nemesis, Network, NodeId, NodeSet, Observation, Operation,
-    OperationClass, Outputs, Plan, Role, Setup, Subject, TermAndVote, TimedFault, TimedOperation, World,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::plan::{Operation, TimedOperation};
+use sim::run::World;
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Clients, Disk, DiskPlan, Input, LogEntry, Nemesis, Network, NodeId, NodeSet, OperationClass, Outputs, Plan, Setup, Subject};
 
 const MS: u64 = 1_000_000;
 const N1: NodeId = NodeId(0);
@@ -137,7 +138,7 @@ fn plan(leaders: NodeSet, operations: &[Operation]) -> Plan<NodeSet> {
 /// What each of the three was asked for.
 fn asked(plan: &Plan<NodeSet>) -> [Vec<Operation>; 3] {
     let mut world = World::<Clerk>::new(plan.clone(), 1).expect("the plan makes sense");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     assert_eq!(world.failure(), None);
     [N1, N2, N3].map(|node| world.node(node).map_or_else(Vec::new, |clerk| clerk.asked.clone()))
 }
@@ -165,7 +166,7 @@ fn an_operation_is_dropped_where_nobody_leads_and_the_trace_says_so() {
     let plan = plan(NodeSet(0), &[TRANSFER]);
     assert_eq!(asked(&plan), [vec![], vec![], vec![]]);
     let mut world = World::<Clerk>::recording(plan, 1).expect("the plan makes sense");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     assert!(world.records().iter().any(|record| matches!(record.what, What::Operation { is_dropped: true, .. })));
 }
 
@@ -173,7 +174,7 @@ fn an_operation_is_dropped_where_nobody_leads_and_the_trace_says_so() {
 fn nodes_are_told_who_the_members_are() {
     let world = World::<Clerk>::new(plan(NodeSet(0), &[]), 1);
     let mut world = world.expect("the plan makes sense");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     assert_eq!(world.node(N3).expect("it is up").members, NodeSet(0b011));
 }
 

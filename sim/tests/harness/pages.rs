@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use sim::trace::Change;
-use sim::{
-    Choice, Disk, Input, LogEntry, Observation, Outputs, Plan, Role, Scenario, Setup, Shrinking, Subject, TermAndVote,
-    World, shrink_seed,
-};
+use sim::run::World;
+use sim::shrink::{Shrinking, shrink_seed};
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Disk, Input, LogEntry, Outputs, Plan, Scenario, Setup, Subject};
 
 use crate::harness::{Habit, MS, plan};
 
@@ -97,7 +97,7 @@ fn the_page_of_a_long_shrunk_run_is_under_300_kb() {
         .expect("a plan")
         .expect("it fails");
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../raft-sim/usurper");
-    sim::write_folder::<Usurper>(&folder, &shrunk, "").expect("a folder");
+    sim::shrink::write_folder::<Usurper>(&folder, &shrunk, "").expect("a folder");
     let bytes = |name| folder.join(name).metadata().expect("a page").len();
     assert!((200_000..300_000).contains(&bytes("run.html")));
     assert!(bytes("whole.html") > 300_000);

@@ -6,7 +6,9 @@ use std::fs;
 use std::panic::catch_unwind;
 use std::path::Path;
 
-use sim::{Choice, Input, LogEntry, Observation, Outputs, Role, Scenario, Setup, Shrinking, Subject, TermAndVote};
+use sim::shrink::Shrinking;
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Input, LogEntry, Outputs, Scenario, Setup, Subject};
 
 use crate::harness::toy::NoDisk;
 
@@ -85,8 +87,8 @@ fn while_flawed<T>(run: impl FnOnce() -> T) -> T {
 fn the_test_of_a_failing_runs_folder_is_the_one_that_was_pasted_here() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pasted");
     while_flawed(|| {
-        let shrunk = sim::shrink_seed(&scenario(), 0x2a, &Shrinking::usual()).expect("a plan").expect("two leaders");
-        sim::write_folder::<Usurper>(&folder, &shrunk, "again").expect("the test's folder can be written to");
+        let shrunk = sim::shrink::shrink_seed(&scenario(), 0x2a, &Shrinking::usual()).expect("a plan").expect("two leaders");
+        sim::shrink::write_folder::<Usurper>(&folder, &shrunk, "again").expect("the test's folder can be written to");
     });
     let written = fs::read_to_string(folder.join("test.rs")).expect("it was written");
     assert_eq!(written, include_str!("pasted/test.rs"), "what is to be pasted now is in {}", folder.display());

@@ -4,7 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use sim::{Clients, Fault, Network, NodeSet, Scenario, TimedFault};
+use sim::faults::{Fault, TimedFault};
+use sim::{Clients, Network, NodeSet, Scenario};
 
 use super::pings::{Bug, Pings, is_set};
 use super::{Habit, MS};

@@ -1,9 +1,8 @@
 //! Protocols that do more than one thing in a step: they show their state in the middle of it, and act as soon as they start.
 
-use sim::{
-    Choice, Disk, Input, NodeId, Observation, Outputs, Plan, Role, Scenario, Setup, Shrinking, Subject, TermAndVote,
-    replay_tape, run_plan, shrink_seed,
-};
+use sim::shrink::{Shrinking, shrink_seed};
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Disk, Input, NodeId, Outputs, Plan, Scenario, Setup, Subject, replay_tape, run_plan};
 
 use crate::harness::{Habit, plan};
 

@@ -1,10 +1,9 @@
 //! A client that asks at a fixed rate, whatever becomes of its requests: which node it asks, and when.
 
 use sim::trace::What;
-use sim::{
-    Choice, Clients, DiskPlan, Fault, Input, Network, NodeId, NodeSet, Outputs, Plan, Response, Setup, Subject,
-    TimedFault, World,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::run::World;
+use sim::{Choice, Clients, DiskPlan, Input, Network, NodeId, NodeSet, Outputs, Plan, Response, Setup, Subject};
 
 use crate::harness::toy::NoDisk;
 
@@ -81,7 +80,7 @@ fn asked(loss_ppm: u32, seed: u64) -> Vec<(u64, NodeId)> {
         engine: sim::Engine::Time,
     };
     let mut world = World::<Guide>::recording(plan, seed).expect("a plan that makes sense");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     assert_eq!(world.failure(), None);
     let ask = |record: &sim::trace::Record| match &record.what {
         What::Ask(request) => Some((record.at_ns, request.to)),

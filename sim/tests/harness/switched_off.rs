@@ -1,6 +1,8 @@
 //! Checkers that are switched off.
 
-use sim::{Scenario, Shrinking, Tape, replay_tape, run_seed, shrink_seed};
+use sim::shrink::{Shrinking, shrink_seed};
+use sim::tape::Tape;
+use sim::{Scenario, replay_tape, run_seed};
 
 use crate::harness::toy::{Habit, Toy};
 use crate::harness::{plan, scenario};

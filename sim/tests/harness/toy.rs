@@ -2,7 +2,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use sim::{Choice, Disk, Input, LogEntry, NodeId, Observation, Outputs, Response, Role, Setup, Subject, TermAndVote};
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Choice, Disk, Input, LogEntry, NodeId, Outputs, Response, Setup, Subject};
 
 /// What the toy does beside chatting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

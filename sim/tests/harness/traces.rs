@@ -7,10 +7,9 @@ use std::collections::BTreeMap;
 use sim::explain::{Part, explain};
 use sim::tape::Decisions;
 use sim::trace::{Difference, Length, MOST_ON_A_PAGE, Record, SHIVIZ_PARSER, Slice, What, mermaid, shiviz, timeline};
-use sim::{
-    Choice, Disk, Failure, Fault, Input, NodeId, NodeSet, Outputs, Plan, Scenario, Setup, Subject, TimedFault, World,
-    run_plan, run_seed,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::run::{Failure, World};
+use sim::{Choice, Disk, Input, NodeId, NodeSet, Outputs, Plan, Scenario, Setup, Subject, run_plan, run_seed};
 
 use crate::harness::toy::{Habit, Toy};
 use crate::harness::{MS, plan};
@@ -102,7 +101,7 @@ fn troubled() -> Plan<u8> {
 
 fn failing() -> (World<Grudge>, Failure) {
     let mut world = World::<Grudge>::recording(troubled(), 1).expect("a plan");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     let failure = world.failure().expect("it takes offence").clone();
     (world, failure)
 }
@@ -138,7 +137,7 @@ fn the_slice_of_a_planted_failure_is_its_chain_of_causes_and_little_else() {
 #[test]
 fn a_run_that_does_not_fail_has_no_slice_and_a_timeline_all_the_same() {
     let mut world = World::<Grudge>::recording(plan(Habit::Chats), 1).expect("a plan");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     let text = timeline(3, world.records(), &Slice::default(), Length::Full);
     assert!(text.lines().count() > 100 && !text.contains('*'));
 }
@@ -186,7 +185,7 @@ fn a_write_on_a_stalled_disk_waits_and_its_node_does_not() {
     plan.disk.write_ns = (5 * MS, 5 * MS);
     plan.faults = vec![TimedFault::at(11 * MS, Fault::StallDisk { nodes: NodeSet::all(3), for_ns: 50 * MS })];
     let mut world = World::<Grudge>::recording(plan, 1).expect("a plan");
-    sim::finish(&mut world);
+    sim::run::finish(&mut world);
     let waits: Vec<String> = world
         .records()
         .iter()

@@ -1,6 +1,8 @@
 //! Which runs a campaign makes, and what it requires of them.
 
-use sim::{Campaign, Engine, FailureKind, Pct, never_met, run_seed};
+use sim::campaign::never_met;
+use sim::engine::Pct;
+use sim::{Campaign, Engine, FailureKind, run_seed};
 
 use super::fake::Behaviour;
 use super::{FAULTS_END_NS, SEED, failure, machine, ordinary, plan};

@@ -1,7 +1,9 @@
 //! What a machine and the simulator tell each other during a run.
 
 use sim::subject::MachineEvent::{Begins, Ends, Healed};
-use sim::{Fault, FaultClass, NodeId, NodeSet, Plan, TimedFault, WriteError, record_seed, run_seed};
+use sim::faults::{Fault, TimedFault, WriteError};
+use sim::run::record_seed;
+use sim::{FaultClass, NodeId, NodeSet, Plan, run_seed};
 
 use super::fake::{Behaviour, Settings};
 use super::{FAULTS_END_NS, MS, SEED, failure, machine, ordinary, plan, plan_with_crash};

@@ -11,7 +11,9 @@ mod shrinking;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use sim::{Clients, DiskPlan, Engine, Failure, Fault, Network, NodeSet, Plan, Scenario, TimedFault, run_seed};
+use sim::faults::{Fault, TimedFault};
+use sim::run::Failure;
+use sim::{Clients, DiskPlan, Engine, Network, NodeSet, Plan, Scenario, run_seed};
 
 use self::fake::{Behaviour, Fake, Settings};
 

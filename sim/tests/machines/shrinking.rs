@@ -6,7 +6,9 @@ use std::sync::atomic::Ordering;
 
 use sim::choices::Choices;
 use sim::tape::Otherwise;
-use sim::{Fault, NodeSet, Plan, Scenario, Shrinking, Shrunk, TimedFault, shrink_seed, write_folder};
+use sim::faults::{Fault, TimedFault};
+use sim::shrink::{Shrinking, Shrunk, shrink_seed, write_folder};
+use sim::{NodeSet, Plan, Scenario};
 
 use super::fake::{Behaviour, Fake, Settings};
 use super::{CRASH_AT_NS, MS, SEED, empty_folder, machine, ordinary, plan, plan_with_crash, scenario};

@@ -9,7 +9,8 @@ mod rafts;
 mod services;
 
 use sim::shrink::{Shrinking, Shrunk, shrink_seed};
-use sim::{Campaign, CampaignReport, Failure, Scenario, Subject};
+use sim::run::Failure;
+use sim::{Campaign, CampaignReport, Scenario, Subject};
 
 const MS: u64 = 1_000_000;
 const TIMEOUTS_NS: (u64, u64) = (100 * MS, 200 * MS);

@@ -89,7 +89,7 @@ fn a_fault_point_returns_false_outside_runs_in_other_scenarios_and_after_the_fau
 fn shrinking_leaves_one_call_of_one_fault_point_and_the_timeline_names_it() {
     let scenario = standard(Habit::HasBugOnRarePath);
     let tape = shrunk(&scenario, fails_with(&scenario, &["the bug"]).0).tape;
-    let [sim::TimedFault { fault: Fault::Buggify { groups, calls }, .. }] = tape.plan.faults[..] else {
+    let [sim::faults::TimedFault { fault: Fault::Buggify { groups, calls }, .. }] = tape.plan.faults[..] else {
         panic!("{:#?}", tape.plan);
     };
     assert_eq!((groups.count_ones(), calls.count_ones()), (1, 1));

@@ -7,7 +7,9 @@ use std::panic::catch_unwind;
 use std::process::Command;
 
 use raft::{ELECTION_TIMEOUT_NS, Mistake, Raft};
-use sim::{Fault, FaultClass, Nemesis, NodeSet, Scenario, Shrinking, TimedFault};
+use sim::faults::{Fault, TimedFault};
+use sim::shrink::Shrinking;
+use sim::{FaultClass, Nemesis, NodeSet, Scenario};
 
 /// The number of seeds that a user's first test runs.
 const SEEDS: u64 = 300;
@@ -98,9 +100,9 @@ fn a_failure_of_durability_before_the_first_crash_is_shrunk() {
         plan.faults = vec![TimedFault::at(plan.duration_ns - 1, Fault::Crash { nodes: NodeSet(1), down_ns: 0 })];
         plan
     });
-    let shrunk = sim::shrink_seed(&scenario, 0, &Shrinking::usual()).expect("a plan").expect("a failure");
+    let shrunk = sim::shrink::shrink_seed(&scenario, 0, &Shrinking::usual()).expect("a plan").expect("a failure");
     assert!(shrunk.failure.detail.contains("after a crash"), "{}", shrunk.failure.detail);
-    assert!(shrunk.is_done && shrunk.steps.1 <= 10, "{}", sim::shrink_summary(&shrunk));
+    assert!(shrunk.is_done && shrunk.steps.1 <= 10, "{}", sim::shrink::shrink_summary(&shrunk));
 }
 
 #[test]
@@ -144,8 +146,8 @@ fn a_test_that_passes_names_the_checkers_and_the_faults_that_need_more_from_the_
 fn a_tape_that_ends_too_soon_still_finds_its_mistake_and_passes_without_it() {
     for mistake in [Mistake::CountsReplies, Mistake::CommitsWhatDiffers, Mistake::AcknowledgesEarly] {
         let scenario = scenario(Nemesis::raft(), mistake);
-        let shrunk = (0..).find_map(|seed| sim::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan"));
-        let sim::Shrunk { mut tape, failure, .. } = shrunk.expect("a failure");
+        let shrunk = (0..).find_map(|seed| sim::shrink::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan"));
+        let sim::shrink::Shrunk { mut tape, failure, .. } = shrunk.expect("a failure");
         tape.plan.duration_ns = (failure.virtual_ms - 30) * 1_000_000;
         let json = tape.write::<Raft>();
         let panic = catch_unwind(|| sim::check_tape::<Raft>(&json)).expect_err("the mistake is there");

@@ -115,9 +115,9 @@ fn mistakes_of_such_a_raft_are_found() {
 #[test]
 fn a_tape_can_name_message_kinds_with_spaces_or_without_a_name() {
     let (plan, decisions) = (scenario(Mistake::Nothing).plan(1), sim::tape::Decisions::default());
-    let tape = sim::Tape { scenario: String::new(), seed: 1, expects: String::new(), plan, decisions };
+    let tape = sim::tape::Tape { scenario: String::new(), seed: 1, expects: String::new(), plan, decisions };
     let tape = sim::spell_out::<Asking>(&tape).expect("a plan");
     let json = tape.write::<Asking>();
     assert!(json.contains(" Request Vote #1") && json.contains(" Append  Entries #1 #1"));
-    assert_eq!(sim::Tape::read::<Asking>(&json), Ok(tape));
+    assert_eq!(sim::tape::Tape::read::<Asking>(&json), Ok(tape));
 }

@@ -8,7 +8,10 @@ use std::process::Command;
 use proptest::prelude::*;
 use sim::strategies::{any_plan, check_plan};
 use sim::subject::RequestId;
-use sim::{Choice, Disk, FILES, Fault, Input, Outputs, Response, Setup, Subject, Tape, replay_tape, run_tape};
+use sim::faults::Fault;
+use sim::shrink::FILES;
+use sim::tape::Tape;
+use sim::{Choice, Disk, Input, Outputs, Response, Setup, Subject, replay_tape, run_tape};
 
 /// Stores commands on its disk. Its mistake: it must never restart once it has stored one.
 struct Fragile {

@@ -8,10 +8,9 @@ use sim::strategies::{
     any_clients, any_clocks, any_disk, any_fault, any_faults, any_heal, any_network, any_nodes, any_operations,
     any_plan, any_plan_of,
 };
-use sim::{
-    Clients, DiskPlan, Fault, FaultClass, Nemesis, NodeId, NodeSet, Operation, OperationClass, Outside, Plan,
-    TimedFault,
-};
+use sim::faults::{Fault, TimedFault};
+use sim::plan::{Operation, Outside};
+use sim::{Clients, DiskPlan, FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Plan};
 
 const MS: u64 = 1_000_000;
 const TIMEOUT_NS: (u64, u64) = (150 * MS, 300 * MS);
@@ -157,7 +156,7 @@ fn the_parts_of_a_plan_shrink_by_themselves() {
     let faults = simplest(0, &any_faults(nemesis.clone(), 3, TIMEOUT_NS), |faults| faults.iter().any(cuts_late));
     assert_eq!(faults.len(), 1);
     let transfers =
-        |node| move |timed: &sim::TimedOperation| timed.operation == Operation::TransferLeadership { to: node };
+        |node| move |timed: &sim::plan::TimedOperation| timed.operation == Operation::TransferLeadership { to: node };
     let asked =
         simplest(0, &any_operations(nemesis.clone(), 3, TIMEOUT_NS), |asked| asked.iter().any(transfers(NodeId(2))));
     assert_eq!((asked.len(), asked[0].at_ns), (1, 0));

@@ -3,11 +3,12 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use sim::faults::TimedFault;
+use sim::faults::{Fault, TimedFault};
 use sim::fs::{self, File};
 use sim::linearizability::Outcome;
 use sim::program::{Node, Process, Request};
-use sim::{Failure, Fault, FaultClass, NodeSet};
+use sim::run::Failure;
+use sim::{FaultClass, NodeSet};
 use tokio::io::AsyncWriteExt;
 
 use crate::case::{Command, digest, fails_with};

@@ -214,7 +214,7 @@ fn hanging_up() -> Test {
 #[test]
 fn the_tape_of_a_host_that_begins_with_a_lookup_plays_without_bare_segments() {
     fn play<S: sim::Subject<Settings: Clone + serde::Serialize>>(scenario: &sim::Scenario<S>) -> String {
-        let shrunk = sim::shrink_seed(scenario, 0, &sim::Shrinking::usual()).unwrap().unwrap();
+        let shrunk = sim::shrink::shrink_seed(scenario, 0, &sim::shrink::Shrinking::usual()).unwrap().unwrap();
         let json = shrunk.tape.write::<S>();
         *std::panic::catch_unwind(|| sim::check_tape::<S>(&json)).unwrap_err().downcast().unwrap()
     }

@@ -48,7 +48,7 @@ fn has_the_lines(text: &str) {
 }
 
 fn timeline_of<const TOKIO: bool>(scenario: &Scenario<Process<Case<TOKIO>>>, length: Length) -> String {
-    let (world, _) = sim::record_seed(scenario, 1).unwrap();
+    let (world, _) = sim::run::record_seed(scenario, 1).unwrap();
     timeline(world.plan().nodes, world.records(), &Slice::default(), length)
 }
 
@@ -180,7 +180,7 @@ fn lines_that_differ_do_not_make_runs_differ() {
         tracing::info!("{}", Counted(&FORMATTED));
         pending().await
     });
-    let record = || sim::record_seed(&scenario, 1).unwrap();
+    let record = || sim::run::record_seed(&scenario, 1).unwrap();
     let ((first, report), (second, _)) = (record(), record());
     // With the feature `hermetic`, `record_seed` makes its run twice.
     let runs = if cfg!(feature = "hermetic") { 4 } else { 2 };

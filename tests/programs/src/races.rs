@@ -14,7 +14,8 @@ use sim::linearizability::{Access, Outcome};
 use sim::program::{Node, Process, Program, Request};
 use sim::run::{run_seed, run_tape};
 use sim::shrink::{Shrinking, shrink_seed};
-use sim::{Campaign, Choice, Fault, FaultClass, Nemesis, NodeId, Options, Scenario};
+use sim::faults::Fault;
+use sim::{Campaign, Choice, FaultClass, Nemesis, NodeId, Options, Scenario};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::time::timeout;
 

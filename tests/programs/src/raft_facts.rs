@@ -123,7 +123,7 @@ fn a_timeline_has_roles_and_logs() {
         tracing::info!("raft-fact: leader term={term} :end");
         tracing::info!("raft-fact: appended index=7 term={term} :end");
     });
-    let (world, run) = sim::record_seed(&test.raft_facts().scenario("lanes"), 1).unwrap();
+    let (world, run) = sim::run::record_seed(&test.raft_facts().scenario("lanes"), 1).unwrap();
     let text = timeline(world.plan().nodes, world.records(), &Slice::default(), Length::Full);
     assert!(run.failure.is_none() && text.contains("[L2]") && text.contains("db-2: LEADER in t2, log to 7"), "{text}");
 }
@@ -184,7 +184,7 @@ fn facts_alone_are_a_check_and_the_report_has_whole_names() {
 fn crashes(test: &Test) -> [u32; 4] {
     let (scenario, mut counts) = (test.scenario("crashes"), [0; 4]);
     for seed in 0..20 {
-        let (world, _) = sim::record_seed(&scenario, seed).unwrap();
+        let (world, _) = sim::run::record_seed(&scenario, seed).unwrap();
         for change in world.records().iter().flat_map(|record| &record.changes) {
             if let Change::Crashes { node } = change {
                 counts[usize::from(node.0)] += 1;
@@ -203,7 +203,7 @@ fn most_faults_hit_the_leader_unless_it_is_spared() {
 
 #[test]
 fn a_long_name_above_a_lane_is_marked_as_cut() {
-    let (world, _) = sim::record_seed(&crashing_servers().scenario("lanes"), 1).unwrap();
+    let (world, _) = sim::run::record_seed(&crashing_servers().scenario("lanes"), 1).unwrap();
     let text = timeline(world.plan().nodes, world.records(), &Slice::default(), Length::Full);
     assert!(text.contains(" …er-1 …er-2 …er-3 "), "{text}");
 }

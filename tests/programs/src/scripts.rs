@@ -379,7 +379,7 @@ fn a_tape_that_fits_several_scenarios_must_name_one() {
     type Hosts = sim::program::Process<sim::script::System>;
     let test = with_db(async |_| Ok(()));
     let (plan, decisions) = (test.scenario("first").plan(0), sim::tape::Decisions::default());
-    let tape = sim::Tape { scenario: "first".into(), seed: 0, expects: sim::tape::CLEAN.into(), plan, decisions };
+    let tape = sim::tape::Tape { scenario: "first".into(), seed: 0, expects: sim::tape::CLEAN.into(), plan, decisions };
     let (json, _second) = (tape.write::<Hosts>(), test.scenario("second"));
     sim::check_tape::<Hosts>(&json);
     let refusal = panic_of(|| sim::check_tape::<Hosts>(&json.replace("\"first\"", "\"third\"")));

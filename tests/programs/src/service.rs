@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 
 use sim::linearizability::{Access, Outcome};
 use sim::program::{Node, Process, Program};
-use sim::{Campaign, Choice, Failure, Nemesis, NodeId, Scenario};
+use sim::run::Failure;
+use sim::{Campaign, Choice, Nemesis, NodeId, Scenario};
 
 use crate::case::{Case, Command};
 

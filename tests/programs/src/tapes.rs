@@ -10,8 +10,8 @@ use std::sync::Arc;
 use sim::net::{TcpListener, TcpStream};
 use sim::run::run_plan;
 use sim::script::Error;
-use sim::tape::Variations;
-use sim::{Tape, Test};
+use sim::tape::{Tape, Variations};
+use sim::Test;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{Mutex, mpsc};
 

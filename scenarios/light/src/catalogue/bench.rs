@@ -1,6 +1,7 @@
 //! The fixed workload that `raft-sim bench` measures. Every subject can run it, so that their speeds can be compared.
 
-use sim::{Choice, Clients, DiskPlan, Engine, Fault, FaultClass, Network, NodeSet, Plan, Scenario, TimedFault};
+use sim::faults::{Fault, TimedFault};
+use sim::{Choice, Clients, DiskPlan, Engine, FaultClass, Network, NodeSet, Plan, Scenario};
 
 use super::family::MS;
 use crate::cluster_files::Timeouts;

@@ -1,6 +1,8 @@
 //! How an entry of the catalogue becomes a scenario for a subject, and how the plans of its runs are drawn.
 
-use sim::{Choice, Disk, Fault, FaultClass, Nemesis, OperationClass, Outside, Plan, Scenario};
+use sim::faults::Fault;
+use sim::plan::Outside;
+use sim::{Choice, Disk, FaultClass, Nemesis, OperationClass, Plan, Scenario};
 
 use super::families::families;
 use crate::cluster_files::{self, ClusterFiles, Timeouts};
@@ -46,7 +48,7 @@ impl Family {
             nemesis.faults.push(FaultClass::RollingUpgrade);
         }
         leave_out_what_does_not_apply::<S>(&mut nemesis);
-        let most_nodes = files.map_or(sim::MAX_NODES as u8, cluster_files::nodes);
+        let most_nodes = files.map_or(sim::subject::MAX_NODES as u8, cluster_files::nodes);
         let has_effect = |class: &FaultClass| class.least_nodes() <= most_nodes && !S::WITHOUT_EFFECT.contains(class);
         // The cluster of a user's files may be too small for them.
         let visits = features.is_none() && files.is_none() && !S::SWARM_VISITS.is_empty();

@@ -5,7 +5,9 @@ pub mod raft_core_subject;
 #[cfg(test)]
 mod stories;
 
-use sim::{Choice, FaultClass, Mark, OperationClass, Outside, Plan, Subject};
+use sim::campaign::Mark;
+use sim::plan::Outside;
+use sim::{Choice, FaultClass, OperationClass, Plan, Subject};
 
 use crate::cluster_files::Timeouts;
 
@@ -104,7 +106,7 @@ pub trait CatalogueSubject: Subject + 'static {
     const WITHOUT_EFFECT: &'static [FaultClass] = &[];
 
     /// The message types that should arrive late, each with its moment: see [`sim::Scenario::with_late_messages`].
-    fn late_messages() -> Vec<(u8, sim::Moment)> {
+    fn late_messages() -> Vec<(u8, sim::faults::Moment)> {
         Vec::new()
     }
 

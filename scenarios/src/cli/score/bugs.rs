@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use sim::text_file;
+use sim::__private::text_file;
 
 /// A known bug, as a patch that puts it into the current code.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use sim::command_line::numbers::grouped;
-use sim::text_file;
+use sim::__private::text_file;
 
 use super::super::VERSION;
 use super::bugs::{Bug, Cost};

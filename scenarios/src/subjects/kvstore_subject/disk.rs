@@ -7,7 +7,8 @@ use kvstore::storage::{
     Batch, FileName, FileOperation, Files, MemoryFiles, Record, SECTOR, Stored, batch_in, recover, stored,
 };
 use raft_core::{Entries, Entry, LogIndex, LogWrite, Payload, Persist, Sequence};
-use sim::{Choice, Disk, LogEntry, TermAndVote};
+use sim::subject::TermAndVote;
+use sim::{Choice, Disk, LogEntry};
 
 use super::greetings::REGISTRY_FILE;
 use super::{SEGMENT_BYTES, is_snapshot};

@@ -4,7 +4,8 @@ use kvstore::replica::{Clock, Input as ReplicaInput, Notice, Outcome, Output, Qu
 use kvstore::storage::{Batch, FileName, FileOperation, Files};
 use kvstore::{Answer, Operation as Verb, Stamp, decode_message, encode_message};
 use raft_core::{LogPosition, SnapshotId};
-use sim::{Input, NodeId, Operation, Outputs, RequestId, Response};
+use sim::plan::Operation;
+use sim::{Input, NodeId, Outputs, RequestId, Response};
 
 use super::command::{self, Asked, Place, Wish};
 use super::disk::Write;

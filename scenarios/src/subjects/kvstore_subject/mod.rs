@@ -43,10 +43,8 @@ use raft_core::{LogIndex, Message, Payload, RoleName, Time};
 use sim::checkers::About;
 use sim::engine::Fingerprint;
 use sim::linearizability::{self, Access, Op, Verdict};
-use sim::{
-    AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Options, Outputs,
-    RequestId, Setup, Subject,
-};
+use sim::subject::{AppliedDigest, Claim, Membership, Observation};
+use sim::{Choice, Input, LogEntry, NodeId, NodeSet, Options, Outputs, RequestId, Setup, Subject};
 
 use self::addresses::KnownAddresses;
 pub use self::command::{Asked, Place, Wish};

@@ -2,8 +2,9 @@
 //!
 //! The mode is not drawn. It is the one that the drawn settings have in released versions, so seeds keep their runs.
 
-use sim::faults::{Aim, Trigger};
-use sim::{Choice, Fault, FaultClass, Moment, OperationClass, Outside, Plan, Subject, TimedFault};
+use sim::faults::{Aim, Fault, Moment, TimedFault, Trigger};
+use sim::plan::Outside;
+use sim::{Choice, FaultClass, OperationClass, Plan, Subject};
 
 use super::{KvstoreServer, ServerSettings, largest_snapshot};
 use crate::cluster_files::Timeouts;

@@ -2,7 +2,8 @@
 
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeV2, Entry, EntryType};
-use sim::{LogEntry, Membership, NodeSet, RequestId};
+use sim::subject::Membership;
+use sim::{LogEntry, NodeSet, RequestId};
 
 use crate::kv::{Command, Value, Verb};
 

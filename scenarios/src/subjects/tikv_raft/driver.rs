@@ -69,7 +69,7 @@ impl TikvRaft {
             change.node_id = id(node);
             Some(change)
         };
-        let changes: Vec<_> = NodeId::all(sim::MAX_NODES as u8).filter_map(change).collect();
+        let changes: Vec<_> = NodeId::all(sim::subject::MAX_NODES as u8).filter_map(change).collect();
         if !changes.is_empty() {
             let mut all = ConfChangeV2::default();
             all.set_changes(changes.into());

@@ -22,10 +22,9 @@ use raft::eraftpb::{ConfState, Entry, Message, MessageType};
 use raft::{RawNode, StateRole};
 use sim::checkers::{About, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome};
-use sim::{
-    AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Operation, Options,
-    Outputs, Promise, RequestId, Role, Setup, Subject, TermAndVote,
-};
+use sim::plan::Operation;
+use sim::subject::{AppliedDigest, Claim, Membership, Observation, Promise, Role, TermAndVote};
+use sim::{Choice, Input, LogEntry, NodeId, NodeSet, Options, Outputs, RequestId, Setup, Subject};
 
 pub use self::settings::Settings;
 use self::store::Image;
@@ -401,7 +400,7 @@ fn node(id: u64) -> NodeId {
 }
 
 fn ids(nodes: NodeSet) -> Vec<u64> {
-    NodeId::all(sim::MAX_NODES as u8).filter(|node| nodes.contains(*node)).map(id).collect()
+    NodeId::all(sim::subject::MAX_NODES as u8).filter(|node| nodes.contains(*node)).map(id).collect()
 }
 
 fn term_and_vote(term: u64, vote: u64) -> TermAndVote {

@@ -1,6 +1,7 @@
 //! What the catalogue needs to draw plans for `tikv-raft`.
 
-use sim::{Choice, FaultClass, OperationClass, Outside, Plan};
+use sim::plan::Outside;
+use sim::{Choice, FaultClass, OperationClass, Plan};
 
 use super::{Settings, TikvRaft};
 use crate::cluster_files::Timeouts;

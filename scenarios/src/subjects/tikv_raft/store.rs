@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
-use sim::{Disk, LogEntry, TermAndVote};
+use sim::subject::TermAndVote;
+use sim::{Disk, LogEntry};
 
 use super::command;
 

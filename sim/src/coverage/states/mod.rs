@@ -5,7 +5,7 @@
 //! equal. [`Coverage`] counts the states of many runs, and estimates how often another run would reach a new one.
 //!
 //! ```
-//! # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> Result<(), sim::PlanError> {
+//! # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> Result<(), sim::plan::PlanError> {
 //! let mut coverage = sim::states::Coverage::default();
 //! for seed in 0..1_000 {
 //!     let (_, states) = sim::states::of_seed(&scenario, seed)?;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::engine::{Bounds, Verdict, explore, search_plan};
+use sim::engine::{Bounds, Pct, Verdict, explore, search_plan};
 use sim::program::{Node, Process};
-use sim::{Campaign, Engine, Nemesis, NodeId, Pct, Replayed, Scenario};
+use sim::{Campaign, Engine, Nemesis, NodeId, Replayed, Scenario};
 
 use super::{Message, Record, Sample, Settings, Shown};
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sim::program::{CallError, Node, Received};
-use sim::{Fault, FaultClass, NodeId, NodeSet, Plan, TimedFault};
+use sim::faults::{Fault, TimedFault};
+use sim::{FaultClass, NodeId, NodeSet, Plan};
 
 use super::{MS, Message, Sample, Settings, count, plan};
 

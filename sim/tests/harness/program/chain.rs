@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use sim::program::{Node, Process, Received};
-use sim::{Clients, NodeId, Plan, Scenario, Shrinking, Shrunk, run_tape, shrink_seed};
+use sim::shrink::{Shrinking, Shrunk, shrink_seed};
+use sim::{Clients, NodeId, Plan, Scenario, run_tape};
 
 use super::{MS, Message, Sample, Settings, plan};
 

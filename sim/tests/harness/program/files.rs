@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sim::program::{Node, Task};
-use sim::{Fault, FaultClass, NodeSet, Plan, TimedFault, WriteError};
+use sim::faults::{Fault, TimedFault, WriteError};
+use sim::{FaultClass, NodeSet, Plan};
 
 use super::{MS, Record, Sample, Settings, count, plan};
 

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 use sim::linearizability::Outcome;
 use sim::program::{Node, Program, RaftView, Request, View};
-use sim::{Clients, Fault, FaultClass, LogEntry, NodeSet, Observation, Plan, Role, TermAndVote, TimedFault};
+use sim::faults::{Fault, TimedFault};
+use sim::subject::{Observation, Role, TermAndVote};
+use sim::{Clients, FaultClass, LogEntry, NodeSet, Plan};
 
 use super::{MS, Record, Sample, Settings, plan};
 

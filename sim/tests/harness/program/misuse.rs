@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sim::program::Node;
-use sim::{Failure, FailureKind};
+use sim::run::Failure;
+use sim::FailureKind;
 
 use super::{Message, Record, Sample, Settings, plan};
 

@@ -17,7 +17,8 @@ mod whole_runs;
 use serde::{Deserialize, Serialize};
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::program::{Node, Process, Program, RaftView, View};
-use sim::{Choice, Clients, DiskPlan, Engine, LogEntry, Network, NodeSet, Observation, Plan, RunReport, run_plan};
+use sim::subject::Observation;
+use sim::{Choice, Clients, DiskPlan, Engine, LogEntry, Network, NodeSet, Plan, RunReport, run_plan};
 
 use baton::Hand;
 use register::Versioned;

@@ -2,7 +2,8 @@
 
 use sim::linearizability::{Model, Op, Verdict, WORK, check};
 use sim::program::{Node, Process, Program};
-use sim::{Campaign, Choice, Failure, Nemesis, Scenario};
+use sim::run::Failure;
+use sim::{Campaign, Choice, Nemesis, Scenario};
 
 /// Answers each request with the next number.
 struct Counter;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use sim::choices::Choices;
 use sim::program::{Decided, Executor, Incoming, Node, OperatorRequest, Process, Program, Received, Request, View};
-use sim::{Choice, Disk, Input, LogEntry, NodeId, NodeSet, Operation, Outputs, RequestId, Response, Setup, Subject};
+use sim::plan::Operation;
+use sim::{Choice, Disk, Input, LogEntry, NodeId, NodeSet, Outputs, RequestId, Response, Setup, Subject};
 
 /// A request that the node drops.
 const DROPPED: u64 = 0;

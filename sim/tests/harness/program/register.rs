@@ -143,7 +143,7 @@ fn the_slice_of_a_stale_read_has_the_operations_that_it_conflicts_with() {
     let scenario = scenario(Habit::ReadsOnly, Nemesis::crashes());
     let report = Campaign { seeds: 0..100, jobs: 1, fail_fast: true }.run(&scenario, |_| true).expect("plans");
     let (seed, failure) = report.failures.first().expect("a failure");
-    let (world, _) = sim::record_seed(&scenario, *seed).expect("a plan");
+    let (world, _) = sim::run::record_seed(&scenario, *seed).expect("a plan");
     let slice = Slice::of(world.records(), failure);
     let mut named = 0;
     for op in world.history().ops().iter() {

@@ -15,7 +15,9 @@ use proptest::test_runner::TestRunner;
 use sim::raft::{Node, Raft};
 use sim::story::Story;
 use sim::strategies::{any_plan, check_plan, config};
-use sim::{Failure, FaultClass, Nemesis, Outside, Plan, Scenario, Subject, Test};
+use sim::plan::Outside;
+use sim::run::Failure;
+use sim::{FaultClass, Nemesis, Plan, Scenario, Subject, Test};
 
 use self::raft::Variant;
 use self::state_machine::Server;

@@ -2,8 +2,7 @@
 
 use std::hash::Hash;
 
-use sim::Explorable;
-use sim::engine::Fingerprint;
+use sim::engine::{Explorable, Fingerprint};
 
 use super::{KvstoreGo, Settings};
 

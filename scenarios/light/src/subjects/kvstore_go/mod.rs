@@ -21,10 +21,8 @@ mod settings;
 use std::convert::Infallible;
 
 use sim::linearizability::{Access, Outcome};
-use sim::{
-    AppliedDigest, Choice, Disk, Input, LogEntry, NodeId, Observation, Outputs, RequestId, Response, Role, Setup,
-    Subject, TermAndVote,
-};
+use sim::subject::{AppliedDigest, Observation, Role, TermAndVote};
+use sim::{Choice, Disk, Input, LogEntry, NodeId, Outputs, RequestId, Response, Setup, Subject};
 
 #[doc(hidden)]
 pub use self::explored::explored_settings;
@@ -50,7 +48,7 @@ pub struct KvstoreGo {
     log: Vec<Entry>,
     commit: u64,
     applied: u64,
-    next: [u64; sim::MAX_NODES],
+    next: [u64; sim::subject::MAX_NODES],
     map: Map,
     leader: Option<NodeId>,
     timeout_ms: u64,
@@ -102,7 +100,7 @@ impl Subject for KvstoreGo {
             log: vec![Entry::DUMMY],
             commit: 0,
             applied: 0,
-            next: [0; sim::MAX_NODES],
+            next: [0; sim::subject::MAX_NODES],
             map: Map::default(),
             leader: None,
             timeout_ms: 0,

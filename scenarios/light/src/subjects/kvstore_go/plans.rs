@@ -1,6 +1,7 @@
 //! What the catalogue needs to draw plans for `kvstore-go`.
 
-use sim::{Choice, Clients, Fault, FaultClass, Network, NodeId, NodeSet, OperationClass, Plan, TimedFault};
+use sim::faults::{Fault, TimedFault};
+use sim::{Choice, Clients, FaultClass, Network, NodeId, NodeSet, OperationClass, Plan};
 
 use super::{KvstoreGo, Settings};
 use crate::cluster_files::Timeouts;
@@ -49,7 +50,7 @@ impl CatalogueSubject for KvstoreGo {
             heartbeat_ms: *choice.pick(&[50, 150, 500, 1_500]),
             // Operators get this wrong: a cluster grows, and the number stays the same.
             majority: match choice.below(8) {
-                0 => Some(choice.within((1, sim::MAX_NODES as u64)) as u8),
+                0 => Some(choice.within((1, sim::subject::MAX_NODES as u64)) as u8),
                 1..=3 => Some(2),
                 4 => Some(3),
                 _ => None,

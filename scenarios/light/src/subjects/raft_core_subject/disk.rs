@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use raft_core::{Entry, LogPosition, Payload, Persist, Restored, Snapshot, SnapshotWrite, Term};
-use sim::{Blocks, Choice, Disk, LogEntry, TermAndVote};
+use sim::subject::{Blocks, TermAndVote};
+use sim::{Choice, Disk, LogEntry};
 
 use super::ids::sim_id;
 use super::snapshot::TakenSnapshot;

@@ -4,7 +4,8 @@ use raft_core::{
     Effect, FatalError, Input as CoreInput, LogIndex, MemberChange, Payload, Persist, ProposalId, ProposalOutcome,
     ReadOutcome, RejectReason, Sequence, Snapshot, SnapshotWrite, Time,
 };
-use sim::{Input, Operation, Outputs, RequestId, Response};
+use sim::plan::Operation;
+use sim::{Input, Outputs, RequestId, Response};
 
 use super::audit::CONFIGURED;
 use super::disk::identify;

@@ -1,7 +1,8 @@
 //! Converts ids and roles between the core's types and the simulator's.
 
 use raft_core::{ProposalId, ReadId, RoleName};
-use sim::{NodeId, RequestId, Role};
+use sim::subject::Role;
+use sim::{NodeId, RequestId};
 
 /// The simulator counts nodes from 0, and the core from 1.
 pub fn core_id(node: NodeId) -> raft_core::NodeId {

@@ -1,7 +1,8 @@
 //! Converts memberships between the core's types and the simulator's.
 
 use raft_core::{MemberChange, MemberRole};
-use sim::{Membership, NodeId, NodeSet};
+use sim::subject::Membership;
+use sim::{NodeId, NodeSet};
 
 use super::ids::{core_id, sim_id};
 
@@ -13,7 +14,7 @@ pub fn changes_between(
     learners: NodeSet,
     promotes: bool,
 ) -> Vec<MemberChange> {
-    let nodes = NodeId::all(u8::MAX).take(usize::from(sim::MAX_NODES as u8));
+    let nodes = NodeId::all(u8::MAX).take(usize::from(sim::subject::MAX_NODES as u8));
     let change = |node: NodeId| {
         let id = core_id(node);
         let role = now.role_of(id);

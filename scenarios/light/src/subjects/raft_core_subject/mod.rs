@@ -35,10 +35,8 @@ use raft_core::{
 };
 use sim::checkers::About;
 use sim::linearizability::{Access, Outcome};
-use sim::{
-    AppliedDigest, Choice, Claim, Input, LeadershipMessage, LogEntry, Membership, NodeId, NodeSet, Observation,
-    Options, Outputs, RequestId, Setup, Silence, Subject,
-};
+use sim::subject::{AppliedDigest, Claim, LeadershipMessage, Membership, Observation, Silence};
+use sim::{Choice, Input, LogEntry, NodeId, NodeSet, Options, Outputs, RequestId, Setup, Subject};
 
 use self::audit::Audit;
 use self::disk::identify;

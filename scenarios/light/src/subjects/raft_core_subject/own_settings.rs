@@ -3,7 +3,9 @@
 //! They follow the rules that [`raft_core::Config`] gives for a cluster. No node is slower than the settings of the
 //! cluster, so the bounds of the healed phase hold for each.
 
-use sim::{Choice, Fault, NodeId, NodeSet, Operation, Plan, TimedFault, TimedOperation};
+use sim::faults::{Fault, TimedFault};
+use sim::plan::{Operation, TimedOperation};
+use sim::{Choice, NodeId, NodeSet, Plan};
 
 use super::Settings;
 use super::features::Feature;

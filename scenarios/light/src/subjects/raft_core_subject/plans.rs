@@ -1,10 +1,9 @@
 //! What the catalogue needs to draw plans for `raft-core`.
 
-use sim::faults::{Aim, Trigger};
-use sim::{
-    Choice, Clients, Fault, FaultClass, Mark, Moment, NodeSet, Operation, OperationClass, Outside, Plan, Subject,
-    TimedFault,
-};
+use sim::faults::{Aim, Fault, Moment, TimedFault, Trigger};
+use sim::campaign::Mark;
+use sim::plan::{Operation, Outside};
+use sim::{Choice, Clients, FaultClass, NodeSet, OperationClass, Plan, Subject};
 
 use super::snapshot::PADDING;
 use super::{RaftCore, Settings, own_settings};
@@ -53,7 +52,7 @@ impl CatalogueSubject for RaftCore {
     }
 
     fn bring_out(focus: Focus, settings: &mut Settings, choice: &mut Choice) {
-        let some_nodes = |choice: &mut Choice| NodeSet(choice.below(1 << sim::MAX_NODES) as u8);
+        let some_nodes = |choice: &mut Choice| NodeSet(choice.below(1 << sim::subject::MAX_NODES) as u8);
         match focus {
             Focus::Elections => settings.preferred = some_nodes(choice),
             Focus::PreVote => {
@@ -194,7 +193,7 @@ fn favour_features(settings: &mut Settings, choice: &mut Choice) {
         (settings.check_quorum, settings.lease_clock_drift_ppm) = (everyone(), Some(0));
     }
     if choice.chance_ppm(150_000) {
-        settings.preferred = NodeSet(choice.below(1 << sim::MAX_NODES) as u8);
+        settings.preferred = NodeSet(choice.below(1 << sim::subject::MAX_NODES) as u8);
     }
     settings.reads |= choice.chance_ppm(500_000);
     // A short run must compact its log early, or no follower needs a snapshot.
@@ -232,7 +231,7 @@ pub fn snapshot_catch_up_ns(plan: &Plan<Settings>, size: u64) -> u64 {
 
 /// All nodes that a cluster can have.
 fn everyone() -> NodeSet {
-    NodeSet::all(sim::MAX_NODES as u8)
+    NodeSet::all(sim::subject::MAX_NODES as u8)
 }
 
 /// How much longer elections may take if some servers campaign without a pre-vote, in ns.

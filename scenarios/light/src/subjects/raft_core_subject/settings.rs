@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use raft_core::Config;
 use serde::{Deserialize, Serialize};
-use sim::{AppliedDigest, Choice, NodeId, NodeSet, Setup};
+use sim::subject::AppliedDigest;
+use sim::{Choice, NodeId, NodeSet, Setup};
 
 use super::ids::core_id;
 use crate::kv::Map;
@@ -101,7 +102,7 @@ impl Settings {
             preferred: if choice.chance_ppm(750_000) {
                 NodeSet::default()
             } else {
-                NodeSet(choice.below(1 << sim::MAX_NODES) as u8)
+                NodeSet(choice.below(1 << sim::subject::MAX_NODES) as u8)
             },
             forward_reads: choice.chance_ppm(750_000),
             append: (*choice.pick(&[1, 2, 5, 64, 1024]), *choice.pick(&[1, 200, 1 << 20])),
@@ -246,14 +247,14 @@ fn difference(node: NodeId) -> u64 {
 
 /// All nodes that a cluster can have, or none.
 fn everyone_or_nobody(is_on: bool) -> NodeSet {
-    if is_on { NodeSet::all(sim::MAX_NODES as u8) } else { NodeSet::default() }
+    if is_on { NodeSet::all(sim::subject::MAX_NODES as u8) } else { NodeSet::default() }
 }
 
 /// Draws all nodes half of the time, none in three of eight cases, and otherwise some.
 fn draw_nodes(choice: &mut Choice) -> NodeSet {
     match choice.below(8) {
         0..=2 => everyone_or_nobody(false),
-        3 => NodeSet(choice.below(1 << sim::MAX_NODES) as u8),
+        3 => NodeSet(choice.below(1 << sim::subject::MAX_NODES) as u8),
         _ => everyone_or_nobody(true),
     }
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use raft_core::{LogIndex, Raft, Sequence, Snapshot, SnapshotId};
 use sim::engine::Fingerprint;
-use sim::{AppliedDigest, Choice, Outputs};
+use sim::subject::AppliedDigest;
+use sim::{Choice, Outputs};
 
 use super::features::Feature;
 use super::{RaftCore, Write};

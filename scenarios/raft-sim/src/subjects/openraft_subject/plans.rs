@@ -3,9 +3,8 @@
 use openraft::Config;
 use sim::__private::draw_within;
 use sim::command_line::Protocol;
-use sim::{
-    Choice, Clients, FaultClass, Nemesis, NodeId, Operation, OperationClass, Plan, Scenario, Subject, TimedOperation,
-};
+use sim::plan::{Operation, TimedOperation};
+use sim::{Choice, Clients, FaultClass, Nemesis, NodeId, OperationClass, Plan, Scenario, Subject};
 
 use super::{Openraft, Settings};
 

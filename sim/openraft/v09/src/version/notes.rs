@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use openraft::{LogId, Snapshot};
-use sim::AppliedDigest;
+use sim::subject::AppliedDigest;
 use tokio::sync::Notify;
 
 use crate::disk::Image;

@@ -14,7 +14,7 @@ use crate::world::{Observer, Simulator};
 /// the leader in [`Response::NotLeader`]. It has five attempts, of two election timeouts each.
 /// A follower that has relayed a request in vain should answer
 /// [`Response::NoEffect`], which does not count. If the leader shows an
-/// [`applied_index`](crate::Observation::applied_index), each member must also apply what is committed.
+/// [`applied_index`](crate::subject::Observation::applied_index), each member must also apply what is committed.
 pub const MEMBERS_SERVE: About = About {
     name: "members_serve",
     property: "after the faults, each voter and learner applies what is committed, and carries out or redirects \
