@@ -24,9 +24,11 @@ fn a_message_comes_from_the_event_that_sent_it_whatever_happened_to_it() {
 }
 
 /// A failure of a run that did not fail, as if `checker` had noticed it in `event`.
-fn as_if(checker: &str, detail: String, event: u64) -> Failure {
-    let (checker, signature) = (checker.to_owned(), String::new());
-    Failure { kind: FailureKind::Safety, checker, signature, detail, event, virtual_ms: 0 }
+fn as_if(checker: &str, detail: &str, event: u64) -> Failure {
+    let failure = serde_json::json!({
+        "kind": "safety", "checker": checker, "signature": "", "detail": detail, "event": event, "virtual_ms": 0
+    });
+    serde_json::from_value(failure).expect("a failure")
 }
 
 /// Quorums depend on configurations, so a failure about a quorum must show how its node came to its configuration.
@@ -43,7 +45,7 @@ fn a_slice_shows_how_its_nodes_came_to_the_configuration_that_they_go_by() {
         };
         let Some(last) = records.iter().rfind(configured) else { continue };
         let node = last.node.expect("a configuration is somebody's");
-        let failure = as_if("election_quorum", format!("{node} leads without a quorum"), records.len() as u64 - 1);
+        let failure = as_if("election_quorum", &format!("{node} leads without a quorum"), records.len() as u64 - 1);
         let slice = Slice::of(records, &failure);
         assert!(slice.contains(last.event), "seed {seed}: {last}");
         let asked = |event: u64| matches!(records[event as usize].what, What::Operation { .. });
@@ -78,7 +80,7 @@ fn a_slice_shows_what_its_node_heard_from_the_leader_that_it_betrays() {
         let next = records[word.event as usize + 1..].iter().find(|record| record.node == Some(node));
         let Some(next) = next.filter(|next| !is_word(next)) else { continue };
         let detail = format!("{node} votes in term {}, and has heard from the leader of term {term}", term + 1);
-        let slice = Slice::of(records, &as_if("silence", detail, next.event));
+        let slice = Slice::of(records, &as_if("silence", &detail, next.event));
         assert!(slice.contains(word.event) && slice.contains(since), "seed {seed}: {word}");
         seen += 1;
     }
@@ -92,7 +94,8 @@ fn the_slice_of_a_standstill_is_what_changed_and_not_what_went_to_and_fro() {
     let (world, _) = record_seed(&scenario, 1).expect("a plan");
     let records = world.records();
     let detail = "n1 has committed up to 1, and its leader n2 up to 3".to_owned();
-    let failure = Failure { kind: FailureKind::Liveness, ..as_if("liveness", detail, records.len() as u64 - 1) };
+    let mut failure = as_if("liveness", &detail, records.len() as u64 - 1);
+    failure.kind = FailureKind::Liveness;
     let slice = Slice::of(records, &failure);
     assert!(slice.len() > 3 && slice.len() * 20 < records.len(), "{} of {}", slice.len(), records.len());
 }

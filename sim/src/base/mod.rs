@@ -2,11 +2,11 @@
 
 pub(crate) mod blocks;
 pub(crate) mod caller;
+pub(crate) mod checker_names;
 pub mod choices;
 pub(crate) mod clock;
 pub mod environment;
 pub(crate) mod escaping;
-pub(crate) mod failure;
 mod fatal;
 pub(crate) mod fingerprint;
 pub(crate) mod hermetic;
@@ -39,7 +39,7 @@ pub(crate) use self::choices::{Choice, Choices, Fixed, Kind, LazyChoice, Turn};
 pub(crate) use self::clock::{Clock, in_ms};
 pub(crate) use self::environment::{Environment, WITHOUT, file_name, parse_seed, run_name, short_hash};
 pub(crate) use self::escaping::{one_line, quoted, visible};
-pub(crate) use self::failure::{About, Failure, FailureKind, GROWTH, NO_BACKOFF, RUNAWAY, Violation};
+pub(crate) use self::checker_names::{About, GROWTH, NO_BACKOFF, RUNAWAY};
 pub(crate) use self::fingerprint::{Fingerprint, Seen, unordered};
 pub(crate) use self::hermetic::{Aside, IS_HERMETIC};
 pub(crate) use self::hosts::{HostSet, MAX_HOSTS, Names, PerHost, UsedNames};

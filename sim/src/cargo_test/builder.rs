@@ -12,18 +12,18 @@ use litemap::LiteMap;
 
 use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
-use crate::base::{Environment, Failure, HostSet, MAX_HOSTS, Names, NodeId};
-use crate::findings::{Class, Failed};
+use crate::base::{Environment, HostSet, MAX_HOSTS, Names, NodeId};
+use crate::findings::{Class, Failure};
 use crate::plan::{HostRole, Nemesis};
+use crate::program::{Node, Process};
 use crate::program::hosts::{AddedCode, Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::program::script::{Error, Faults};
-use crate::program::{Node, Process};
 use crate::raft_facts::Patterns;
 use crate::run::{CampaignReport, Scenario};
 use crate::schedule::{Engine, FaultClass, LONGEST_NS, Pct};
-use crate::subject::system::AfterRun;
 use crate::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
+use crate::subject::system::AfterRun;
 use crate::workload::{Call, Reply, Rules, Workload};
 
 /// The name of the host that runs the workload.
@@ -403,7 +403,7 @@ impl Test {
     pub fn expect_failure(&self, seeds: u64) -> Failure {
         match self.find_failure(seeds) {
             Ok(Some((_, failure))) if failure.class() < Class::Divergence => {
-                Failure { checker: failure.checker_in_words().to_owned(), ..failure.public }
+                Failure { checker: failure.checker_in_words().to_owned(), ..failure }
             }
             Ok(Some((seed, failure))) => panic!("seed {seed:#x} has no verdict: {}", failure.with_detail(2)),
             Ok(None) => panic!("the test is expected to fail, but all {seeds} seeds pass"),
@@ -412,7 +412,7 @@ impl Test {
     }
 
     #[track_caller]
-    fn find_failure(&self, seeds: u64) -> Result<Option<(u64, Failed)>, String> {
+    fn find_failure(&self, seeds: u64) -> Result<Option<(u64, Failure)>, String> {
         let _called = super::runs_seeds(&Environment::read()?);
         let scenario = self.scenario("hosts").erased();
         for seed in 0..seeds {

@@ -167,7 +167,7 @@ fn passing(
 /// Replays `seed` in each order of events that a campaign has.
 fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<CampaignReport, String> {
     let mut report = CampaignReport::default();
-    report.add(replay::run(scenario, seed, environment)?.into_report());
+    report.add(replay::run(scenario, seed, environment)?);
     run_warnings(&report.totals).for_each(|warning| warn(scenario, &warning));
     if report.unknown > 0 {
         warn(scenario, &open_verdicts(scenario, report.unknown));
@@ -214,7 +214,7 @@ pub(super) fn first_half(seeds: Range<u64>) -> Range<u64> {
 pub(super) fn first_failure(
     scenario: &AnyScenario,
     seeds: Range<u64>,
-) -> Result<Option<(u64, crate::findings::Failed)>, PlanError> {
+) -> Result<Option<(u64, crate::findings::Failure)>, PlanError> {
     for seed in seeds.filter(|seed| allows_any_order(scenario, *seed)) {
         if let Some(failure) = scenario.run(seed)?.failure {
             return Ok(Some((seed, failure)));

@@ -6,7 +6,7 @@
 use std::fmt::Write;
 
 use crate::base::{sort_by_key, wrapped};
-use crate::findings::{Class, Failed};
+use crate::findings::{Class, Failure};
 use crate::report::active_checkers::Sample;
 use crate::report::connection::likely_mistake;
 use crate::run::any_world::work_of_thread;
@@ -23,7 +23,7 @@ const FEW_RUNS: u64 = 3;
 #[derive(Clone)]
 pub(super) struct Distinct {
     pub(super) seed: u64,
-    pub(super) failure: Failed,
+    pub(super) failure: Failure,
     pub(super) runs: u64,
 }
 
@@ -98,12 +98,12 @@ impl Results {
                 list.push(Distinct { seed, failure, runs: 1 });
             }
         }
-        self.report.add(run.into_report());
+        self.report.add(run);
         Ok(())
     }
 
     /// Returns false if no earlier run has had this `failure`.
-    fn count_again(&mut self, failure: &Failed) -> bool {
+    fn count_again(&mut self, failure: &Failure) -> bool {
         let mut all = self.failures.iter_mut().chain(&mut self.known);
         all.find(|one| one.failure.signature == failure.signature).map(|one| one.runs += 1).is_some()
     }

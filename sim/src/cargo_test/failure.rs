@@ -5,26 +5,23 @@ use std::path::{Path, PathBuf};
 
 use super::remembered::{self, Again};
 use super::screen::Screen;
+use crate::base::Environment;
 use crate::base::outputs::Place;
-use crate::base::{Environment, FailureKind};
-use crate::cargo_test;
-use crate::findings::Failed;
+use crate::findings::{Failure, FailureKind};
 use crate::report::nearby::{Search, counts_in_words};
-use crate::run::{AnyScenario, AnyWorld, Judged};
+use crate::run::{AnyScenario, AnyWorld, RunReport};
 use crate::schedule::Engine;
-use crate::shrink::claim::{Claim, keep_shorter};
-use crate::shrink::folder::{
-    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts,
-    write_original_text, write_run, write_tape,
-};
 use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
+use crate::shrink::claim::{Claim, keep_shorter};
+use crate::shrink::folder::{ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts, write_original_text, write_run, write_tape};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Evidence};
 use crate::trace::lines_only_in;
+use crate::cargo_test;
 
 /// Shrinking takes a while, and the user may stop it. So this first remembers the `whole` run, and prints the finding
 /// and the line on the `saved` tape.
-fn announce(scenario: &AnyScenario, seed: u64, failure: &Failed, whole: &AnyTape, saved: &str) {
+fn announce(scenario: &AnyScenario, seed: u64, failure: &Failure, whole: &AnyTape, saved: &str) {
     // The report has the line on this.
     remembered::store(scenario, seed, &[(whole, None)]);
     // Unlike `eprintln`, this is shown while the test still runs.
@@ -47,7 +44,7 @@ pub(crate) fn replay_command(seed: u64) -> String {
 pub(super) fn folder_of(
     scenario: &AnyScenario,
     seed: u64,
-    failure: &Failed,
+    failure: &Failure,
     environment: &Environment,
 ) -> (PathBuf, String) {
     let usual = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
@@ -82,9 +79,9 @@ pub(super) fn hint_on_order(scenario: &AnyScenario) -> &'static str {
 
 /// What a test knows of a failure once it has shrunk the run and written its files.
 pub(crate) struct Found {
-    failure: Failed,
+    failure: Failure,
     /// The failure of the shrunk run, and how far it was shrunk.
-    shrunk: Option<(Failed, String)>,
+    shrunk: Option<(Failure, String)>,
     hints: String,
     /// The shrunk run, or else the whole one.
     world: Option<AnyWorld>,
@@ -108,7 +105,7 @@ impl Found {
 pub(super) fn of_seed(
     scenario: &AnyScenario,
     seed: u64,
-    failure: &Failed,
+    failure: &Failure,
     again: Option<&Again<'_>>,
     environment: &Environment,
     is_gravest: &dyn Fn() -> bool,
@@ -140,8 +137,8 @@ pub(super) fn of_seed(
 pub(crate) fn of_tape(
     scenario: &AnyScenario,
     tape: AnyTape,
-    whole: (AnyWorld, Judged),
-    failure: &Failed,
+    whole: (AnyWorld, RunReport),
+    failure: &Failure,
     environment: &Environment,
 ) -> Found {
     let seed = whole.1.seed;
@@ -173,7 +170,7 @@ struct Saved<'a> {
 
 impl Saved<'_> {
     /// Writes the other files, and remembers the failure.
-    fn finish(self, failure: &Failed, whole: Option<(AnyWorld, Judged)>, shrunk: Option<AnyShrunk>) -> Found {
+    fn finish(self, failure: &Failure, whole: Option<(AnyWorld, RunReport)>, shrunk: Option<AnyShrunk>) -> Found {
         let Self { scenario, seed, ref original, ref folder, saved, warnings, remembered } = self;
         let (replay, failure) = (replay_command(seed), failure.clone());
         let foot = format!("{warnings}replay: {replay}");

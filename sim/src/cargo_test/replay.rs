@@ -10,14 +10,14 @@ use super::screen::Screen;
 use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
-use crate::run::{AnyScenario, Judged};
+use crate::run::{AnyScenario, RunReport};
 use crate::shrink::folder::{ORIGINAL_PAGE, original_page_of, write_original_text};
 
 /// Returns the report of a clean run, or the text of the failing test.
-pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<Judged, String> {
+pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<RunReport, String> {
     let in_plan = |problem| format!("{}: {problem}", scenario.name);
     let mut world = scenario.world(seed).map_err(in_plan)?.recorded_with_log_lines().finished();
-    let mut report = Judged::of(&world, seed);
+    let mut report = RunReport::of(&world, seed);
     // Log lines, and statics that draw entropy on first use, may have hidden the failure that a campaign has.
     let has_logged = scenario.subject().platform.distrusts_log_lines && world.trace_mut().has_logged();
     let may_differ = scenario.is_sampled(seed) || world.has_drawn() || has_logged;

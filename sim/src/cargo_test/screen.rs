@@ -6,7 +6,7 @@ use crate::base::outputs::write;
 use crate::base::{WIDTH, wrapped};
 use crate::cargo_test;
 use crate::checkers::rule_of;
-use crate::findings::{Code, Failed};
+use crate::findings::{Code, Failure};
 use crate::report::notes::notes_on;
 use crate::report::story::Story;
 use crate::run::AnyWorld;
@@ -25,9 +25,9 @@ pub(crate) struct Screen<'a> {
     pub(crate) subject: &'a SubjectInfo,
     /// One sentence that says what has failed.
     pub(crate) head: &'a str,
-    pub(crate) failure: &'a Failed,
+    pub(crate) failure: &'a Failure,
     /// The failure of the shrunk run, and how far that was shrunk.
-    pub(crate) shrunk: Option<(&'a Failed, &'a str)>,
+    pub(crate) shrunk: Option<(&'a Failure, &'a str)>,
     /// Paragraphs on mistakes that may explain the failure, each with an empty line after it.
     pub(crate) hints: &'a str,
     /// The recorded run to show: the shrunk one, if there is one.
@@ -41,7 +41,7 @@ pub(crate) struct Screen<'a> {
 }
 
 impl<'a> Screen<'a> {
-    pub(crate) fn new(subject: &'a SubjectInfo, head: &'a str, failure: &'a Failed) -> Self {
+    pub(crate) fn new(subject: &'a SubjectInfo, head: &'a str, failure: &'a Failure) -> Self {
         Self { subject, head, failure, shrunk: None, hints: "", world: None, more: "", foot: "", lines: LINES }
     }
 
@@ -131,7 +131,7 @@ fn left_out(lines: usize) -> String {
 }
 
 /// Writes a run that needs no tape into `folder`. Returns the lines that name its files, each after a line break.
-pub(crate) fn files_of(world: &AnyWorld, failure: &Failed, title: &str, folder: &Path) -> String {
+pub(crate) fn files_of(world: &AnyWorld, failure: &Failure, title: &str, folder: &Path) -> String {
     let (page, timeline) = (folder.join(PAGE), folder.join(TIMELINE));
     let written = std::fs::create_dir_all(folder)
         .and_then(|()| write(&timeline, &whole_text(world, failure)))

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use super::screen::{Screen, files_of};
 use crate::base::{Environment, wrapped};
 use crate::cargo_test;
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::report::conclusion::Cause;
 use crate::report::nearby::{Doubts, Search};
 use crate::run::AnyWorld;
@@ -66,7 +66,7 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
 }
 
 /// The text for the `failure` of `world`, which is the run of `tape` or one near it.
-fn failure_text(tape: &AnyTape, failure: &Failed, world: Option<&AnyWorld>, hints: &str) -> String {
+fn failure_text(tape: &AnyTape, failure: &Failure, world: Option<&AnyWorld>, hints: &str) -> String {
     let (subject, environment) = (tape.subject(), Environment::read().unwrap_or_default());
     let head = format!("the tape of {} in the scenario {} fails", subject.name, tape.scenario);
     let folder = cargo_test::run_folder(&environment, subject.name, "tape", tape.seed);

@@ -1,7 +1,7 @@
 //! Keeps the findings that do not end a run: under `sim::raft`, and in a calm time whose checker is not asked for.
 
 use super::CALM;
-use crate::findings::{Code, Failed, Finding};
+use crate::findings::{Code, Failure, Finding};
 use crate::subject::SubjectInfo;
 use crate::trace::advice::Advice;
 
@@ -30,7 +30,7 @@ impl Adviser {
             || code == Code::PutCommittedTwice
             || self.own_checkers.contains(&finding.checker());
         let is_advice =
-            is_allowed && self.expected.is_none_or(|expected| !Failed::of(finding, "", 0, 0).has_signature(expected));
+            is_allowed && self.expected.is_none_or(|expected| !Failure::of(finding, "", 0, 0).has_signature(expected));
         if is_advice && self.found.iter().all(|known| known.code() != code) {
             self.found.push(finding.without_verdict().clone());
         }

@@ -54,7 +54,7 @@ pub mod state_machine_safety;
 pub mod steady_leader;
 mod stranded_requests;
 
-pub use crate::base::failure::About;
+pub use crate::base::checker_names::About;
 pub use crate::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
 pub(crate) use about::{all_of, rule_of};
 pub use hung_disks::HUNG_DISKS;

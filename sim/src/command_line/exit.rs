@@ -4,8 +4,7 @@ use std::process::ExitCode;
 
 use super::output::warn;
 use super::protocol::Outcome;
-use crate::base::Failure;
-use crate::findings::{Class, Failed};
+use crate::findings::{Class, Failure};
 use crate::report::conclusion::Conclusion;
 
 /// Nothing failed.
@@ -22,7 +21,7 @@ pub fn code<'a>(failures: impl Iterator<Item = &'a Failure>) -> u8 {
     failures.map(|failure| of_failure(&failure.clone().into())).min().unwrap_or(CLEAN)
 }
 
-pub(super) fn of_failure(failure: &Failed) -> u8 {
+pub(super) fn of_failure(failure: &Failure) -> u8 {
     of_class(failure.class())
 }
 
@@ -55,13 +54,12 @@ pub(super) fn conclude(code: u8, problems: &[String]) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::FailureKind;
+    use crate::findings::FailureKind;
 
     /// Users' scripts contain these numbers: see "Compatibility" in CONTRIBUTING.md.
     #[test]
     fn exit_codes_never_change() {
-        let (checker, signature, detail) = (String::new(), String::new(), String::new());
-        let failure = Failure { kind: FailureKind::Safety, checker, signature, detail, event: 1, virtual_ms: 1 };
+        let failure = Failure::of(&crate::findings::Finding::NoLeader {}, "", 1, 0);
         let kinds = [FailureKind::Safety, FailureKind::Liveness, FailureKind::Crash, FailureKind::Divergence];
         let codes = kinds.map(|kind| code([Failure { kind, ..failure.clone() }].iter()));
         assert_eq!((codes, CLEAN, USAGE, UNMET), ([1, 3, 4, 5], 0, 2, 6));

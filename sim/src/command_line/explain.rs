@@ -13,20 +13,20 @@ use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
 use super::watch::Watch;
-use crate::base::{Failure, FailureKind, wrapped};
-use crate::checkers;
-use crate::findings::Failed;
+use crate::base::wrapped;
+use crate::findings::{Failure, FailureKind};
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::story::Story;
-use crate::run::{AnyWorld, Judged};
+use crate::run::{AnyWorld, RunReport};
 use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::shrink::explain::{Explanation, Inquiry, Necessity, Stop, TurningPoint, Turns};
 use crate::shrink::folder::summary_of;
-use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Record, Slice, with_legend};
+use crate::checkers;
 
 /// If fewer of the runs with other seeds fail, the same number of runs cannot show that a fault matters.
 const TELLING: u64 = 4;
@@ -69,8 +69,8 @@ fn show(
     session: &Session,
     args: &ExplainArgs,
     run: &Run,
-    report: &Judged,
-    record: impl FnOnce() -> Result<(AnyWorld, Judged), PlanError>,
+    report: &RunReport,
+    record: impl FnOnce() -> Result<(AnyWorld, RunReport), PlanError>,
 ) -> Outcome {
     let Some(failure) = &report.failure else {
         return show_clean(session, args);
@@ -107,7 +107,7 @@ fn show_clean(session: &Session, args: &ExplainArgs) -> Outcome {
 /// An explanation that is being written.
 struct Page<'a> {
     run: &'a Run,
-    failure: &'a Failed,
+    failure: &'a Failure,
     /// The run, with a record of every event.
     world: &'a AnyWorld,
     watch: &'a Watch,
@@ -178,7 +178,7 @@ impl Page<'_> {
     /// Shows the shortest run that fails in the same way. Returns it, unless that is the run itself.
     fn write_run(&mut self) -> Result<Option<AnyShrunk>, PlanError> {
         let (Run { tape, replay, is_shrunk }, records) = (self.run, self.world.records());
-        let lines = |world: &AnyWorld, failure: &Failed, length| match Story::of(world, failure) {
+        let lines = |world: &AnyWorld, failure: &Failure, length| match Story::of(world, failure) {
             Some(story) => story.text(),
             None => with_legend(
                 world.schedule().nodes,
@@ -245,8 +245,8 @@ impl Page<'_> {
 }
 
 /// What went wrong, and which rule that breaks.
-fn violation(subject: &SubjectInfo, failure: &Failed) -> String {
-    let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), &failure.public);
+fn violation(subject: &SubjectInfo, failure: &Failure) -> String {
+    let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
     let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(2, width()));
     let rule = checkers::rule_of(subject, failure);
     let rule = rule.map_or(String::new(), |rule| format!("  {}\n", wrapped(&format!("The rule: {rule}."), 2)));
@@ -270,7 +270,7 @@ fn needed_decisions(decisions: &[(Decision, bool)], kinds: &[&str]) -> String {
 }
 
 /// After which event the failure became likely, and after which it was certain.
-fn turning_points(turns: &Turns, failure: &Failed, records: &[Record]) -> String {
+fn turning_points(turns: &Turns, failure: &Failure, records: &[Record]) -> String {
     let Turns { at_the_start, likely, certain } = turns;
     let mut text = format!(
         "\nWhen the failure became likely (replayed up to an event, then re-randomised)\n  From the start, \
@@ -302,7 +302,7 @@ fn turning_points(turns: &Turns, failure: &Failed, records: &[Record]) -> String
 #[derive(Serialize)]
 struct Document<'a> {
     seed: u64,
-    failure: &'a Failed,
+    failure: &'a Failure,
     necessary: Vec<Row<'a>>,
     needless: usize,
     /// The number of re-randomised runs with everything that is needed.
@@ -344,7 +344,7 @@ impl<'a> Document<'a> {
     fn new(
         session: &Session,
         seed: u64,
-        failure: &'a Failed,
+        failure: &'a Failure,
         explanation: &'a Explanation,
         slice: &Slice,
         records: &'a [Record],

@@ -14,11 +14,11 @@ use super::output::{print, print_json, warn};
 use super::progress::Progress;
 use super::protocol::Outcome;
 use super::session::{Session, processors};
-use crate::base::{Failure, MAX_NODES, Threads};
-use crate::coverage::engine::explore::explore_watched;
+use crate::base::{MAX_NODES, Threads};
 use crate::coverage::engine::{Bounds, Exploration, Verdict, search_plan};
-use crate::coverage::states::{self, Coverage};
-use crate::findings::Failed;
+use crate::coverage::engine::explore::explore_watched;
+use crate::coverage::states::{Coverage, self};
+use crate::findings::Failure;
 use crate::report::conclusion::{Cause, Conclusion, Gap};
 use crate::run::AnyScenario;
 use crate::subject::{AnySettings, SearchedSubject};
@@ -272,7 +272,7 @@ fn describe_shortest_failure(failure: &Failure, steps: &[Record]) -> String {
         let arrow = if change.is_empty() { "" } else { "  => " };
         let _ = writeln!(text, "  {:>3}  {what}{:pad$}{arrow}{change}", record.event, "");
     }
-    let _ = writeln!(text, "\nFAILED: {}\n", Failed::from(failure.clone()).with_detail(8));
+    let _ = writeln!(text, "\nFAILED: {}\n", failure.with_detail(8));
     text +=
         "Next: change the protocol, and run the same command again. It finds this run as long as the bug exists.\n\n";
     text

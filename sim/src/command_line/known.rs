@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use clap::Args as ClapArgs;
 
 use super::fuzz;
+use crate::base::text_file;
 use crate::base::outputs::is_same_file;
-use crate::base::{Failure, text_file};
 use crate::command_line::again::option;
-use crate::findings::Code;
+use crate::findings::Failure;
+use crate::stored::signatures::is_signature;
 
 /// What `--known` names.
 #[derive(ClapArgs, Debug, Default)]
@@ -63,18 +64,11 @@ fn read(path: &Path) -> Result<Vec<String>, String> {
         .map(|(number, line)| match is_signature(line) {
             true => Ok(line.to_owned()),
             false => Err(at(format!(
-                "line {number} is no signature: it must begin with the name of a checker and a colon, as in the list of \
+                "line {number} is no signature. Write one such as `election_safety/two_leaders`, from the list of \
                  distinct failures that `fuzz` prints"
             ))),
         })
         .collect()
-}
-
-/// True for a line such as `commit_rule: n# leads term # ...`.
-fn is_signature(line: &str) -> bool {
-    let Some((name, rest)) = line.split_once(": ") else { return false };
-    let is_of_subject = rest.starts_with("n#: ");
-    is_of_subject || !name.is_empty() && Code::all().any(|code| code.checker() == name)
 }
 
 impl Known {
@@ -108,13 +102,13 @@ impl Known {
 #[cfg(test)]
 mod tests {
     use super::Known;
-    use crate::base::{Failure, FailureKind};
+    use crate::findings::{Failure, Finding};
 
     #[test]
     fn an_entry_that_covers_several_causes_gets_a_warning() {
         let [one, other] = ["nil map", "closed channel"].map(|cause| {
             let detail = format!("it has ended, after panic: {cause}\n| main.go:17");
-            Failure::new(FailureKind::Crash, "crash", detail, 1, 0)
+            Failure::of(&Finding::Panics { message: detail }, "", 1, 0)
         });
         let known = Known { signatures: vec!["crash: it has ended: main.go:#".to_owned()] };
         assert!(known.has(&one) && known.warnings(&[&one])[0].contains(&one.signature));

@@ -15,22 +15,19 @@ use super::protocol::{Found, Outcome};
 use super::replay_files::{ReplayFiles, subcommand};
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::base::outputs;
+use crate::base::{outputs, text_file, wrapped_within};
 use crate::base::outputs::{has_entries, new_folder};
-use crate::base::{Failure, text_file, wrapped_within};
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::report::conclusion::{Cause, Conclusion};
 use crate::report::ledger::run_warnings;
 use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
-use crate::run::{AnyWorld, Judged};
+use crate::run::{AnyWorld, RunReport};
 use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::subject::SubjectInfo;
-use crate::trace::{
-    Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
-};
+use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend};
 use crate::world::length::MOST_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
@@ -110,7 +107,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
 }
 
 /// A run and its report.
-type Recorded = Result<(AnyWorld, Judged), PlanError>;
+type Recorded = Result<(AnyWorld, RunReport), PlanError>;
 
 /// Records a slow run the first time that it is made, which saves a run. `None` for other runs, if no record is needed,
 /// or if the run is too long for one.
@@ -118,7 +115,7 @@ fn recorded_at_once(
     subject: &SubjectInfo,
     args: &ReplayArgs,
     record: &dyn Fn() -> Recorded,
-) -> Option<(AnyWorld, Judged)> {
+) -> Option<(AnyWorld, RunReport)> {
     (subject.platform.is_slow && needs_record(args)).then(record)?.ok()
 }
 
@@ -171,7 +168,7 @@ fn show_part(
         args.disks.as_deref().map_or(Ok(()), export)
     })?;
     world.within_limits().map_err(|problem| problem.to_string())?;
-    let report = Judged::of(&world, seed);
+    let report = RunReport::of(&world, seed);
     show(session, args, run, &report, Some(world), || unreachable!("only a run that was repeated can diverge"))
 }
 
@@ -180,7 +177,7 @@ fn show(
     session: &Session,
     args: &ReplayArgs,
     run: &Run<'_>,
-    report: &Judged,
+    report: &RunReport,
     recorded: Option<AnyWorld>,
     record: impl Fn() -> Recorded,
 ) -> Outcome {
@@ -246,7 +243,7 @@ fn text(
     args: &ReplayArgs,
     run: &Run<'_>,
     world: &AnyWorld,
-    report: &Judged,
+    report: &RunReport,
 ) -> Result<String, String> {
     let slice = report.failure.as_ref().map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
     let (nodes, records, _names) = (world.schedule().nodes, world.records(), world.schedule().settings.names().enter());
@@ -284,7 +281,7 @@ fn page(
     args: &ReplayArgs,
     run: &Run<'_>,
     world: &AnyWorld,
-    report: &Judged,
+    report: &RunReport,
     mut beside: Option<Value>,
     record: impl Fn() -> Result<AnyWorld, String>,
 ) -> Result<String, String> {
@@ -307,7 +304,7 @@ fn run_in_page(file: &Path) -> Result<Value, String> {
 }
 
 /// The text before the timeline: the cluster and its plan.
-fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &Judged) -> String {
+fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) -> String {
     let (plan, Run { scenario, about, .. }) = (world.schedule(), run);
     let heal = match (world.checks_progress(), world.exposes_raft()) {
         (true, true) => ", then a phase in which one quorum works normally",
@@ -331,7 +328,7 @@ fn verdict(
     args: &ReplayArgs,
     run: &Run<'_>,
     world: &AnyWorld,
-    report: &Judged,
+    report: &RunReport,
     slice: &Slice,
 ) -> String {
     let mut text = counted(report.totals.events, "event");
@@ -368,7 +365,7 @@ fn verdict(
         return text
             + &if run.is_seed { wrapped_within(&advice, 0, width()) } else { "Nothing was violated.".to_owned() };
     };
-    let Failure { event, virtual_ms, .. } = failure.public;
+    let Failure { event, virtual_ms, .. } = *failure;
     let _ = write!(
         text,
         "FAILED: {}\n        after event {event}, at {virtual_ms} ms",
@@ -449,17 +446,17 @@ struct Document<'a> {
     seed: u64,
     trace_hash: String,
     events: u64,
-    failure: Option<&'a Failed>,
+    failure: Option<&'a Failure>,
     #[serde(skip_serializing_if = "Option::is_none")]
     divergence: Option<&'a Divergence>,
     /// The failure that a tape expects, if its own run is clean and a run near it fails.
     #[serde(skip_serializing_if = "Option::is_none")]
-    nearby_failure: Option<&'a Failed>,
+    nearby_failure: Option<&'a Failure>,
     version: &'a str,
 }
 
 impl<'a> Document<'a> {
-    fn new(session: &Session, run: &Run<'a>, report: &'a Judged) -> Self {
+    fn new(session: &Session, run: &Run<'a>, report: &'a RunReport) -> Self {
         Self {
             scenario: run.scenario,
             nearby_failure: run.doubts.results.nearby.as_ref().map(|nearby| &nearby.failure),

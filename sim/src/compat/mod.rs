@@ -9,21 +9,17 @@
 //! A promised type gets no new field, so plans have put some facts wherever there was room. Only this layer knows
 //! where.
 
-mod failure;
 mod fault;
 mod groups;
 mod heal;
 mod lowering;
 mod names;
-mod old_signatures;
 mod plan;
 mod raising;
-mod signatures;
 mod step_fault;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::failure::{checker_in, false_assertion_in, for_any_checkout, is_growth_of_memory};
 pub use self::fault::{Fault, TimedFault, Trigger};
 pub use self::groups::GroupFault;
 pub(crate) use self::groups::{Groups, single_nodes};

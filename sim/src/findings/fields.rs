@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::{Code, Finding};
+use super::Finding;
 use crate::base::{HostSet, NodeId, RequestId, in_ms};
 
 macro_rules! kinds {
@@ -12,6 +12,12 @@ macro_rules! kinds {
             use crate::base::{HostSet, Membership, NodeId, RequestId};
 
             $($(#[$doc])* pub(crate) type $kind = $type;)*
+        }
+
+        /// The kind of a field.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub(crate) enum FieldKind {
+            $($kind,)*
         }
 
         /// A field of some finding.
@@ -42,12 +48,17 @@ kinds! {
     Checker = &'static str;
     /// A word for a thing, such as a unit or an operation.
     Name = String;
-    /// Further lines of the simulator's own, each after a line break. No signature has them.
+    /// A text of the simulator's own that tells the causes of one finding apart. The signature has its first line.
+    Cause = String;
+    /// Further lines of the simulator's own, each after a line break.
     Lines = String;
-    /// Text from the subject, a server or a workload, which may mention hosts, terms and indexes.
+    /// Text from the subject, a server or a workload, which may mention hosts, terms and indexes. The signature has
+    /// its first line.
     Foreign = String;
-    /// A finding that is a part of this one.
+    /// A finding that is a part of this one. The signature names it.
     Part = Box<Finding>;
+    /// A finding that only adds details to this one. The signature leaves it out.
+    Clause = Box<Finding>;
 }
 
 /// A request in a history.
@@ -103,26 +114,26 @@ impl Finding {
                     Field::Request(id) => all.requests.push(*id),
                     Field::Calls(calls) => all.calls.extend(calls),
                     Field::Foreign(text) => mentions(text, all),
-                    Field::Part(part) => part.add_concerns(all, mentions),
+                    Field::Part(part) | Field::Clause(part) => part.add_concerns(all, mentions),
                     Field::Witness(_) | Field::Number(_) | Field::Time(_) => {}
-                    Field::Checker(_) | Field::Name(_) | Field::Lines(_) => {}
+                    Field::Checker(_) | Field::Name(_) | Field::Cause(_) | Field::Lines(_) => {}
                 }
             }
         });
     }
 
-    /// Fills the text that `text_of` returns for its code with its fields.
-    pub(crate) fn render(&self, text_of: &dyn Fn(Code) -> &'static str) -> String {
+    /// What is wrong, for people: the text of its code, filled with its fields. The first line stands alone.
+    pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         self.with_parts(&mut |code, fields| {
-            let mut rest = text_of(code);
+            let mut rest = code.row().text;
             while let Some((before, (hole, after))) =
                 rest.split_once('{').and_then(|(before, hole)| Some((before, hole.split_once('}')?)))
             {
                 let (name, part) = hole.split_once('.').unwrap_or((hole, ""));
                 text += before;
-                if let Some(place) = code.row().fields.iter().position(|field| *field == name) {
-                    fields[place].write(&mut text, part, text_of);
+                if let Some(index) = code.fields().iter().position(|(field, _)| *field == name) {
+                    fields[index].write(&mut text, part);
                 }
                 rest = after;
             }
@@ -134,7 +145,7 @@ impl Finding {
 
 impl Field<'_> {
     /// `part` is what follows the name of the field in the text, after a dot.
-    fn write(self, text: &mut String, part: &str, text_of: &dyn Fn(Code) -> &'static str) {
+    fn write(self, text: &mut String, part: &str) {
         let _ = match self {
             Self::Host(host) | Self::Witness(host) => write!(text, "{host}"),
             Self::Hosts(hosts) => write!(text, "{hosts:?}"),
@@ -142,9 +153,9 @@ impl Field<'_> {
             Self::Term(number) | Self::Index(number) | Self::Number(number) => write!(text, "{number}"),
             Self::Time(ns) => text.write_str(&in_ms(*ns)),
             Self::Request(id) => write!(text, "{}", if part == "client" { id.shown().0 } else { id.shown().1 }),
-            Self::Name(words) | Self::Lines(words) | Self::Foreign(words) => text.write_str(words),
+            Self::Name(words) | Self::Cause(words) | Self::Lines(words) | Self::Foreign(words) => text.write_str(words),
             Self::Checker(name) => text.write_str(name),
-            Self::Part(finding) => text.write_str(&finding.render(text_of)),
+            Self::Part(finding) | Self::Clause(finding) => text.write_str(&finding.text()),
             Self::Calls(_) => Ok(()),
         };
     }

@@ -1,12 +1,12 @@
 //! Findings: what a checker or the simulator has found wrong, as a code with typed fields.
 //!
-//! `table.rs` lists them. `fields.rs` has the kinds of fields, and renders their text. `failed.rs` has the form in
-//! which one leaves its run.
+//! `table.rs` lists them. `fields.rs` has the kinds of fields, and renders their text. `failure.rs` has the form
+//! in which one leaves its run, and `signature.rs` its stable name.
 
 /// Declares [`Finding`] and [`Code`] from groups of findings with one class and one checker.
 macro_rules! findings {
     ($($class:ident $checker:literal { $($code:ident { $($field:ident: $kind:ident),* } $text:literal,)* })*) => {
-        use crate::findings::fields::{Field, kinds};
+        use crate::findings::fields::{Field, FieldKind, kinds};
         use crate::findings::{Class, Row};
 
         /// Something that is wrong in a run, or a [part](kinds::Part) of the reason.
@@ -28,7 +28,7 @@ macro_rules! findings {
             class: Class::$class,
             checker: $checker,
             text: $text,
-            fields: &[$(stringify!($field)),*],
+            fields: &[$((stringify!($field), FieldKind::$kind)),*],
         },)*)*];
 
         impl Finding {
@@ -42,14 +42,19 @@ macro_rules! findings {
     };
 }
 
-mod failed;
+mod failure;
 mod fields;
 mod levels;
+pub(crate) mod signature;
 mod table;
 
-pub(crate) use self::failed::{Failed, OPT_OUT};
-pub(crate) use self::fields::{Awaited, Call, Concerns};
+pub(crate) use self::failure::OPT_OUT;
+pub use self::failure::{Failure, FailureKind};
+pub(crate) use self::signature::{Signature, checker_in, for_any_checkout, without_numbers};
+pub(crate) use self::fields::{Awaited, Call, Concerns, FieldKind};
 pub(crate) use self::table::{Code, Finding};
+
+use crate::base::{NO_BACKOFF, NodeId, RUNAWAY};
 
 /// The result of a rule.
 pub(crate) type Checked<T = ()> = Result<T, Box<Finding>>;
@@ -76,7 +81,7 @@ struct Row {
     class: Class,
     checker: &'static str,
     text: &'static str,
-    fields: &'static [&'static str],
+    fields: &'static [(&'static str, FieldKind)],
 }
 
 impl Code {
@@ -94,6 +99,11 @@ impl Code {
 
     pub(crate) fn name(self) -> &'static str {
         self.row().name
+    }
+
+    /// The names and the kinds of its fields.
+    pub(crate) fn fields(self) -> &'static [(&'static str, FieldKind)] {
+        self.row().fields
     }
 
     /// The name of its checker. Empty for the subject's own rules.
@@ -160,9 +170,14 @@ impl Finding {
         if let Self::OwnRule { checker, .. } = self { checker } else { self.code().checker() }
     }
 
-    /// What is wrong, for people. The first line stands alone.
-    pub(crate) fn text(&self) -> String {
-        self.render(&|code| code.row().text)
+    /// What `Outputs::violate` means by a name that is none of the subject's checkers. Users implement that trait, so
+    /// it cannot take a finding.
+    pub(crate) fn of_reserved_name(name: &str, node: NodeId, problem: &str) -> Option<Self> {
+        match name {
+            NO_BACKOFF => Some(Self::NoBackoff { node, more: problem.to_owned() }),
+            RUNAWAY => Some(Self::OwnRunaway { node, problem: problem.to_owned() }),
+            _ => None,
+        }
     }
 }
 
@@ -173,7 +188,7 @@ pub(crate) mod tests {
     /// The names in braces in `text` that are no fields of `code`.
     pub(crate) fn unknown_fields(code: Code, text: &str) -> Vec<&str> {
         let names = text.split('{').skip(1).filter_map(|rest| rest.split(['}', '.']).next());
-        names.filter(|name| !code.row().fields.contains(name)).collect()
+        names.filter(|name| code.fields().iter().all(|(field, _)| field != name)).collect()
     }
 
     #[test]

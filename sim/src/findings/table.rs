@@ -1,6 +1,7 @@
 //! All findings of the simulator and its checkers: the class, the checker, the fields and the text of each.
 //!
-//! A text may be reworded. Signatures have their own table in `compat/`, and all other code reads the fields.
+//! A text may be reworded, since code reads only the fields. The name of a finding is in its signature, which users
+//! store, so it never changes.
 //!
 //! In a text, `{name}` is the field of that name. A request has `{name.client}` and `{name.number}`.
 
@@ -203,7 +204,7 @@ findings! {
         IndexesOutOfOrder { node: Host, applied: Number, committed: Number, last: Index }
             "{node} has applied index {applied}, commit index {committed} and last log index {last}, but applied <= \
              commit <= last must hold",
-        CommitsOtherEntry { node: Host, index: Index, term: Term, known: Term, earlier: Part }
+        CommitsOtherEntry { node: Host, index: Index, term: Term, known: Term, earlier: Clause }
             "{node} committed an entry of term {term} at index {index}, but {earlier}",
         AppliesOtherEntry { node: Host, index: Index, other: Host }
             "{node} applies an entry at index {index}, but {other} has applied a different one there",
@@ -265,7 +266,7 @@ findings! {
         CandidacyNotDurable { node: Host, term: Term, last: Index, last_term: Term }
             "{node} asks for votes in term {term} with last entry {last} of term {last_term}, but has persisted \
              neither the new term nor that entry. After a crash, it could win the term with a shorter log",
-        AcknowledgedNotDurable { node: Host, index: Index, term: Term, disk: Part }
+        AcknowledgedNotDurable { node: Host, index: Index, term: Term, disk: Clause }
             "{node} acknowledges entry {index} in term {term}, but has not persisted that entry or that term: {disk}",
         DiskIsBehind { durable: Term, last: Index } "its disk has term {durable} and a log that ends at index {last}",
         DiskHasOtherEntry { durable: Term, last: Index, index: Index, held: Term }
@@ -420,7 +421,7 @@ findings! {
         OwnRule { checker: Checker, node: Host, problem: Foreign } "{node}: {problem}",
     }
     Safety "growth" {
-        Grows { place: Name, node: Host, sizes: Lines } "the {place} of {node} does not level off{sizes}",
+        Grows { place: Cause, node: Host, sizes: Lines } "the {place} of {node} does not level off{sizes}",
     }
 
     // ---- The recovery phase of a Raft ----
@@ -525,7 +526,7 @@ findings! {
              worked",
     }
     Liveness "leftovers" {
-        Leftovers { node: Host, size: Number, name: Name }
+        Leftovers { node: Host, size: Number, name: Cause }
             "{node} still has {size} {name}, but the healthy quorum has long been idle",
     }
 
@@ -549,7 +550,7 @@ findings! {
             "{node} stays at index {applied} while clients write, although {other} has applied {index}",
         NoStableLeader { more: Lines } "after the faults, no leader lasts{more}",
         NoFailover { more: Lines } "the cluster does not go on after the loss of a minority of its servers{more}",
-        Livelock { problem: Part, more: Lines }
+        Livelock { problem: Clause, more: Lines }
             "after the faults, servers repeat the same work without progress\n{problem}{more}",
         RequestsWait {} "new requests are not carried out",
         FalseCondition { problem: Foreign } "{problem}",
@@ -573,7 +574,7 @@ findings! {
         OwnRunaway { node: Host, problem: Foreign } "{node}: {problem}",
     }
     Liveness "too_long" {
-        TooLong { why: Lines } "{why}",
+        TooLong { why: Cause } "{why}",
     }
 
     // ---- Crashes, and mistakes in a subject ----
@@ -585,13 +586,13 @@ findings! {
         CannotStart { node: Host, reason: Foreign } "{node} cannot start: {reason}",
         UsesRealMachine { node: Host, what: Foreign } "{node} {what}",
         SubjectUsesRealMachine { what: Foreign } "a function of the subject {what}",
-        UnknownChecker { node: Host, checker: Name, problem: Foreign }
+        UnknownChecker { node: Host, checker: Cause, problem: Foreign }
             "{node} stops: it reports the checker `{checker}`, which is not in CHECKERS: {problem}",
         UnknownNode { node: Host, stranger: Host, nodes: Number }
             "{node} names {stranger}, but the cluster has only {nodes} nodes",
         UnknownKind { kind: Number, message: Foreign, names: Number }
             "Subject::message_kind returns {kind} for {message}, but MESSAGE_KINDS has {names} names",
-        UnknownSize { name: Name, node: Host }
+        UnknownSize { name: Cause, node: Host }
             "Options::empty_when_idle names \"{name}\", but the sizes of {node} have no such name",
         ZeroDigest { command: Foreign } "Subject::command_digest returns 0 for {command}, but 0 stands for no command",
         LargeRaft { nodes: Number, most: Number }
@@ -599,7 +600,7 @@ findings! {
              nodes",
     }
     Divergence "replay" {
-        Diverges { difference: Name, report: Lines } "{report}",
+        Diverges { difference: Cause, report: Lines } "{report}",
     }
     Limit "simulator_limit" {
         MeetsLimit { node: Host, limit: Foreign } "{node}: {limit}",

@@ -3,7 +3,7 @@
 use std::panic::Location;
 
 use crate::base::Names;
-use crate::base::failure::{MAIN_TASK, RUN_OF_PROGRAM};
+use crate::base::checker_names::{MAIN_TASK, RUN_OF_PROGRAM};
 use crate::base::panics::on_any_machine;
 use crate::base::sorting::sort_by_key;
 use crate::compat::static_name;

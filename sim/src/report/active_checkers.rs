@@ -15,7 +15,7 @@ use crate::checkers::{
 };
 use crate::raft_facts::RULES;
 use crate::run::growth::{counts_memory, is_long};
-use crate::run::{AnyScenario, AnyWorld, Judged, NOT_AVAILABLE, Totals};
+use crate::run::{AnyScenario, AnyWorld, RunReport, NOT_AVAILABLE, Totals};
 use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, AnyNode, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::recovery::LEFTOVERS;
@@ -280,7 +280,7 @@ pub(crate) struct Sample {
 
 impl Sample {
     /// Makes the next run of a campaign, and adds it if it can stand for the run that [`run`](Self::run) would make.
-    pub(crate) fn run_for_campaign(&mut self, scenario: &AnyScenario, seed: u64) -> Result<Judged, PlanError> {
+    pub(crate) fn run_for_campaign(&mut self, scenario: &AnyScenario, seed: u64) -> Result<RunReport, PlanError> {
         let platform = scenario.subject().platform;
         if self.has_gap || self.runs == platform.sample.0 || platform.is_slow || self.is_complete() {
             return scenario.run_once(seed);

@@ -3,7 +3,8 @@
 
 use litemap::LiteMap;
 
-use crate::base::{Choices, Failure, NodeId, catch_panic};
+use crate::base::{Choices, NodeId, catch_panic};
+use crate::findings::Failure;
 use crate::run::AnyWorld;
 use crate::subject::{AnyAdapter, AnyNode, Command, LogEntry, RequestId, SubjectInfo};
 

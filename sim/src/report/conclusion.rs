@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 
-use crate::findings::{Class, Failed};
+use crate::findings::{Class, Failure};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -48,7 +48,7 @@ pub(crate) enum Cause {
 }
 
 impl Conclusion {
-    pub(crate) fn add_failure(&mut self, failure: &Failed) {
+    pub(crate) fn add_failure(&mut self, failure: &Failure) {
         match failure.class() {
             Class::Undecided | Class::Limit => {
                 self.add_gap(Cause::NoVerdict, format!("a run has ended without a verdict: {}", failure.signature));

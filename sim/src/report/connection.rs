@@ -3,13 +3,13 @@
 //! A protocol that works elsewhere rarely breaks a rule in every run. Its glue code often does.
 
 use crate::findings::Code::*;
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::subject::SubjectInfo;
 use crate::trace::Totals;
 
 /// What to check if nearly all runs, which have these `totals`, end like `failure`. `None` if no usual mistake explains
 /// it.
-pub(crate) fn likely_mistake(subject: &SubjectInfo, failure: &Failed, totals: &Totals) -> Option<&'static str> {
+pub(crate) fn likely_mistake(subject: &SubjectInfo, failure: &Failure, totals: &Totals) -> Option<&'static str> {
     // These users write no code that tells the checkers of the state.
     if !subject.platform.is_users_code || subject.options.has_raft_facts {
         return None;

@@ -4,7 +4,7 @@ use super::active_checkers::{ActiveCheckers, FEW_REQUESTS, unanswered};
 use super::conclusion::{Cause, Conclusion, Gap};
 use super::unchecked::{RUNS_THAT_SHOW_ALL, absences, is_about_copy, mistakes};
 use crate::checkers::NEED_ALL_ENTRIES;
-use crate::findings::{Class, Failed};
+use crate::findings::{Class, Failure};
 use crate::raft_facts::FactCounts;
 use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, untested};
 use crate::subject::SubjectInfo;
@@ -16,9 +16,9 @@ pub(crate) struct Ledger<'a> {
     pub(crate) report: &'a CampaignReport,
     pub(crate) checkers: &'a ActiveCheckers,
     /// Without those that the user has named as known.
-    pub(crate) failures: &'a [&'a Failed],
+    pub(crate) failures: &'a [&'a Failure],
     /// Each known failure, with the number of runs that have ended in it.
-    pub(crate) known: &'a [(&'a Failed, u64)],
+    pub(crate) known: &'a [(&'a Failure, u64)],
     /// Why some seeds were not run.
     pub(crate) left_out: Option<Gap>,
     /// The number of runs that a limit of time has stopped.

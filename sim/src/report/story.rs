@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::timestamps::without_time;
 use crate::base::logs::{Line, MachineFact};
 use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
-use crate::findings::{Code, Failed};
+use crate::findings::{Code, Failure};
 use crate::raft_facts::{Place, Quote};
 use crate::run::AnyWorld;
 use crate::schedule::{Effect, WriteError};
@@ -68,7 +68,7 @@ impl Row {
 
 impl Story {
     /// `None` unless the platform has stories. The run must be recorded.
-    pub(crate) fn of(world: &AnyWorld, failure: &Failed) -> Option<Self> {
+    pub(crate) fn of(world: &AnyWorld, failure: &Failure) -> Option<Self> {
         let (records, _names) = (world.records(), world.schedule().settings.names().enter());
         let last =
             records.get(failure.event as usize).or(records.last()).filter(|_| world.subject().platform.has_story)?;
@@ -133,7 +133,7 @@ impl Story {
 }
 
 /// How many faults have struck, and the promise to clients that is broken, if one is.
-fn setting(world: &AnyWorld, failure: &Failed, records: &[Record]) -> String {
+fn setting(world: &AnyWorld, failure: &Failure, records: &[Record]) -> String {
     let promise = world.history().broken_promise(failure);
     let promise = promise.map_or(String::new(), |promise| format!(" The promise to clients is: {promise}."));
     let faults = match records.iter().filter(|record| is_fault(record)).count() {

@@ -3,8 +3,9 @@
 use std::ops::Range;
 
 use super::scenario::Scenario;
-use super::{Judged, RunReport};
-use crate::base::{Failure, Threads};
+use super::{RunReport, RunReport};
+use crate::base::Threads;
+use crate::findings::Failure;
 use crate::schedule::PlanError;
 use crate::subject::Subject;
 
@@ -82,7 +83,7 @@ impl Campaign {
         mut watch: impl FnMut(&CampaignReport) -> bool,
     ) -> Result<CampaignReport, PlanError> {
         let scenario = scenario.erased();
-        self.run_any(&|seed| scenario.run(seed).map(Judged::into_report), &mut watch)
+        self.run_any(&|seed| scenario.run(seed), &mut watch)
     }
 
     /// Like [`run`](Self::run). `run_seed` makes the run of a seed.

@@ -31,7 +31,6 @@ use self::repeating::repeated;
 use crate::base::IS_HERMETIC;
 use crate::base::logs::SingleRun;
 use crate::checkers;
-use crate::findings::Failed;
 use crate::plan::Plan;
 use crate::schedule::PlanError;
 use crate::schedule::decisions::Decisions;
@@ -42,7 +41,7 @@ use crate::trace::Divergence;
 use crate::world::tape::timetable::Timetable;
 
 pub use self::world::World;
-pub use crate::base::failure::{Failure, FailureKind, Violation};
+pub use crate::findings::{Failure, FailureKind};
 
 /// The result of one run.
 #[derive(Clone, PartialEq, Debug)]
@@ -61,23 +60,7 @@ pub struct RunReport {
     pub divergence: Option<Box<Divergence>>,
 }
 
-/// A [`RunReport`] whose failure still has its code. Only public functions make the report from it.
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Judged {
-    pub(crate) seed: u64,
-    pub(crate) nodes: u8,
-    pub(crate) trace_hash: u64,
-    pub(crate) totals: Totals,
-    pub(crate) failure: Option<Failed>,
-    pub(crate) divergence: Option<Box<Divergence>>,
-}
-
-impl Judged {
-    pub(crate) fn into_report(self) -> RunReport {
-        let Self { seed, nodes, trace_hash, totals, failure, divergence } = self;
-        RunReport { seed, nodes, trace_hash, totals, failure: failure.map(Failure::from), divergence }
-    }
-
+impl RunReport {
     pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
         let mut totals = world.totals();
         totals.features.advice = world.observer.advice(seed);
@@ -109,7 +92,7 @@ pub fn finish<S: Subject>(world: &mut World<S>) {
 /// Where the plan makes no sense.
 pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    run_schedule(AnyPlan::of::<S>(plan).schedule(&[])?, seed).map(Judged::into_report)
+    run_schedule(AnyPlan::of::<S>(plan).schedule(&[])?, seed)
 }
 
 /// Like [`run_plan`], with only the checkers that every subject has. For comparisons of speed.
@@ -119,16 +102,16 @@ pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunRe
 #[doc(hidden)]
 pub fn run_plan_with_general_checkers<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    run_schedule(AnyPlan::of::<S>(plan).schedule(&own_checkers(SubjectInfo::of::<S>()))?, seed).map(Judged::into_report)
+    run_schedule(AnyPlan::of::<S>(plan).schedule(&own_checkers(SubjectInfo::of::<S>()))?, seed)
 }
 
 fn own_checkers(subject: &SubjectInfo) -> Vec<&'static str> {
     checkers::all_of(subject).skip(checkers::ALL.len()).map(|about| about.name).collect()
 }
 
-fn run_schedule(schedule: AnySchedule, seed: u64) -> Result<Judged, PlanError> {
+fn run_schedule(schedule: AnySchedule, seed: u64) -> Result<RunReport, PlanError> {
     let world = AnyWorld::new(schedule, seed)?.finished();
-    world.within_limits().map(|()| Judged::of(&world, seed))
+    world.within_limits().map(|()| RunReport::of(&world, seed))
 }
 
 /// Runs `schedule` with `seed`, except for what `decisions` says.
@@ -136,7 +119,7 @@ pub(crate) fn run_taped(
     schedule: &AnySchedule,
     seed: u64,
     decisions: &Arc<Decisions>,
-) -> Result<(AnyWorld, Judged), PlanError> {
+) -> Result<(AnyWorld, RunReport), PlanError> {
     run_by_timetable(schedule, seed, decisions, None)
 }
 
@@ -146,10 +129,10 @@ pub(crate) fn run_by_timetable(
     seed: u64,
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,
-) -> Result<(AnyWorld, Judged), PlanError> {
+) -> Result<(AnyWorld, RunReport), PlanError> {
     let world = AnyWorld::by_timetable(schedule.clone(), seed, Arc::clone(decisions), timetable)?.finished();
     world.within_limits()?;
-    let report = Judged::of(&world, seed);
+    let report = RunReport::of(&world, seed);
     Ok((world, report))
 }
 
@@ -160,7 +143,7 @@ pub(crate) fn run_by_timetable(
 /// version of the protocol.
 pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    AnyTape::of::<S>(tape).run().map(Judged::into_report)
+    AnyTape::of::<S>(tape).run()
 }
 
 /// Runs the tape in the text `json`. For tests: `replay_tape::<MyRaft>(include_str!("tape.json"))`.
@@ -169,7 +152,7 @@ pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanE
 /// Where `json` is not a tape of the subject `S`.
 pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
     let _single = SingleRun::begin();
-    AnyTape::replay(SubjectInfo::of::<S>(), json).map(Judged::into_report)
+    AnyTape::replay(SubjectInfo::of::<S>(), json)
 }
 
 /// Runs `tape` and keeps a record of every event, which [`World::records`] returns.
@@ -188,7 +171,7 @@ pub fn record_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<(World<S>, Ru
 pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
     let scenario = scenario.erased();
-    repeated(scenario.run_once(seed)?, seed.is_multiple_of(SAMPLE), &|| scenario.world(seed)).map(Judged::into_report)
+    repeated(scenario.run_once(seed)?, seed.is_multiple_of(SAMPLE), &|| scenario.world(seed))
 }
 
 /// Runs `seed` like [`run_seed`], but only once, and keeps a record of every event, which [`World::records`] returns.
@@ -211,7 +194,7 @@ fn finish_with_report<S: Subject>(any: AnyWorld, plan: Plan<S::Settings>, seed: 
     if let Some(right) = on_new_thread.filter(|right| right.records() != world.records()) {
         world = World::of_plan(right, plan);
     }
-    let report = Judged::of(&world.any, seed).into_report();
+    let report = RunReport::of(&world.any, seed);
     (world, report)
 }
 
@@ -230,28 +213,28 @@ impl AnyScenario {
     }
 
     /// See [`run_seed`].
-    pub(crate) fn run(&self, seed: u64) -> Result<Judged, PlanError> {
+    pub(crate) fn run(&self, seed: u64) -> Result<RunReport, PlanError> {
         self.check_repeatable(self.run_once(seed)?)
     }
 
-    pub(crate) fn run_once(&self, seed: u64) -> Result<Judged, PlanError> {
+    pub(crate) fn run_once(&self, seed: u64) -> Result<RunReport, PlanError> {
         run_schedule(self.schedule(seed)?, seed)
     }
 
     /// Like [`run_once`](Self::run_once), with [`AnyWorld::finished_and`].
-    pub(crate) fn run_once_and(&self, seed: u64, look: any_world::Look<'_>) -> Result<Judged, PlanError> {
+    pub(crate) fn run_once_and(&self, seed: u64, look: any_world::Look<'_>) -> Result<RunReport, PlanError> {
         let world = self.world(seed)?.finished_and(look);
-        world.within_limits().map(|()| Judged::of(&world, seed))
+        world.within_limits().map(|()| RunReport::of(&world, seed))
     }
 
     /// See [`record_seed`].
-    pub(crate) fn record(&self, seed: u64) -> Result<(AnyWorld, Judged), PlanError> {
+    pub(crate) fn record(&self, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
         record(self.world(seed)?, seed)
     }
 
     /// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs
     /// differ.
-    pub(crate) fn check_repeatable(&self, report: Judged) -> Result<Judged, PlanError> {
+    pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
         let seed = report.seed;
         repeated(report, self.is_sampled(seed), &|| self.world(seed))
     }
@@ -264,11 +247,11 @@ impl AnyTape {
     }
 
     /// See [`run_tape`].
-    pub(crate) fn run(&self) -> Result<Judged, PlanError> {
+    pub(crate) fn run(&self) -> Result<RunReport, PlanError> {
         self.check_repeatable(self.run_once()?)
     }
 
-    pub(crate) fn run_once(&self) -> Result<Judged, PlanError> {
+    pub(crate) fn run_once(&self) -> Result<RunReport, PlanError> {
         let decisions = Arc::new(self.decisions.clone());
         let (world, report) = run_taped(&self.schedule()?, self.seed, &decisions)?;
         if report.failure.is_none() && world.ignores_tape() {
@@ -279,24 +262,24 @@ impl AnyTape {
     }
 
     /// Repeats the run of `report` if it failed. The result is a failure if the two runs differ.
-    pub(crate) fn check_repeatable(&self, report: Judged) -> Result<Judged, PlanError> {
+    pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
         repeated(report, false, &|| self.world())
     }
 
     /// See [`replay_tape`].
-    pub(crate) fn replay(subject: &SubjectInfo, json: &str) -> Result<Judged, TapeError> {
+    pub(crate) fn replay(subject: &SubjectInfo, json: &str) -> Result<RunReport, TapeError> {
         Self::from_json(subject, json)?.run().map_err(|problem| TapeError::of_plan(&problem))
     }
 
     /// See [`record_tape`].
-    pub(crate) fn record(&self) -> Result<(AnyWorld, Judged), PlanError> {
+    pub(crate) fn record(&self) -> Result<(AnyWorld, RunReport), PlanError> {
         record(self.world()?, self.seed)
     }
 }
 
-fn record(world: AnyWorld, seed: u64) -> Result<(AnyWorld, Judged), PlanError> {
+fn record(world: AnyWorld, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
     let world = world.finished_for_timeline();
     world.within_limits()?;
-    let report = Judged::of(&world, seed);
+    let report = RunReport::of(&world, seed);
     Ok((world, report))
 }

@@ -2,8 +2,8 @@
 
 use super::AnyWorld;
 use crate::base::{Caller, IS_HERMETIC, Interest};
-use crate::findings::{Class, Code, Failed, Finding};
-use crate::run::Judged;
+use crate::findings::{Class, Code, Failure, Finding};
+use crate::run::RunReport;
 use crate::schedule::PlanError;
 use crate::trace::Divergence;
 use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, usual_causes};
@@ -14,23 +14,23 @@ type NewWorld<'a> = &'a dyn Fn() -> Result<AnyWorld, PlanError>;
 type Again<'a> = &'a dyn Fn(bool) -> Result<AnyWorld, PlanError>;
 
 /// Repeats the run of `first` if it has failed or `is_sampled`. The result is a failure if the runs differ.
-pub(super) fn repeated(first: Judged, is_sampled: bool, world: NewWorld<'_>) -> Result<Judged, PlanError> {
+pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) -> Result<RunReport, PlanError> {
     let again = |is_recorded| world().map(|world| if is_recorded { world.recorded() } else { world }.finished());
     repeated_by(first, is_sampled, &again)
 }
 
 /// The same for a run that does not make itself, as that of a story.
-pub(crate) fn repeated_by(first: Judged, is_sampled: bool, run: Again<'_>) -> Result<Judged, PlanError> {
+pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) -> Result<RunReport, PlanError> {
     // A replay is the first run of its process, and must still agree with the campaign: see below.
     let is_replay = || IS_HERMETIC && Caller::current().is_replay;
     if first.failure.is_none() && !is_sampled && !is_replay() || Interest::is_lost_here() {
         return Ok(first);
     }
     let seed = first.seed;
-    let keep = |failure: &Failed| Caller::current().keep(seed, &failure.signature, failure.with_detail(2));
+    let keep = |failure: &Failure| Caller::current().keep(seed, &failure.signature, failure.with_detail(2));
     first.failure.iter().for_each(keep);
     let again = run(false)?;
-    let second = Judged::of(&again, seed);
+    let second = RunReport::of(&again, seed);
     // Sizes of memory may differ between equal runs, for example with the random keys of a hash map.
     let grows = first.failure.as_ref().is_some_and(|failure| failure.code == Code::Grows);
     // A computation that is too long is stopped by real time, so its stack may differ.
@@ -49,7 +49,7 @@ pub(crate) fn repeated_by(first: Judged, is_sampled: bool, run: Again<'_>) -> Re
         .is_none_or(|first| second.failure.iter().any(|second| second.signature == first.signature));
     // A node that panics leaves no record of what it has drawn.
     let may_have_drawn = again.has_drawn() || IS_HERMETIC && second.failure.is_some();
-    if may_have_drawn && keeps_failure && Judged::of(&run(false)?, seed) == second {
+    if may_have_drawn && keeps_failure && RunReport::of(&run(false)?, seed) == second {
         second.failure.iter().for_each(keep);
         return Ok(second);
     }
@@ -59,14 +59,14 @@ pub(crate) fn repeated_by(first: Judged, is_sampled: bool, run: Again<'_>) -> Re
         return Ok(first);
     }
     if let Some(seen) = first.failure.as_ref().or(second.failure.as_ref()) {
-        failure.public.detail +=
+        failure.detail +=
             &format!("\none of the runs fails: {}", seen.detail.lines().next().unwrap_or_default());
     }
-    Ok(Judged { failure: Some(failure), divergence: divergence.map(Box::new), ..first })
+    Ok(RunReport { failure: Some(failure), divergence: divergence.map(Box::new), ..first })
 }
 
 /// Records the same run twice, and returns the first event at which the two differ.
-fn divergence(run: Again<'_>) -> Result<(Failed, Option<Divergence>), PlanError> {
+fn divergence(run: Again<'_>) -> Result<(Failure, Option<Divergence>), PlanError> {
     let (first, second) = (run(true)?, run(true)?);
     let divergence = Divergence::between(first.records(), second.records());
     let (mut event, mut at_ns) = (first.events(), first.now_ns());
@@ -85,5 +85,5 @@ fn divergence(run: Again<'_>) -> Result<(Failed, Option<Divergence>), PlanError>
     } else {
         Finding::Diverges { difference, report: format!("{report}\n{}", usual_causes()) }
     };
-    Ok((Failed::of(&finding, "", event, at_ns), divergence))
+    Ok((Failure::of(&finding, "", event, at_ns), divergence))
 }

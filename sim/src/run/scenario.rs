@@ -220,7 +220,7 @@ impl<S: Subject> Scenario<S> {
     ///
     /// ```
     /// # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
-    /// scenario.with_known_failures(&["monotonic_commit: n#'s commit index falls from # to #"])
+    /// scenario.with_known_failures(&["monotonic_commit/commit_falls"])
     /// # }
     /// ```
     #[must_use]

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
+use crate::base::NodeId;
 use crate::base::logs::SingleRun;
-use crate::base::{Failure, NodeId};
+use crate::findings::Failure;
 use crate::plan::Plan;
 use crate::schedule::{Decisions, PlanError};
 use crate::subject::{Adapter, AnyPlan, Subject};
@@ -94,7 +95,7 @@ impl<S: Subject> World<S> {
     /// Why the run failed, if it did.
     #[must_use]
     pub fn failure(&self) -> Option<&Failure> {
-        self.any.failure().map(|failed| &failed.public)
+        self.any.failure()
     }
 
     /// The hash of everything that has happened. Equal runs have equal hashes.

@@ -4,7 +4,7 @@ use std::mem::{Discriminant, discriminant};
 
 use super::rounds;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::FailureKind;
+use crate::findings::FailureKind;
 use crate::schedule::{Background, Effect, Injection, Schedule};
 use crate::subject::AnySchedule;
 

@@ -9,9 +9,9 @@ use serde::Serialize;
 use super::Shrunk;
 use super::claim::{checksum, checksum_of_tree};
 use super::test_source::test_source;
+use crate::base::{NodeId, WIDTH, wrapped};
 use crate::base::outputs::{Checksums, head_of, replace, write};
-use crate::base::{Failure, NodeId, WIDTH, wrapped};
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::adapter_hints::hints_at;
@@ -19,7 +19,7 @@ use crate::report::nearby::{Search, is_weaker};
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
-use crate::run::{AnyWorld, Judged};
+use crate::run::{AnyWorld, RunReport};
 use crate::schedule::{Otherwise, PlanError};
 use crate::shrink::AnyShrunk;
 use crate::subject::{AnyAdapter, Subject};
@@ -73,7 +73,7 @@ struct Report<'a> {
     subject: &'a str,
     scenario: &'a str,
     seed: String,
-    failure: &'a Failed,
+    failure: &'a Failure,
     nodes: u8,
     steps_before: usize,
     steps: usize,
@@ -141,11 +141,11 @@ pub(crate) fn page_of_seed(scenario: &crate::run::AnyScenario, seed: u64, replay
 }
 
 /// The same for any recorded run.
-pub(crate) fn original_page((world, report): (AnyWorld, Judged), scenario: &str, replay: &str) -> Option<String> {
+pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &str, replay: &str) -> Option<String> {
     original_page_of(&world, &report, scenario, replay)
 }
 
-pub(crate) fn original_page_of(world: &AnyWorld, report: &Judged, scenario: &str, replay: &str) -> Option<String> {
+pub(crate) fn original_page_of(world: &AnyWorld, report: &RunReport, scenario: &str, replay: &str) -> Option<String> {
     let title = title_of(world, scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
     (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(world, report.failure.as_ref(), title))
@@ -214,19 +214,19 @@ pub(crate) fn write_tape(folder: &Path, name: &str, json: String) -> Result<Path
 }
 
 /// Writes [`ORIGINAL_TEXT`] into `folder`, and returns its file.
-pub(crate) fn write_original_text(folder: &Path, world: &AnyWorld, failure: &Failed) -> Result<PathBuf, String> {
+pub(crate) fn write_original_text(folder: &Path, world: &AnyWorld, failure: &Failure) -> Result<PathBuf, String> {
     let (file, text) = (folder.join(ORIGINAL_TEXT), whole_text(world, failure));
     Checksums::update(folder, ORIGINAL_TEXT, &|| write(&file, &text).map(|()| checksum(ORIGINAL_TEXT, &text)))?;
     Ok(file)
 }
 
 /// The whole finding of a run, and its timeline.
-pub(crate) fn whole_text(world: &AnyWorld, failure: &Failed) -> String {
+pub(crate) fn whole_text(world: &AnyWorld, failure: &Failure) -> String {
     format!("{}\n\n{}", failure.paragraph(), timeline_of(world, failure))
 }
 
 /// A run as a page of the usual size.
-pub(crate) fn page_of(world: &AnyWorld, failure: &Failed, title: &str) -> String {
+pub(crate) fn page_of(world: &AnyWorld, failure: &Failure, title: &str) -> String {
     let title = Title { title, ..Title::default() };
     match world.records().len() > MOST_EVENTS_ON_A_PAGE {
         true => excerpt_page(world, failure, title),
@@ -262,7 +262,7 @@ pub(crate) fn export_disks(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, f
 }
 
 /// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.
-fn pages_of(world: &AnyWorld, failure: &Failed, title: Title<'_>) -> (String, Option<String>) {
+fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, Option<String>) {
     if world.records().len() > MOST_EVENTS_ON_A_PAGE {
         return (excerpt_page(world, failure, title), None);
     }
@@ -276,7 +276,7 @@ fn pages_of(world: &AnyWorld, failure: &Failed, title: Title<'_>) -> (String, Op
 /// One sentence on how much shorter the run became, after how many tries, and why it became no shorter.
 #[must_use]
 pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
-    match Failed::from(shrunk.failure.clone()).code.is_failure_to_recover() {
+    match shrunk.failure.code.is_failure_to_recover() {
         true => recovery_summary(shrunk.tape.plan.with_settings(()), shrunk.tries, true),
         false => steps_summary(shrunk.steps, shrunk.tries, shrunk.tape.decisions.otherwise, shrunk.is_done),
     }
@@ -325,7 +325,7 @@ fn recovery_summary(plan: Plan<()>, tries: u64, shows_time: bool) -> String {
 }
 
 fn report_text(shrunk: &AnyShrunk, world: &AnyWorld, original: &Original<'_>, replay_tape: Option<&str>) -> String {
-    let Failure { event, virtual_ms, signature, .. } = &*shrunk.failure;
+    let Failure { event, virtual_ms, signature, .. } = &shrunk.failure;
     let (checker, kind) = (shrunk.failure.checker_in_words(), shrunk.failure.kind_in_words());
     let Tape { scenario, plan, .. } = &shrunk.tape;
     let Original { seed, is_changed, replay, .. } = original;
@@ -355,12 +355,12 @@ fn report_text(shrunk: &AnyShrunk, world: &AnyWorld, original: &Original<'_>, re
 
 /// One paragraph for each mistake of the subject that may have misled the checkers in the run of `tape`, which ends in
 /// `failure`.
-pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failed) -> String {
+pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failure) -> String {
     let hints = tape.world().map_or_else(|_| Vec::new(), |world| hints_at(world, failure));
     hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
-fn report_json(shrunk: &AnyShrunk, report: &Judged, original: &Original<'_>) -> String {
+fn report_json(shrunk: &AnyShrunk, report: &RunReport, original: &Original<'_>) -> String {
     let document = Report {
         subject: shrunk.tape.subject().name,
         scenario: shrunk.tape.scenario_name(),
@@ -380,11 +380,11 @@ fn report_json(shrunk: &AnyShrunk, report: &Judged, original: &Original<'_>) -> 
 }
 
 /// The timeline of the run on a page: all of a short run, or the events that led to the failure. Of real servers, the story.
-pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failed) -> String {
+pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
     Story::of(world, failure).map_or_else(|| timeline_in(world, failure, Length::Page), |story| story.text())
 }
 
-fn timeline_in(world: &AnyWorld, failure: &Failed, length: Length) -> String {
+fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
     let records = world.records();
     let timeline = if length == Length::Page { with_legend } else { with_all_ticks };
     timeline(world.schedule().nodes, records, &Slice::of(records, failure), length, WIDTH) + &notes_on(world)

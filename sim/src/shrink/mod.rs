@@ -38,15 +38,15 @@ use std::sync::Arc;
 pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
-use crate::base::{Choices, Failure, FailureKind};
-use crate::findings::{Code, Failed};
+use crate::base::Choices;
+use crate::findings::{Code, Failure, FailureKind};
 use crate::plan::Plan;
-use crate::run;
 use crate::run::{AnyScenario, AnyWorld, Scenario};
 use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
 use crate::subject::{AnySchedule, Subject, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 use crate::world::Recording;
+use crate::run;
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
 
@@ -132,7 +132,7 @@ pub struct Shrunk<Settings> {
 /// A [`Shrunk`] of any subject.
 pub(crate) struct AnyShrunk {
     pub(crate) tape: AnyTape,
-    pub(crate) failure: Failed,
+    pub(crate) failure: Failure,
     pub(crate) steps: (usize, usize),
     pub(crate) tries: u64,
     pub(crate) is_done: bool,
@@ -145,7 +145,7 @@ pub(crate) struct AnyShrunk {
 impl AnyShrunk {
     fn typed<S: Subject>(self) -> Shrunk<S::Settings> {
         let Self { tape, failure, steps, tries, is_done, .. } = self;
-        Shrunk { tape: tape.typed::<S>(), failure: failure.public, steps, tries, is_done }
+        Shrunk { tape: tape.typed::<S>(), failure, steps, tries, is_done }
     }
 }
 
@@ -294,7 +294,7 @@ fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
 /// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
 fn shrink_other(
     tape: &AnyTape,
-    failure: &Failed,
+    failure: &Failure,
     scope: Scope<'_>,
     how: &Effort<'_>,
     work: &mut Work,
@@ -354,7 +354,7 @@ pub(crate) fn spelled_out(
     tape: &AnyTape,
     schedule: &AnySchedule,
     run: &Recording,
-    failure: Option<&Failed>,
+    failure: Option<&Failure>,
 ) -> AnyTape {
     let (schedule, recording) = run.keep(schedule, |_| true);
     let (schedule, recording) = recording.in_order(&schedule);

@@ -7,7 +7,8 @@
 use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::{is_progress, work_for_each_step};
 use super::{Others, coarse};
-use crate::base::{Choice, Choices, FailureKind, NodeId};
+use crate::base::{Choice, Choices, NodeId};
+use crate::findings::FailureKind;
 use crate::schedule::{Clients, Schedule, Step};
 use crate::subject::AnySchedule;
 

@@ -3,8 +3,8 @@
 use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::Turn;
 use super::{Effort, Others, Work};
-use crate::base::{FailureKind, sort_by_key};
-use crate::findings::Failed;
+use crate::base::sort_by_key;
+use crate::findings::{Failure, FailureKind};
 use crate::schedule::{PlanError, Schedule};
 use crate::tape::AnyTape;
 
@@ -28,7 +28,7 @@ const TURNS_FOR_SOONER: u64 = 2;
 
 /// Runs the tapes that `others` returns, and finds those that fail like `failure`, the shortest first.
 pub(super) fn find(
-    failure: &Failed,
+    failure: &Failure,
     work: &mut Work,
     how: &Effort<'_>,
     others: Others<'_>,
@@ -76,7 +76,7 @@ pub(super) fn find_sooner(
 
 /// Runs `tape` for at most `most_events`. If it fails like `failure`, returns the number of the event.
 fn fails_like(
-    failure: &Failed,
+    failure: &Failure,
     tape: &AnyTape,
     most_events: u64,
     how: &Effort<'_>,
@@ -87,7 +87,7 @@ fn fails_like(
     work.runs += 1;
     work.events_left = work.events_left.saturating_sub(world.work());
     (how.watch)(world.work(), None);
-    let is_same = |other: &&Failed| other.kind == failure.kind && other.signature == failure.signature;
+    let is_same = |other: &&Failure| other.kind == failure.kind && other.signature == failure.signature;
     Ok(world.failure().filter(is_same).map(|other| other.event))
 }
 

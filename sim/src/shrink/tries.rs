@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::Effort;
 use super::turn::Turn;
-use crate::base::{Caller, Failure, FailureKind, Interest};
-use crate::findings::Failed;
-use crate::run::{AnyScenario, AnyWorld, Judged, run_by_timetable};
+use crate::base::{Caller, Interest};
+use crate::findings::{Failure, FailureKind};
+use crate::run::{AnyScenario, AnyWorld, RunReport, run_by_timetable};
 use crate::schedule::{Decisions, PlanError, RecoveryPhase};
 use crate::subject::AnySchedule;
 use crate::world::{Recording, Timetable, Undelivered};
@@ -23,7 +23,7 @@ pub(super) struct FailingRun {
     pub(super) schedule: AnySchedule,
     pub(super) decisions: Decisions,
     pub(super) recording: Recording,
-    pub(super) failure: Failed,
+    pub(super) failure: Failure,
 }
 
 impl FailingRun {
@@ -151,7 +151,7 @@ pub(super) struct Tries<'a> {
 
 impl<'a> Tries<'a> {
     pub(super) fn new(failing: &FailingRun, sizes: Sizes, how: Effort<'a>) -> Self {
-        let Failure { kind, signature, .. } = failing.failure.public.clone();
+        let Failure { kind, signature, .. } = failing.failure.clone();
         let (seed, made, events_left) = (failing.seed, 0, how.budget);
         let heal = failing.schedule.recovery.clone();
         Self { seed, kind, signature, heal, sizes, how, made, events_left, is_over: false, turn: None }
@@ -282,12 +282,12 @@ fn run_within(
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,
     most_events: Option<u64>,
-) -> Result<(AnyWorld, Judged), PlanError> {
+) -> Result<(AnyWorld, RunReport), PlanError> {
     let Some(most_events) = most_events else { return run_by_timetable(schedule, seed, decisions, timetable) };
     let mut world = AnyWorld::by_timetable(schedule.clone(), seed, Arc::clone(decisions), timetable)?;
     world.with_nodes(|world, adapter| world.advance(adapter, most_events));
     world.within_limits()?;
-    let report = Judged::of(&world, seed);
+    let report = RunReport::of(&world, seed);
     Ok((world, report))
 }
 
@@ -307,7 +307,7 @@ fn attempt(
         return Attempt { number, seed, events: 0, failing: None };
     };
     let events = Effort::work_of(counts_calls, &world);
-    let is_same = |failure: &Failed| failure.kind == kind && failure.signature == signature;
+    let is_same = |failure: &Failure| failure.kind == kind && failure.signature == signature;
     let failing = report.failure.filter(is_same).map(|failure| {
         let recording = world.take_recording();
         drop(world);

@@ -12,7 +12,7 @@ use crate::cargo_test::screen::{LINES, count, folded, within, without_middle};
 use crate::plan::Nemesis;
 use crate::report::ledger::run_warnings;
 use crate::report::unchecked::unexplained_copy;
-use crate::run::{AnyScenario, AnyWorld, Judged};
+use crate::run::{AnyScenario, AnyWorld, RunReport};
 use crate::schedule::{Clients, Decisions, DiskPlan, Effect, Injection, Network, Schedule, Step};
 use crate::shrink::folder::timeline_of;
 use crate::subject::AnySchedule;
@@ -110,7 +110,7 @@ impl Story {
         }
         drop(called);
         if transcript.outcome.forks.is_empty() {
-            run_warnings(&Judged::of(&transcript.world, SEED).totals).for_each(|text| cargo_test::tapes::warn(&text));
+            run_warnings(&RunReport::of(&transcript.world, SEED).totals).for_each(|text| cargo_test::tapes::warn(&text));
         }
         for (fork, (seeds, at)) in transcript.outcome.forks.iter().enumerate() {
             self.try_seeds((fork, at), *seeds, script, &environment)?;
@@ -135,7 +135,7 @@ pub(super) fn problem_of(world: &AnyWorld, Outcome { ending, step, .. }: &Outcom
         }
         (None, Some(Ending::Wrong(text))) => text.clone(),
         (None, _) if step.is_none() => "the script has no step, so nothing is tested".to_owned(),
-        (None, _) => wrapped(&unexplained_copy(&Judged::of(world, SEED).totals)?, 0),
+        (None, _) => wrapped(&unexplained_copy(&RunReport::of(world, SEED).totals)?, 0),
     })
 }
 

@@ -14,7 +14,7 @@ use crate::cargo_test::screen::{Screen, files_of};
 use crate::findings::Class;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::ledger::Ledger;
-use crate::run::{AnyScenario, AnyWorld, CampaignReport, Judged, repeated_by};
+use crate::run::{AnyScenario, AnyWorld, CampaignReport, RunReport, repeated_by};
 use crate::schedule::PlanError;
 use crate::shrink::spelled_out;
 
@@ -50,7 +50,7 @@ impl Story {
             let world = run(seed, false)?;
             world.within_limits().map_err(|problem| problem.to_string())?;
             let again = |is_recorded| run(seed, is_recorded).map_err(|problem| PlanError { field: "story", problem });
-            let judged = repeated_by(Judged::of(&world, seed), scenario.is_sampled(seed), &again);
+            let judged = repeated_by(RunReport::of(&world, seed), scenario.is_sampled(seed), &again);
             let judged = judged.map_err(|error| error.problem)?;
             if let Some(failure) = &judged.failure {
                 let head = format!("Seed {seed:#x} fails for {subject} after the story at {at}");
@@ -63,7 +63,7 @@ impl Story {
                 });
             }
             work += world.work();
-            report.add(judged.into_report());
+            report.add(judged);
         }
         if let Some(again) = again.or_else(|| remembered.vary(work)) {
             return Err(again.text(environment));
@@ -92,7 +92,7 @@ fn failure_text(
     screen: Screen<'_>,
     environment: &Environment,
 ) -> String {
-    let report = Judged::of(&world, seed);
+    let report = RunReport::of(&world, seed);
     let Some(failure) = report.failure.clone() else { return screen.text() + "\nIt passes when it is run again." };
     let folder = cargo_test::run_folder(environment, screen.subject.name, "story-replay", seed);
     let unshrunk = |world: &AnyWorld, remark: &str| {

@@ -5,11 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::Subject;
-use crate::base::RequestId;
-use crate::base::{Failure, NodeId};
+use crate::base::{NodeId, RequestId};
 use crate::compat::Fault;
-use crate::context::RemarkKind;
-use crate::context::RunContext;
+use crate::context::{RemarkKind, RunContext};
+use crate::findings::Failure;
 use crate::raft_facts::Patterns;
 use crate::schedule::{CallTrigger, Injection};
 use crate::workload::Workload;

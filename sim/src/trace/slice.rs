@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use super::standstill::Standstill;
 use super::timeline::has_roles;
 use super::{Change, Record, StateChange, What};
-use crate::base::{Failure, FailureKind, HostSet, MAX_HOSTS, NodeId, sort_by_key};
-use crate::findings::{Call, Code, Concerns, Finding};
+use crate::base::{HostSet, MAX_HOSTS, NodeId, sort_by_key};
+use crate::findings::{Call, Code, Concerns, Failure, FailureKind, Finding};
 use crate::subject::Role;
 
 /// A slice takes the whole past of nodes without roles only if it then has at most this many events.
@@ -398,7 +398,7 @@ mod tests {
             hash: 0,
         };
         let records: Vec<Record> = (0..).zip([(0, 0)].into_iter().chain(deliveries)).map(record).collect();
-        let failure = Failure::new(FailureKind::Safety, "invariant", String::new(), records.len() as u64 - 1, 0);
+        let failure = Failure::of(&Finding::BrokenInvariant { problem: String::new() }, "", records.len() as u64 - 1, 0);
         Slice::of(&records, &failure).events().collect()
     }
 

@@ -94,13 +94,6 @@ impl Totals {
         features.iter().zip(&mut self.features.counts).for_each(|(name, count)| visit(["feature", name], count));
     }
 
-    /// Subtracts the counts that the same run had earlier.
-    pub(crate) fn subtract(&mut self, mut earlier: Self, features: &[&'static str]) {
-        let mut counts = Vec::new();
-        earlier.for_each_count(features, |_, count| counts.push(*count));
-        let mut counts = counts.into_iter();
-        self.for_each_count(features, |_, count| *count = count.saturating_sub(counts.next().unwrap_or(0)));
-    }
 }
 
 /// How often each of a subject's [`FEATURES`](crate::Subject::FEATURES) was exercised.

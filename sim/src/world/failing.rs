@@ -1,7 +1,7 @@
 //! How a run fails. This is the only place where the simulator turns a finding into the `Failure` that programs read.
 
 use crate::context::RunContext;
-use crate::findings::{Code, Failed, Finding};
+use crate::findings::{Code, Failure, Finding};
 use crate::schedule::PlanError;
 use crate::world::{Observer, Simulator};
 
@@ -18,15 +18,15 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     pub(super) fn fail_at(&mut self, finding: Finding, event: u64, at_ns: u64) {
         let deployment = self.cluster.schedule.settings.deployment.as_deref();
-        let mut failure = Failed::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
-        RunContext::with(|context| failure.public.spell_out_site(&context.crash_sites));
+        let mut failure = Failure::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
+        RunContext::with(|context| failure.spell_out_site(&context.crash_sites));
         if let Some(choices) =
             deployment.map(|deployment| deployment.choices.join("; ")).filter(|text| !text.is_empty())
         {
-            failure.public.detail = format!("{}\nthe run has {choices}", failure.detail.trim_end());
+            failure.detail = format!("{}\nthe run has {choices}", failure.detail.trim_end());
         }
         if let Some(line) = self.how_to_opt_out(&finding) {
-            failure.public.detail = format!("{}\n{line}", failure.detail.trim_end());
+            failure.detail = format!("{}\n{line}", failure.detail.trim_end());
         }
         self.trace.note_finding(&failure.signature, finding);
         self.failure = Some(Box::new(failure));
@@ -35,7 +35,7 @@ impl<O: Observer> Simulator<O> {
     /// Like [`fail_at`](Self::fail_at) in the current event. The `lines` follow the first one of the finding.
     pub(super) fn fail_with_lines(&mut self, finding: Finding, lines: &str) {
         self.fail_at(finding, self.trace.events, self.cluster.now_ns);
-        if let Some(text) = self.failure.as_mut().map(|failure| &mut failure.public.detail) {
+        if let Some(text) = self.failure.as_mut().map(|failure| &mut failure.detail) {
             text.insert_str(text.find('\n').unwrap_or(text.len()), lines);
         }
     }
@@ -47,7 +47,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Why the run has failed, if it has.
-    pub(crate) fn failure(&self) -> Option<&Failed> {
+    pub(crate) fn failure(&self) -> Option<&Failure> {
         self.failure.as_deref().filter(|_| !self.machines.is_unreal)
     }
 }

@@ -1,7 +1,7 @@
 //! The start of a cluster of machines: its set-up, and the wait until it is [ready](crate::subject::Deployment::ready_within).
 
-use crate::base::{Caller, Failure, HostSet, NodeId, Scope};
-use crate::findings::Finding;
+use crate::base::{Caller, HostSet, NodeId, Scope};
+use crate::findings::{Failure, Finding};
 use crate::subject::{AnyAdapter, AnyInput, ConditionKind};
 use crate::trace::{Source, What};
 use crate::world::{Links, Observer, Simulator};
@@ -20,7 +20,7 @@ impl<O: Observer> Simulator<O> {
         #[cfg(feature = "os")]
         crate::subject::servers::spend(crate::subject::servers::SET_UP, began.elapsed());
         let failure = prepared.unwrap_or_else(|panic| std::panic::resume_unwind(panic)).err();
-        self.failure = failure.map(|failure| Box::new(Failure { event: 0, virtual_ms: 0, ..failure }.into()));
+        self.failure = failure.map(|failure| Box::new(Failure { event: 0, virtual_ms: 0, ..failure }));
         self.failure.is_none()
     }
 

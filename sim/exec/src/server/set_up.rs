@@ -56,7 +56,9 @@ fn set_up(cluster: &Cluster) -> Result<Disks, Failure> {
     while !is_off(&world, 0) && world.step() {}
     if let Some(failure) = world.failure() {
         let advice = "\nThe set-up has left no disks. To see it, up to its shutdown, write first_starts = \"all\" and replay any seed.";
-        return Err(Failure { detail: failure.detail.clone() + advice, ..failure.clone() });
+        let mut failure = failure.clone();
+        failure.detail += advice;
+        return Err(failure);
     }
     let clock_error_ns = (world.now_ns() + PAUSE_NS) as i64;
     let servers = (0..cluster.0.nodes).filter_map(|node| Some(world.node(NodeId(node))?.drive.0.borrow().clone()));

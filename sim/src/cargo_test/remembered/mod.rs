@@ -11,16 +11,15 @@ use std::path::PathBuf;
 pub use self::files::do_not_remember;
 pub(super) use self::files::folder;
 use super::screen::{Screen, files_of};
-use crate::base::outputs::replace;
 use crate::base::{Environment, one_line, sort_by_key, text_file};
-use crate::cargo_test;
-use crate::compat::{checker_in, for_any_checkout};
-use crate::findings::{Class, Failed};
+use crate::base::outputs::replace;
+use crate::findings::{Class, Failure, checker_in, for_any_checkout};
 use crate::report::nearby::{Nearby, Search};
 use crate::run::AnyScenario;
 use crate::schedule::{Decisions, Engine, Otherwise, Pct};
 use crate::shrink::{AnyShrunk, as_it_is};
 use crate::tape::{AnyTape, Evidence, MOST_BYTES, Origin, label};
+use crate::cargo_test;
 
 /// The variations of all tapes together may cost the work of the test's seeds divided by this number.
 const SHARE: u64 = 3;
@@ -42,7 +41,7 @@ pub(crate) struct Stored {
 /// A remembered failure that is still there.
 pub(crate) struct Again<'a> {
     pub(super) stored: &'a Stored,
-    failure: Failed,
+    failure: Failure,
     /// `None` if the run of the tape itself fails.
     nearby: Option<Nearby>,
 }
@@ -119,14 +118,14 @@ impl Stored {
     }
 
     /// The failure of the tape's run, if it is one of the expected checker.
-    fn failure(&self) -> Option<Failed> {
+    fn failure(&self) -> Option<Failure> {
         let failure = self.tape.run_once().ok()?.failure?;
         let is_expected =
             failure.has_signature(&self.tape.expects) || failure.checker == checker_in(&self.tape.expects);
         (is_expected && !self.is_known(&failure)).then_some(failure)
     }
 
-    fn is_known(&self, failure: &Failed) -> bool {
+    fn is_known(&self, failure: &Failure) -> bool {
         self.scenario.source.known.iter().any(|signature| failure.has_signature(signature))
     }
 }
@@ -145,7 +144,7 @@ impl Again<'_> {
 
     /// The remembered run as the result of shrinking `failure`, so that a test need not shrink that again. `None` if it
     /// is another failure, or if the test was stopped before it could shrink it.
-    pub(super) fn as_shrunk(&self, failure: &Failed) -> Option<(AnyShrunk, Evidence)> {
+    pub(super) fn as_shrunk(&self, failure: &Failure) -> Option<(AnyShrunk, Evidence)> {
         let evidence = self.stored.evidence.clone().filter(|_| failure.signature == self.failure.signature)?;
         let tape = AnyTape { expects: failure.signature.clone(), ..self.stored.tape.clone() };
         Some((as_it_is(tape).ok()??, evidence))
@@ -184,7 +183,7 @@ pub(super) fn store(scenario: &AnyScenario, seed: u64, tapes: &[(&AnyTape, Optio
         let (file, json) = (files::file_of(&folder, &tape), tape.to_json_from(origin, *evidence));
         let failure = Stored::read(scenario, file.clone(), &json).ok().and_then(|stored| stored.failure());
         // A shrunk run withholds messages and timers for any time. The user's own checks may rely on less.
-        let is_unfair = |failure: &Failed| {
+        let is_unfair = |failure: &Failure| {
             let is_spelled_out = tape.decisions.otherwise == Otherwise::Nothing;
             is_spelled_out && failure.code.has_users_text() && tape.plan.settings.trusts_clocks()
         };

@@ -7,22 +7,22 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
+use crate::base::{Environment, run_name, text_file, wrapped};
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::outputs::{Checksums, Place, choose, obstacle_at};
-use crate::base::{Environment, Failure, run_name, text_file, wrapped};
-use crate::cargo_test;
 use crate::cargo_test::screen::Screen;
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::plan::Plan;
 use crate::report::ledger::checked_in_part;
 use crate::run::Scenario;
 use crate::schedule::Decisions;
+use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
-use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
+use crate::cargo_test;
 
 /// The file with the failing case.
 const CASE: &str = "case.json";
@@ -216,7 +216,7 @@ fn save(tape: &AnyTape, failure: Option<&Failure>, test: &Test) -> Result<Place,
 }
 
 /// The failure of the run, the events that led to it, and `foot`.
-fn failure_text(tape: &AnyTape, failure: &Failed, foot: &str) -> String {
+fn failure_text(tape: &AnyTape, failure: &Failure, foot: &str) -> String {
     let (head, world) = (format!("{} breaks a rule", tape.subject().name), tape.record().ok().map(|(world, _)| world));
     let (hints, world) = (&warnings_of(tape, failure), world.as_ref());
     Screen { hints, world, foot, lines: REPORT_LINES, ..Screen::new(tape.subject(), &head, failure) }

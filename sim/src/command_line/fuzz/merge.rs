@@ -23,7 +23,6 @@ use crate::command_line::numbers::counted;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::findings::Class;
 use crate::report::conclusion::{Cause, Gap};
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
@@ -142,9 +141,6 @@ impl Shards {
                 reporter.missing.push(Missing { shard: index, seeds: left });
             }
         }
-        if !reporter.other_builds.is_empty() && !is_guided && !reporter.has_other_plans {
-            renew_signatures(&mut reporter, &mut tally);
-        }
         reporter.left_out = (!reporter.missing.is_empty()).then(|| gap_of(&reporter.missing));
         reporter.conclude(&tally, earlier, Vec::new())
     }
@@ -170,24 +166,6 @@ impl Shards {
             let tally = Progress::read(folder).and_then(|progress| progress.into_tally(folder, features));
             tally.inspect_err(|problem| leave_out_damaged(problem)).ok()
         })
-    }
-}
-
-/// Gives today's signatures to the crashes that an earlier version has found. One old signature may stand for several
-/// causes, so all its seeds run again if that of its example has changed.
-fn renew_signatures(reporter: &mut Reporter<'_>, tally: &mut Tally) {
-    let crashes = tally.groups().into_iter().filter(|group| group.failure.class() == Class::Crash);
-    for (example, old) in Vec::from_iter(crashes.map(|group| (group.seed, group.failure.signature.clone()))) {
-        let mut again = |seed| {
-            let failure = (reporter.interrupts() == 0).then(|| reporter.scenario.run_once(seed))?.ok()?.failure?;
-            let warning = format!("in the shards, {}", failure.renamed_from(&old)?);
-            reporter.warnings.retain(|other| *other != warning);
-            reporter.warnings.push(warning);
-            Some(failure)
-        };
-        if again(example).is_some() {
-            tally.regroup(&old, &mut again);
-        }
     }
 }
 

@@ -12,7 +12,7 @@ use super::triage::{DistinctFailure, State, Triage};
 use crate::base::escaping::escaped;
 use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
-use crate::compat::checker_in;
+use crate::findings::checker_in;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::Conclusion;
 use crate::shrink::folder::PAGE;

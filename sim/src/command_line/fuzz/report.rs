@@ -168,7 +168,7 @@ impl<'a> Reporter<'a> {
             let text = "an earlier build has used up the seeds, so nothing was tested. Name another --out";
             conclusion.add_gap(Cause::NothingTested, text.to_owned());
         }
-        let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure.public).collect();
+        let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure).collect();
         conclusion.warnings.extend(self.known.warnings(&found).into_iter().chain(self.warnings.clone()));
         for way in earlier.iter().flat_map(|earlier| &earlier.ways) {
             conclusion.warnings.extend(found.iter().filter_map(|failure| failure.renamed_from(&way.signature)));

@@ -10,9 +10,9 @@ use crate::base::Threads;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
 use crate::coverage::states::{self, State};
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::report::conclusion::{Cause, Gap};
-use crate::run::Judged;
+use crate::run::RunReport;
 use crate::schedule::PlanError;
 use crate::shrink::folder::TAPE;
 
@@ -20,7 +20,7 @@ use crate::shrink::folder::TAPE;
 pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, bool) -> Result<(), String>;
 
 /// Adds the run of the next seed. Returns false if no more are wanted.
-pub(super) type Take<'a> = &'a mut dyn FnMut(&mut Tally, Judged, Vec<State>) -> Result<bool, String>;
+pub(super) type Take<'a> = &'a mut dyn FnMut(&mut Tally, RunReport, Vec<State>) -> Result<bool, String>;
 
 /// A call of `fuzz`.
 pub(super) struct Fuzzer<'a> {
@@ -78,8 +78,8 @@ impl Fuzzer<'_> {
 
     /// Adds a run. If it becomes the example of a failure, its tape is written at once, in case the process is killed.
     /// Shards and endless campaigns have checkpoints for that.
-    fn add(&self, tally: &mut Tally, run: Judged, states: impl IntoIterator<Item = State>) {
-        let is_saved = |failure: &&Failed| tally.keep == Keep::Failures && !self.reporter.known.has(failure);
+    fn add(&self, tally: &mut Tally, run: RunReport, states: impl IntoIterator<Item = State>) {
+        let is_saved = |failure: &&Failure| tally.keep == Keep::Failures && !self.reporter.known.has(failure);
         let Some(signature) = run.failure.as_ref().filter(is_saved).map(|failure| failure.signature.clone()) else {
             return tally.add(run, states);
         };

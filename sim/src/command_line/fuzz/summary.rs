@@ -5,10 +5,11 @@ use std::fmt::Write;
 use super::report::Reporter;
 use super::tally::{Group, Tally};
 use super::{counters, properties};
-use crate::base::{Failure, SCREEN_WIDTH, wrapped_within};
+use crate::base::{SCREEN_WIDTH, wrapped_within};
 use crate::command_line::engine;
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::hex;
+use crate::findings::Failure;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::{Conclusion, Verdict};
 use crate::report::stages::stages_in_words;
@@ -198,7 +199,7 @@ fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &
     );
     for group in groups.iter().take(MOST_EXAMPLES) {
         let failure = &group.failure;
-        let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), &failure.public);
+        let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
         let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4, SCREEN_WIDTH));
         let program = if reporter.can_repeat(group) { "" } else { ", with the program of the shards" };
         let _ = writeln!(

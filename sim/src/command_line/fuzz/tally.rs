@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::sort_by_key;
 use crate::coverage::states::{Coverage, State};
-use crate::findings::Failed;
-use crate::run::{CampaignReport, Judged};
+use crate::findings::Failure;
+use crate::run::{CampaignReport, RunReport};
 use crate::trace::history::reports::RequestCounts;
 
 /// What a campaign remembers of single runs.
@@ -78,7 +78,7 @@ pub(super) struct Details {
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct FailingRun {
     pub(super) seed: u64,
-    pub(super) failure: Failed,
+    pub(super) failure: Failure,
     /// The events of all runs up to this failure.
     pub(super) events_until: u64,
     /// True if the seed alone does not repeat the run. Only the guided shards of earlier releases have such runs.
@@ -90,7 +90,7 @@ pub(super) struct FailingRun {
 pub(super) struct Group {
     pub(super) runs: u64,
     pub(super) seed: u64,
-    pub(super) failure: Failed,
+    pub(super) failure: Failure,
     /// The text of the example's tape, if it [is changed](FailingRun::is_changed).
     pub(super) tape: Option<String>,
 }
@@ -102,14 +102,14 @@ impl Tally {
     }
 
     /// Adds a run of the [next seed](Self::next_seed).
-    pub(super) fn add(&mut self, mut run: Judged, states: impl IntoIterator<Item = State>) {
+    pub(super) fn add(&mut self, mut run: RunReport, states: impl IntoIterator<Item = State>) {
         let (seed, failure) = (run.seed, run.failure.take());
         self.coverage.add(self.next_seed(), states);
         self.virtual_time += Duration::from_nanos(run.totals.virtual_ns);
         if self.keep == Keep::Everything {
             self.details.hashes.push(run.trace_hash);
         }
-        self.report.add(run.into_report());
+        self.report.add(run);
         let Some(failure) = failure else { return };
         if !self.is_endless() {
             let events_until = self.report.totals.events;
@@ -129,18 +129,6 @@ impl Tally {
             None if is_full => self.unlisted += new.runs,
             None => drop(self.groups.insert(new.failure.signature.clone(), new)),
         }
-    }
-
-    /// Groups the runs with the signature `old` anew. `again` returns the failure that a seed has now.
-    pub(super) fn regroup(&mut self, old: &str, again: &mut dyn FnMut(u64) -> Option<Failed>) {
-        self.groups.remove(old);
-        let mut failing = std::mem::take(&mut self.details.failing);
-        for run in failing.iter_mut().filter(|run| run.failure.signature == old) {
-            let failure = again(run.seed).unwrap_or_else(|| run.failure.clone());
-            run.failure = failure.clone();
-            self.add_group(Group { runs: 1, seed: run.seed, failure, tape: None });
-        }
-        self.details.failing = failing;
     }
 
     pub(super) fn group(&self, signature: &str) -> Option<&Group> {
@@ -207,7 +195,7 @@ impl Tally {
     }
 
     /// The number of failing runs whose failure `counts`.
-    pub(super) fn failed(&self, counts: impl Fn(&Failed) -> bool) -> u64 {
+    pub(super) fn failed(&self, counts: impl Fn(&Failure) -> bool) -> u64 {
         self.unlisted + self.groups.values().filter(|group| counts(&group.failure)).map(|group| group.runs).sum::<u64>()
     }
 
@@ -222,16 +210,16 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::failure::{Failure, FailureKind};
+    use crate::findings::Finding;
     use crate::trace::totals::Totals;
 
     #[test]
     fn an_endless_campaign_keeps_a_bounded_number_of_failures_and_counts_all() {
         let mut tally = Tally { keep: Keep::Examples(2), ..Tally::new(0) };
-        for (seed, checker) in (0..).zip(["a", "b", "c", "a"]) {
-            let failure = Some(Failure::new(FailureKind::Safety, checker, String::new(), 9 - seed, 0).into());
+        for (seed, problem) in (0..).zip(["a", "b", "c", "a"]) {
+            let failure = Some(Failure::of(&Finding::BrokenInvariant { problem: problem.to_owned() }, "", 9 - seed, 0));
             let totals = Totals { virtual_ns: u64::MAX, ..Totals::default() };
-            tally.add(Judged { seed, nodes: 3, trace_hash: seed, totals, failure, divergence: None }, []);
+            tally.add(RunReport { seed, nodes: 3, trace_hash: seed, totals, failure, divergence: None }, []);
         }
         let groups: Vec<_> = tally.groups().iter().map(|group| (group.seed, group.runs)).collect();
         assert_eq!((groups, tally.failed(|_| true)), (vec![(0, 2), (1, 1)], 4));

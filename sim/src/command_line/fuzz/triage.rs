@@ -1,7 +1,7 @@
 //! Sorts the failures of a campaign: one entry for each distinct failure, with its shortest run, shrunk. Compares them
 //! with an earlier campaign.
 //!
-//! Failures are distinct if their signatures differ: the checker and its message without the numbers.
+//! Failures are distinct if their signatures differ.
 
 use std::fmt::Write;
 use std::fs;
@@ -18,7 +18,7 @@ use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::report::nearby::{Doubts, Search};
 use crate::run::AnyScenario;
 use crate::shrink::claim::{Claim, cluster_of, is_same_input};
@@ -43,7 +43,7 @@ pub(super) struct Triage {
     pub(super) known: Vec<DistinctFailure>,
     /// The earlier failures that no new run had, and whose example still fails.
     #[serde(skip)]
-    pub(super) unfixed: Vec<Failed>,
+    pub(super) unfixed: Vec<Failure>,
     /// True if reports say how each failure compares with the earlier campaign.
     #[serde(skip)]
     pub(super) compares: bool,
@@ -358,7 +358,7 @@ impl Triage {
             0 => String::new(),
             count => format!("Earlier failures whose example still FAILED: {count}.\n\n"),
         };
-        text += "Distinct failures (# stands for any number):\n";
+        text += "Distinct failures:\n";
         for DistinctFailure { signature, state, shrunk, folder, doubt, .. } in &self.ways {
             let state = if self.compares { format!("{:<9}  ", state.name()) } else { String::new() };
             let _ = writeln!(text, "  {state}{signature}");
@@ -395,7 +395,7 @@ fn files_of(Reporter { session, scenario, .. }: &Reporter<'_>) -> Vec<String> {
 
 /// A campaign replaces the list of an earlier one in its `--out`. This names each open failure that is thus dropped:
 /// it is not among the new `failures`, nor in the campaign that they are `compared` with.
-fn warn_of_dropped(reporter: &Reporter<'_>, failures: &[Failed], compared: Option<&Triage>) {
+fn warn_of_dropped(reporter: &Reporter<'_>, failures: &[Failure], compared: Option<&Triage>) {
     let Some(out) = &reporter.args.out else { return };
     let is_kept = |way: &DistinctFailure| {
         failures.iter().any(|failure| failure.has_signature(&way.signature))
@@ -477,7 +477,7 @@ fn check_again(
     way: &DistinctFailure,
     folder: &Path,
     may_go_on: &dyn Fn() -> bool,
-) -> Result<Option<Failed>, String> {
+) -> Result<Option<Failure>, String> {
     let file = folder.join(if way.folder.is_some() { TAPE } else { ORIGINAL_TAPE });
     let (tape, recorded) = if file.exists() {
         let paths = TapePaths { tape: None, cluster: session.files.get(scenario.subject().name) };

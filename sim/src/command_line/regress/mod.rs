@@ -23,7 +23,7 @@ use super::session::{Session, processors};
 use super::watch::Watch;
 use crate::base::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
 use crate::base::{one_line, wrapped};
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::schedule::PlanError;
@@ -79,7 +79,7 @@ struct Checked {
     conclusion: Conclusion,
     /// One sentence with the reason for the verdict.
     summary: String,
-    failure: Option<Failed>,
+    failure: Option<Failure>,
     then: Option<Variations>,
     now: Variations,
     wall_ms: u64,

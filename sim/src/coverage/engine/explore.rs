@@ -19,8 +19,9 @@ use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
 use super::search::search;
-use crate::base::{Failure, NodeSet};
+use crate::base::NodeSet;
 use crate::coverage::states::State;
+use crate::findings::Failure;
 use crate::plan::Plan;
 use crate::schedule::{Clients, DiskPlan, Engine, Network, PlanError};
 use crate::subject::{AnyPlan, Explorable, Searched, SearchedSubject};

@@ -21,7 +21,7 @@ mod coverage;
 pub use crate::world::search::abstraction::State;
 pub use coverage::Coverage;
 
-use crate::run::{AnyScenario, AnyWorld, Judged, RunReport, Scenario};
+use crate::run::{AnyScenario, AnyWorld, RunReport, Scenario};
 use crate::schedule::PlanError;
 use crate::subject::{AnyAdapter, Subject};
 
@@ -30,16 +30,16 @@ use crate::subject::{AnyAdapter, Subject};
 /// # Errors
 /// If the plan of the scenario makes no sense.
 pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
-    of_any_seed(&scenario.erased(), seed).map(|(run, states)| (run.into_report(), states))
+    of_any_seed(&scenario.erased(), seed)
 }
 
-pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(Judged, Vec<State>), PlanError> {
+pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
     let (report, states) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
     Ok((scenario.check_repeatable(report)?, states))
 }
 
 /// Runs `world` to its end, after which its nodes may be gone. Returns its report and its distinct states.
-pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (Judged, Vec<State>) {
+pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (RunReport, Vec<State>) {
     let mut states = Vec::new();
     // A filter of 4,096 bits, with one bit set for each visited state. It spares most searches in `states`.
     let mut filter = [0_u64; 64];
@@ -55,5 +55,5 @@ pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u
             }
         }
     });
-    (Judged::of(world, seed), states)
+    (RunReport::of(world, seed), states)
 }

@@ -17,12 +17,12 @@ use super::conclusion::{Cause, Conclusion};
 use super::ledger::unserved;
 use crate::base::one_line;
 use crate::checkers::all_of;
-use crate::compat::{checker_in, false_assertion_in, is_growth_of_memory};
-use crate::findings::{Code, Failed};
+use crate::findings::{Code, Failure, checker_in};
 use crate::raft_facts::RULES;
+use crate::run::{AnyWorld, RunReport};
 use crate::run::growth::counts_memory;
-use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Decision, Otherwise, PlanError};
+use crate::stored::signatures::{false_assertion_in, is_growth_of_memory};
 use crate::tape::{AnyTape, CLEAN, Evidence, Variations, distance, nearest};
 use crate::trace::history;
 
@@ -36,7 +36,7 @@ const UNMEASURED: &str =
 #[derive(Default)]
 pub(crate) struct Doubts {
     /// How the run of the tape itself fails. No variation is tried then.
-    pub(crate) own_failure: Option<Failed>,
+    pub(crate) own_failure: Option<Failure>,
     /// The signature of the known failure in which that run has ended instead.
     own_known: Option<String>,
     /// The decisions of the tape that its run does not come to.
@@ -49,7 +49,7 @@ pub(crate) struct Doubts {
 
 /// A run near a tape that fails.
 pub(crate) struct Nearby {
-    pub(crate) failure: Failed,
+    pub(crate) failure: Failure,
     variation: Variation,
 }
 
@@ -69,7 +69,7 @@ impl Doubts {
         world.within_limits()?;
         let known = world.failure().filter(|it| !it.has_signature(&tape.expects) && (search.is_known)(it));
         if world.failure().is_some() && known.is_none() {
-            return Ok(Self::failed(tape.check_repeatable(Judged::of(world, tape.seed))?.failure));
+            return Ok(Self::failed(tape.check_repeatable(RunReport::of(world, tape.seed))?.failure));
         }
         let mut results = search.find(tape, recorded);
         results.served.add(Served::of(world, tape));
@@ -79,12 +79,12 @@ impl Doubts {
     }
 
     /// For a tape whose own run has failed.
-    pub(crate) fn failed(own_failure: Option<Failed>) -> Self {
+    pub(crate) fn failed(own_failure: Option<Failure>) -> Self {
         Self { own_failure, ..Self::default() }
     }
 
     /// That of the tape's own run, or the expected one in a variation.
-    pub(crate) fn failure(&self) -> Option<&Failed> {
+    pub(crate) fn failure(&self) -> Option<&Failure> {
         self.own_failure.as_ref().or(self.results.nearby.as_ref().map(|nearby| &nearby.failure))
     }
 
@@ -185,7 +185,7 @@ impl Doubts {
             return None;
         }
         Some(format!(
-            "{head}. Write `clean`, or a signature as in \"checker: text\". The nearest known name is `{}`",
+            "{head}. Write `clean`, or a signature such as \"election_safety/two_leaders\". The nearest known name is `{}`",
             nearest(checker, &mut names())?
         ))
     }

@@ -8,12 +8,11 @@ use std::ops::Range;
 
 use super::variation::Variation;
 use super::{Nearby, test_plan};
-use crate::base::failure::without_numbers;
-use crate::base::{Failure, Threads};
-use crate::compat::false_assertion_in;
-use crate::findings::Failed;
+use crate::base::Threads;
+use crate::findings::{Failure, without_numbers};
 use crate::plan::Plan;
 use crate::run::AnyWorld;
+use crate::stored::signatures::false_assertion_in;
 use crate::tape::{AnyTape, Evidence, MOST_VARIATIONS, TestPlan, Variations};
 use crate::trace::History;
 use crate::trace::history::reports::RequestCounts;
@@ -216,7 +215,7 @@ pub(super) struct Attempt {
     variation: Variation,
     events: u64,
     pub(super) work: u64,
-    pub(super) failure: Option<Failed>,
+    pub(super) failure: Option<Failure>,
     /// The number of repeats of its test plan that it has begun before any failure.
     pub(super) passes: u32,
     /// True if the run, or a part of its history, was not checked.
@@ -232,7 +231,7 @@ pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> O
     let variation = Variation::draw(tape, test, number).ok()?;
     let mut world = variation.world().map(AnyWorld::finished).ok()?;
     // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
-    let is_fair = |failure: &&Failed| {
+    let is_fair = |failure: &&Failure| {
         let allows_loss = !failure.code.is_failure_to_recover() && (!world.are_faults_over() || world.exposes_raft());
         allows_loss || variation.withholds_nothing()
     };

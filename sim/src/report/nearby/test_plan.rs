@@ -5,8 +5,7 @@
 //! are not counted as evidence, since the winner has had more than its share of luck in them.
 
 use super::search::{Attempt, Results, Search, Stage, attempt};
-use crate::compat::checker_in;
-use crate::findings::Code;
+use crate::findings::{Code, checker_in};
 use crate::plan::{Fault, Plan};
 use crate::schedule::{Calls, Effect};
 use crate::tape::{AnyTape, Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan, Variations};

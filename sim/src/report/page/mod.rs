@@ -20,7 +20,7 @@ use self::packing::Packed;
 use super::story::Story;
 use crate::base::NodeId;
 use crate::checkers;
-use crate::findings::Failed;
+use crate::findings::Failure;
 use crate::run::AnyWorld;
 use crate::subject::RequestId;
 use crate::trace::{Puzzle, Record, Slice};
@@ -94,12 +94,12 @@ struct Violated<'a> {
 }
 
 /// The page of a recorded run.
-pub(crate) fn run_page(world: &AnyWorld, failure: Option<&Failed>, title: Title<'_>) -> String {
+pub(crate) fn run_page(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>) -> String {
     page_of(world, failure, title, None)
 }
 
 /// The page of an [`excerpt`] of a recorded run, shortened until it fits into [`SMALL_PAGE_BYTES`].
-pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failed, title: Title<'_>) -> String {
+pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> String {
     let mut count = MOST_EXCERPT_EVENTS;
     loop {
         let kept = excerpt::choose(world.records(), failure.event as usize, count);
@@ -112,7 +112,7 @@ pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failed, title: Title<'_>)
 }
 
 /// `kept` says for each event whether the page has it. `None` keeps all.
-fn page_of(world: &AnyWorld, failure: Option<&Failed>, title: Title<'_>, kept: Option<&[bool]>) -> String {
+fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
     let (records, history) = (world.records(), world.history());
     let names = world.schedule().settings.names();
     let _names = names.enter();

@@ -234,17 +234,6 @@ mod tests {
     }
 
     #[test]
-    #[expect(deprecated, reason = "code that was written before `Key` was renamed goes on compiling")]
-    fn the_old_name_makes_and_matches_decisions() {
-        use crate::tape::Key;
-
-        let asks = Key::Asks(Request { client: 0, number: 0, attempt: 0 });
-        assert!(matches!(asks, Key::Asks(Request { client: 0, .. })));
-        let timer: Key = Decision::Timer { node: NodeId(1), number: 0 };
-        assert!(matches!(timer, Key::Timer { node: NodeId(1), .. }));
-    }
-
-    #[test]
     fn what_is_no_decision_is_refused() {
         for text in [
             "",

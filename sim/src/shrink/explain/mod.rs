@@ -11,7 +11,8 @@ use std::sync::Arc;
 pub use crate::plan::parts::Part;
 pub use turning_point::{Share, TurningPoint, Turns};
 
-use crate::base::{Choices, Failure, Threads};
+use crate::base::{Choices, Threads};
+use crate::findings::Failure;
 use crate::plan::Plan;
 use crate::run::run_taped;
 use crate::schedule::{Decision, Decisions, Otherwise, PlanError};

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use litemap::LiteMap;
 
 use super::{REROLLS, Stop};
-use crate::base::{Failure, FailureKind};
+use crate::findings::{Failure, FailureKind};
 use crate::run::AnyWorld;
 use crate::schedule::{Decisions, PlanError};
 use crate::subject::AnySchedule;

@@ -24,7 +24,7 @@ use crate::cargo_test;
 use crate::cargo_test::screen::{LINES, folded};
 use crate::raft::Connected;
 use crate::report::unchecked::is_about_copy;
-use crate::run::Judged;
+use crate::run::RunReport;
 
 /// The report of a failing test lists the stories that have failed in so many lines.
 const LINES_OF_LIST: usize = 6;
@@ -193,7 +193,7 @@ impl Story {
                 Verdict::NotApplicable(feature) => (2, "not applicable", format!("needs {feature}")),
             };
             counts[column] += 1;
-            for advice in transcript.iter().flat_map(|it| Judged::of(&it.world, SEED).totals.features.advice) {
+            for advice in transcript.iter().flat_map(|it| RunReport::of(&it.world, SEED).totals.features.advice) {
                 if !advised.contains(&advice.code) && !is_about_copy(&advice) {
                     cargo_test::tapes::warn(&advice.in_words(&format!("the story {}", classic.name)));
                     advised.push(advice.code);

@@ -3,7 +3,7 @@
 use super::recorder::Interface;
 use super::recorder::{Entry, Output};
 use super::{History, Puzzle, puzzle};
-use crate::findings::{Code, Failed};
+use crate::findings::{Code, Failure};
 use crate::linearizability::{Outcome, Verb};
 use crate::trace::Named;
 use crate::workload::{self, Op};
@@ -90,7 +90,7 @@ impl History {
     }
 
     /// The promise to clients that `failure` has broken. `None` if it is not about the history.
-    pub(crate) fn broken_promise(&self, failure: &Failed) -> Option<String> {
+    pub(crate) fn broken_promise(&self, failure: &Failure) -> Option<String> {
         match &self.workload {
             Some(clients) if failure.code == Code::Anomaly => Some(clients.rules.in_words()),
             _ => matches!(failure.code, Code::NoOrder | Code::NoOrderInModel).then(|| "linearizable".to_owned()),
@@ -98,18 +98,18 @@ impl History {
     }
 
     /// The operations on the key that `failure` is about, if it is about one.
-    pub(crate) fn puzzle_of(&self, failure: &Failed) -> Option<Puzzle> {
+    pub(crate) fn puzzle_of(&self, failure: &Failure) -> Option<Puzzle> {
         (failure.code == Code::NoOrder).then(|| self.puzzle()).flatten()
     }
 
     /// The whole [explanation](Self::explanation), if `failure` is about a key.
     #[cfg(feature = "command-line")]
-    pub(crate) fn explanation_of(&self, failure: &Failed) -> Option<String> {
+    pub(crate) fn explanation_of(&self, failure: &Failure) -> Option<String> {
         (failure.code == Code::NoOrder).then(|| self.explanation()).flatten()
     }
 
     /// The requests that `failure` is about, the one at fault first. Of a workload, at most `most_calls`.
-    pub(crate) fn requests_of(&self, failure: &Failed, most_calls: usize) -> Vec<ShownRequest> {
+    pub(crate) fn requests_of(&self, failure: &Failure, most_calls: usize) -> Vec<ShownRequest> {
         if let Some(puzzle) = self.puzzle_of(failure) {
             return puzzle.main_calls().into_iter().map(ShownRequest::on_key).collect();
         }

@@ -11,8 +11,9 @@ use std::hash::{Hash, Hasher};
 use super::abstraction::State;
 use super::parts::{Parts, SearchedObserver};
 use super::undo::Changes;
+use crate::base::{Fingerprint, MAX_NODES, NodeId, NodeSet, catch_panic};
 use crate::base::logs::Route;
-use crate::base::{Failure, Fingerprint, MAX_NODES, NodeId, NodeSet, catch_panic};
+use crate::findings::Failure;
 use crate::schedule::{FaultClass, PlanError};
 use crate::subject::{AnySchedule, Handle, Role, SearchedAdapter, SearchedSubject, check_invariant_is_asked};
 use crate::trace::{Record, Source, What};
@@ -146,7 +147,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
     }
 
     pub(crate) fn failure(&self) -> Option<&Failure> {
-        self.simulator.failure().map(|failed| &failed.public)
+        self.simulator.failure()
     }
 
     /// The record of every event. Empty unless the search is recorded.

@@ -11,7 +11,7 @@ use crate::command_line::fuzz::running::{Fuzzer, Take};
 use crate::command_line::fuzz::tally::Tally;
 use crate::coverage::states::{self, State};
 use crate::findings::Code;
-use crate::run::Judged;
+use crate::run::RunReport;
 use crate::schedule::PlanError;
 use crate::subject::servers::{MISSING_CALLS, SPENT};
 use crate::trace::history::reports::RequestCounts;
@@ -31,7 +31,7 @@ struct Runner<'a> {
 }
 
 struct Run {
-    report: Judged,
+    report: RunReport,
     states: Vec<State>,
     is_unfinished: bool,
     requests: RequestCounts,
@@ -107,7 +107,7 @@ impl Runner<'_> {
         Ok(Run { report, states, is_unfinished, requests, costs })
     }
 
-    fn needs_second_run(&self, Judged { seed, failure, .. }: &Judged) -> bool {
+    fn needs_second_run(&self, RunReport { seed, failure, .. }: &RunReport) -> bool {
         let Reporter { scenario, known, seeds, .. } = self.reporter;
         let confirmed = self.confirmed.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = failure.as_ref().is_some_and(|it| !known.has(it) && !confirmed.contains(&it.signature));

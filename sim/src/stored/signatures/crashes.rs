@@ -1,15 +1,27 @@
-//! The signatures that earlier versions gave a failure. Tapes, campaigns and lists of known failures hold them.
+//! The sentences that releases before 56930f9f had for crashes and stalls.
 
 use std::cmp::{max, min};
+use std::ops::Deref;
 
-use crate::base::Failure;
-use crate::base::failure::{MAIN_TASK, RUN_OF_PROGRAM, without_numbers};
+use super::remark_in;
+use crate::base::checker_names::{MAIN_TASK, RUN_OF_PROGRAM};
+use crate::findings::{Failure, without_numbers};
 
-impl Failure {
-    /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`, or
-    /// before crashes named their cause or their function with its digits, or before the main task of a host had its
-    /// own name. The signature of a panic may be a [pattern](Self::pattern_with).
-    pub(crate) fn has_signature(&self, signature: &str) -> bool {
+/// A failure with the signature that it had in 56930f9f.
+pub(super) struct Sentence(pub(super) Failure);
+
+impl Deref for Sentence {
+    type Target = Failure;
+
+    fn deref(&self) -> &Failure {
+        &self.0
+    }
+}
+
+impl Sentence {
+    /// True if the failure had this `signature`: when its check was still a call of `Outputs::stop`, before crashes
+    /// named their cause or their function with its digits, or before the main task of a host had its own name.
+    pub(super) fn was(&self, signature: &str) -> bool {
         let reason = self.signature.strip_prefix(&self.checker).and_then(|rest| rest.strip_prefix(": n#: "));
         self.signature == signature
             || self.fits_pattern(signature)
@@ -41,8 +53,8 @@ impl Failure {
         let (head, site) = self.signature.strip_suffix(self.remark())?.rsplit_once(", in ")?;
         match site.split_once(" from ") {
             Some((inner, outer)) if inner.contains("+0x") || inner.starts_with(OF_CYTHON) => {
-                let with = |site| Self { signature: format!("{head}, in {site}{}", self.remark()), ..self.clone() };
-                Some(with(outer).has_signature(old) || inner.contains("+0x") && with(inner).has_signature(old))
+                let with = |site| Self(Failure { signature: format!("{head}, in {site}{}", self.remark()), ..self.0.clone() });
+                Some(with(outer).was(old) || inner.contains("+0x") && with(inner).was(old))
             }
             None if site.starts_with(OF_CYTHON) => {
                 let rest = old.strip_suffix(self.remark())?.strip_prefix(head)?;
@@ -82,7 +94,7 @@ impl Failure {
     }
 
     fn remark(&self) -> &str {
-        [" (in a first start)", " (in the set-up)"].into_iter().find(|end| self.signature.ends_with(end)).unwrap_or("")
+        remark_in(&self.signature)
     }
 
     /// For a sanitizer's report: true if `old` has the first frame with a name. That was often one of Clang's runtime,
@@ -125,7 +137,12 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::FailureKind;
+    use crate::base::NodeId;
+    use crate::findings::Finding;
+
+    fn crash(message: impl Into<String>) -> Failure {
+        Failure::of(&Finding::Panics { message: message.into() }, "", 1, 0)
+    }
 
     #[test]
     fn a_process_keeps_the_signature_with_its_last_line() {
@@ -143,7 +160,7 @@ mod tests {
                 ", after UndefinedBehaviorSanitizer: load of, in a.c",
             ),
         ] {
-            let failure = Failure::new(FailureKind::Crash, "crash", format!("it ends{new}{lines}"), 1, 0);
+            let failure = crash(format!("it ends{new}{lines}"));
             assert!(failure.has_signature(&format!("crash: it ends{old}")), "{new}");
             assert!(!failure.has_signature("crash: it ends: up") && !failure.has_signature("crash: it ends, in vote"));
         }
@@ -161,7 +178,7 @@ mod tests {
             ("libraft.so+0x1f from raft_step", ": entry # is cut"),
         ] {
             let detail = format!("it ends, in {site} (in the set-up)\nits last lines:\n| entry 7 is cut");
-            let mut failure = Failure::new(FailureKind::Crash, "crash", detail, 1, 0);
+            let mut failure = crash(detail);
             failure.spell_out_site(&[format!(", in {site}")]);
             let matches = |end: &str| failure.has_signature(&format!("crash: it ends{end} (in the set-up)"));
             assert!(matches(old), "{site}");
@@ -173,7 +190,7 @@ mod tests {
     fn a_long_assertion_keeps_the_signature_without_its_condition() {
         let detail = "it ends, after s: a.cc:#: void cut(u: Assertion `a < b' failed., in cut\n\
             | s: a.cc:7: void cut(u64 index): Assertion `a < b' failed.";
-        let failure = Failure::new(FailureKind::Crash, "crash", detail.to_owned(), 1, 0);
+        let failure = crash(detail.to_owned());
         let matches = |end: &str| failure.has_signature(&format!("crash: it ends, after s: a.cc:#: {end}"));
         assert!(matches("void cut(u, in cut"));
         let others = ["void add(u, in cut", "void cut(u, in add", "void cut(u: Assertion `b < a' failed., in cut"];
@@ -182,7 +199,8 @@ mod tests {
 
     #[test]
     fn a_check_that_was_a_stop_keeps_its_old_signature() {
-        let failure = Failure::new(FailureKind::Safety, "windows", "n2: it sends 5 appends".to_owned(), 1, 0);
+        let finding = Finding::OwnRule { checker: "windows", node: NodeId(1), problem: "it sends 5 appends".to_owned() };
+        let failure = Failure::of(&finding, "", 1, 0);
         assert!(failure.has_signature("windows: n#: it sends # appends"));
         assert!(failure.has_signature("crash: n# stops: it sends # appends"));
         assert!(!failure.has_signature("crash: n# stops: it sends # votes") && !failure.has_signature("clean"));

@@ -1,32 +1,91 @@
 //! A finding as it leaves its run, and its words in reports.
 
-use std::ops::Deref;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Class, Code};
-use crate::base::{Failure, WIDTH, wrapped_within};
+use super::{Class, Code, Finding, Signature};
+use crate::base::{WIDTH, wrapped_within};
 
 /// The last line of a detail has this, if a correct system could have caused the failure.
 pub(crate) const OPT_OUT: &str = ", opt out: without";
 
-/// Why a run has failed. Decisions use the `code`. Programs and files get only the `public` part.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(from = "Failure", into = "Failure")]
-pub(crate) struct Failed {
-    pub(crate) code: Code,
-    pub(crate) public: Failure,
+/// The kinds of failures.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FailureKind {
+    /// Something happened that must never happen.
+    Safety,
+    /// Something that must happen did not happen in time.
+    Liveness,
+    /// A node panicked, or stopped by itself.
+    Crash,
+    /// The same seed did not give the same run twice.
+    Divergence,
 }
 
-impl Deref for Failed {
-    type Target = Failure;
-
-    fn deref(&self) -> &Failure {
-        &self.public
+impl FailureKind {
+    pub(crate) fn of(class: Class) -> Self {
+        match class {
+            Class::Safety => Self::Safety,
+            Class::Liveness | Class::Undecided => Self::Liveness,
+            Class::Crash => Self::Crash,
+            Class::Divergence | Class::Limit => Self::Divergence,
+        }
     }
 }
 
-impl Failed {
+impl fmt::Display for FailureKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Safety => "safety",
+            Self::Liveness => "liveness",
+            Self::Crash => "crash",
+            Self::Divergence => "divergence",
+        })
+    }
+}
+
+/// Why and when a run failed.
+// `stored/failures.rs` implements `Deserialize`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Failure {
+    /// The kind of failure.
+    pub kind: FailureKind,
+    /// The name of the checker that found it, or `crash`.
+    pub checker: String,
+    /// A stable name, such as `election_safety/two_leaders`. That of a panic or an anomaly goes on with its message,
+    /// without the numbers. Runs that fail because of the same bug mostly have the same signature.
+    pub signature: String,
+    /// What is wrong, with the numbers.
+    pub detail: String,
+    /// The event after which it was found, counted from 1.
+    pub event: u64,
+    /// The time of that event, in milliseconds of virtual time.
+    pub virtual_ms: u64,
+    /// Decisions use this, and never a text. Files have it in the signature.
+    #[serde(skip)]
+    pub(crate) code: Code,
+}
+
+impl Failure {
+    /// The failure that `finding` causes in `event`. `remark` ends its signature, and the first line of its detail.
+    pub(crate) fn of(finding: &Finding, remark: &str, event: u64, at_ns: u64) -> Self {
+        let code = finding.code();
+        let mut detail = finding.text();
+        let end_of_first_line = detail.find('\n').unwrap_or(detail.len());
+        detail.insert_str(end_of_first_line, remark);
+        Self {
+            kind: FailureKind::of(code.class()),
+            checker: finding.checker().to_owned(),
+            signature: format!("{}{remark}", Signature::of(finding)),
+            detail,
+            event,
+            virtual_ms: at_ns / 1_000_000,
+            code,
+        }
+    }
+
     pub(crate) fn class(&self) -> Class {
         self.code.class()
     }
@@ -89,12 +148,12 @@ impl Failed {
     pub(crate) fn split_opt_out(&self) -> (Self, Option<&str>) {
         let (detail, line) = self.detail.rsplit_once('\n').filter(|(_, last)| last.contains(OPT_OUT)).unzip();
         let detail = detail.unwrap_or(&self.detail).to_owned();
-        (Self { code: self.code, public: Failure { detail, ..self.public.clone() } }, line)
+        (Self { detail, ..self.clone() }, line)
     }
 
     /// The same with only the first line of its detail.
     pub(crate) fn without_details(&self) -> Self {
         let detail = self.detail.lines().next().unwrap_or_default().to_owned();
-        Self { code: self.code, public: Failure { detail, ..self.public.clone() } }
+        Self { detail, ..self.clone() }
     }
 }

@@ -1,10 +1,14 @@
-//! The signatures that released versions gave to each finding: the first line of its text at that time, with `#` for
-//! numbers. Tapes and lists of known failures have them, so **no line here may change**. A new finding needs none.
+//! The signature that releases up to 56930f9f gave to each finding: the first line of its text at that time, with `#`
+//! for numbers. Users have stored these, so **no line here may change**. Any other finding had the name of its code.
 
 use crate::findings::Code::{self, *};
 
+pub(in crate::stored) fn text_of(code: Code) -> &'static str {
+    TEXTS.iter().find(|(known, _)| *known == code).map_or(code.name(), |(_, text)| text)
+}
+
 #[rustfmt::skip]
-pub(super) const SIGNATURES: &[(Code, &str)] = &[
+const TEXTS: &[(Code, &str)] = &[
     (TwoLeaders, "two leaders in term #: {first} and {second}"),
     (EntryOfUnprovenLeader,
         "{node} has an entry of term #, and {leader}'s own vote, by which it leads, is not durable"),

@@ -1,0 +1,22 @@
+//! The name and the property of a checker, and the names that several layers share.
+
+/// The checker of long runs.
+pub(crate) const GROWTH: &str = "growth";
+
+/// The checker for runs that would never end. It cannot be switched off.
+pub(crate) const RUNAWAY: &str = "runaway";
+/// What a program reports in place of a checker if it dials again and again.
+pub(crate) const NO_BACKOFF: &str = "runaway: no backoff";
+
+/// What reports call the first task of a `Program`, and that of a host of a `Test`.
+pub(crate) const RUN_OF_PROGRAM: &str = "Program::run";
+pub(crate) const MAIN_TASK: &str = "the main task";
+
+/// A checker's name and the property it holds a run to.
+#[derive(Clone, Copy, Debug)]
+pub struct About {
+    /// The name in reports.
+    pub name: &'static str,
+    /// The property, in a sentence.
+    pub property: &'static str,
+}
