@@ -66,14 +66,8 @@ fn each_layer_imports_only_lower_ones() {
 /// The engine: the simulator, the checkers, and the passes of the shrinker.
 const ENGINE: [&str; 3] = ["world", "checkers", "shrink"];
 /// The files among those that have public functions, and so convert what users pass and get.
-const EDGE: [&str; 6] = [
-    "world/failing.rs",
-    "checkers/promised.rs",
-    "checkers/about.rs",
-    "shrink/mod.rs",
-    "shrink/folder.rs",
-    "shrink/explain/mod.rs",
-];
+const EDGE: [&str; 5] =
+    ["world/failing.rs", "checkers/about.rs", "shrink/mod.rs", "shrink/folder.rs", "shrink/explain/mod.rs"];
 /// What released versions have promised, and `compat/` converts.
 const PROMISED: [&str; 10] =
     ["Plan", "AnyPlan", "Fault", "TimedFault", "Trigger", "Heal", "Outside", "Tape", "MachineEvent", "Violation"];

@@ -12,9 +12,9 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, TestError, TestRunner};
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
+use sim::campaign::Totals;
 use sim::environment::Environment;
 use sim::strategies::check_plan;
-use sim::campaign::Totals;
 use sim::{Plan, Subject, run_plan};
 
 #[test]

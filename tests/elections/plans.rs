@@ -5,9 +5,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use scenarios::subjects::CatalogueSubject;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::strategies::any_plan_of;
 use sim::faults::{Fault, TimedFault};
 use sim::plan::Outside;
+use sim::strategies::any_plan_of;
 use sim::{FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Plan, Subject};
 
 pub(crate) const MS: u64 = 1_000_000;

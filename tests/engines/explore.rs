@@ -3,8 +3,8 @@
 use scenarios::explored;
 use scenarios::subjects::kvstore_go::KvstoreGo;
 use scenarios::subjects::raft_core_subject::RaftCore;
-use sim::engine::{Bounds, Exploration, Verdict, explore};
 use sim::Replayed;
+use sim::engine::{Bounds, Exploration, Verdict, explore};
 
 fn raft(bounds: Bounds) -> Exploration {
     explore::<RaftCore>(&explored::plan::<RaftCore>(3, false, false), &bounds).expect("a plan")

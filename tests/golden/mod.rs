@@ -9,9 +9,9 @@ use scenarios::subjects::kvstore_go::KvstoreGo;
 use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::tikv_raft::TikvRaft;
-use sim::trace::{Length, Slice, timeline};
 use sim::faults::{Fault, TimedFault};
 use sim::run::World;
+use sim::trace::{Length, Slice, timeline};
 use sim::{Campaign, Clients, DiskPlan, Network, NodeId, NodeSet, Plan};
 
 const MS: u64 = 1_000_000;

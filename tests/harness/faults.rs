@@ -245,7 +245,8 @@ fn a_process_that_is_killed_while_it_writes_leaves_the_write_in_the_page_cache()
     (plan.disk.loses, plan.disk.tears) = (false, false);
     let counts = run(&plan).totals().faults;
     assert!(counts[FaultClass::Crash] > 10 && counts[FaultClass::ProcessCrash] == 0, "{counts:?}");
-    let report = run_plan::<KvstoreServer>(&plan.with_settings(plan.settings.clone().into()), 1).expect("a plan that makes sense");
+    let report = run_plan::<KvstoreServer>(&plan.with_settings(plan.settings.clone().into()), 1)
+        .expect("a plan that makes sense");
     let counts = report.totals.faults;
     assert!(report.failure.is_none() && counts[FaultClass::ProcessCrash] > 10, "{:?}", report.failure);
     assert_eq!(counts[FaultClass::ProcessCrash], counts[FaultClass::Crash], "each while it wrote");
@@ -271,7 +272,8 @@ fn a_power_failure_takes_what_a_killed_process_left_in_the_page_cache() {
             fault: Fault::Crash { nodes, down_ns: 20 * MS },
         },
     ];
-    let report = run_plan::<KvstoreServer>(&plan.with_settings(plan.settings.clone().into()), 1).expect("a plan that makes sense");
+    let report = run_plan::<KvstoreServer>(&plan.with_settings(plan.settings.clone().into()), 1)
+        .expect("a plan that makes sense");
     let counts = report.totals.faults;
     assert_eq!((report.failure, counts[FaultClass::ProcessCrash], counts[FaultClass::LostWrite]), (None, 1, 1));
 }

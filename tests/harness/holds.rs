@@ -2,8 +2,8 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::trace::{Record, What};
 use sim::faults::{Fault, Moment, TimedFault};
+use sim::trace::{Record, What};
 use sim::{FaultClass, Nemesis, NodeId, NodeSet, Plan, Scenario, Subject, run_plan, run_seed};
 
 use crate::harness::MS;

@@ -1,10 +1,10 @@
 //! The healed phase: which nodes are in the core, what happens to the others, and what the core must achieve.
 
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::trace::{Record, Request, What};
 use sim::faults::{Fault, TimedFault};
 use sim::plan::{Heal, Outside};
 use sim::run::{Failure, World};
+use sim::trace::{Record, Request, What};
 use sim::{FailureKind, NodeSet, OperationClass, Plan, RunReport, run_plan};
 
 use crate::harness::flawed::{BAD, Flaw, Flawed};

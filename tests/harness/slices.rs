@@ -2,9 +2,9 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::RaftCore;
-use sim::trace::{Change, Message, Record, Sent, Slice, What};
 use sim::run::{Failure, record_seed};
 use sim::subject::Role;
+use sim::trace::{Change, Message, Record, Sent, Slice, What};
 use sim::{FailureKind, run_plan};
 
 /// In runs of the swarm, with every kind of fault.

@@ -9,12 +9,12 @@ use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::{CatalogueSubject, SubjectName};
 use scenarios::with_subject;
-use sim::tape::{CLEAN, Decision, Decisions, Otherwise, Tape, label};
 use sim::campaign::Totals;
 use sim::engine::Pct;
 use sim::run::record_tape;
 use sim::shrink::{Shrinking, Shrunk, shrink_tape};
 use sim::subject::Observation;
+use sim::tape::{CLEAN, Decision, Decisions, Otherwise, Tape, label};
 use sim::{Engine, NodeId, Scenario, Subject, replay_tape, run_plan, run_tape, spell_out};
 
 use crate::harness::hasty_reader::{A_CHECKER_MORE, A_DRAW_MORE, A_KIND_MORE, HastyReader};

@@ -9,8 +9,8 @@ use scenarios::subjects::kvstore_go::KvstoreGo;
 use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::RaftCore;
 use serde_json::Value;
-use sim::tape::{CLEAN, Tape};
 use sim::Subject;
+use sim::tape::{CLEAN, Tape};
 
 fn name(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).expect("a name")

@@ -3,8 +3,8 @@
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::{Commands, KvstoreServer, ServerSettings, WrongClocks};
 use scenarios::subjects::raft_core_subject::Settings;
-use sim::tape::{CLEAN, Decisions, Tape};
 use sim::faults::{Fault, TimedFault};
+use sim::tape::{CLEAN, Decisions, Tape};
 use sim::{Clients, DiskPlan, Network, Scenario, run_plan, run_seed};
 
 fn swarm() -> Scenario<KvstoreServer> {

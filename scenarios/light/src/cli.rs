@@ -3,9 +3,9 @@
 //! The functions for one subject are not generic, so the subject is compiled here, and not again in `scenarios`.
 
 use sim::command_line::{Files, Program, Protocol, Scenarios};
-use sim::run::run_plan_with_general_checkers;
 use sim::engine::Explorable;
 use sim::plan::PlanError;
+use sim::run::run_plan_with_general_checkers;
 use sim::{Plan, RunReport, Scenario, run_plan};
 
 use crate::subjects::CatalogueSubject;
@@ -50,9 +50,7 @@ pub fn run_raft_core(plan: &Plan<raft_core_subject::Settings>, seed: u64) -> Res
 }
 
 /// A protocol with all scenarios of the catalogue. `explore` searches `E` with `settings`.
-pub fn protocol<S: CatalogueSubject, E: Explorable + 'static>(
-    settings: fn(bool) -> E::Settings,
-) -> Protocol<S> {
+pub fn protocol<S: CatalogueSubject, E: Explorable + 'static>(settings: fn(bool) -> E::Settings) -> Protocol<S> {
     Protocol::from_files(S::ABOUT, scenarios).explored_as::<E>(settings)
 }
 

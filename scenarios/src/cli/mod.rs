@@ -34,8 +34,7 @@ pub fn program() -> Program {
     let program = with_raft_core().about(ABOUT).started_by("-p scenarios").with(kvstore);
     let program = with_kvstore_go(program);
     #[cfg(feature = "tikv-raft")]
-    let program = program
-        .with(protocol::<TikvRaft, Replayed<TikvRaft>>(Replayed::<TikvRaft>::explored_settings));
+    let program = program.with(protocol::<TikvRaft, Replayed<TikvRaft>>(Replayed::<TikvRaft>::explored_settings));
     program
         .command(
             "check",

@@ -68,7 +68,8 @@ fn the_tape_of_a_broken_rule_is_inconclusive_once_the_servers_state_no_facts() {
         let plan = cluster("raft = 'facts'", script).expect("the file is valid").plan(0);
         let (scenario, expects) =
             ("cluster".to_owned(), "election_safety: two leaders in term #: n# and n#".to_owned());
-        let json = sim::tape::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
+        let json =
+            sim::tape::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
         let json = json.replacen('{', r#"{"variations": {"tried": 1000, "failed": 1000},"#, 1);
         fs::write(folder().join("tape.json"), json).expect("the folder is writable");
         assert_eq!(run_command("regress @tape.json --budget 3"), code.into(), "{script}");

@@ -443,7 +443,8 @@ fn neither_one_run_nor_a_tape_passes_if_all_requests_all_reads_or_all_writes_fai
         assert_eq!(run_command("fuzz --cluster @cluster.toml --count 1 --without liveness"), 6.into(), "{result}");
         plan.heal = None;
         let (scenario, expects) = ("cluster".to_owned(), "linearizability: a lost write".to_owned());
-        let json = sim::tape::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
+        let json =
+            sim::tape::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
         let json = json.replacen('{', r#"{"variations": {"tried": 1000, "failed": 1000},"#, 1);
         fs::write(folder().join("tape.json"), json).expect("the folder is writable");
         assert_eq!(run_command("regress @tape.json --budget 2"), 6.into(), "{result}");

@@ -145,7 +145,8 @@ fn the_tape_of_a_false_assertion_is_inconclusive_once_that_is_not_reached() {
     for (hit, must_hit, code) in [(true, true, 0), (true, false, 0), (false, true, 6)] {
         let plan = asserting(&[("always", hit, must_hit, true)]).plan(0);
         let (scenario, expects) = ("cluster".to_owned(), "assertions: n#: the assertion \"a#\" is false".to_owned());
-        let json = sim::tape::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
+        let json =
+            sim::tape::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
         let json = json.replacen('{', r#"{"variations": {"tried": 1000, "failed": 1000},"#, 1);
         std::fs::write(folder().join("tape.json"), json).expect("the folder is writable");
         assert_eq!(run_command("regress @tape.json --budget 3"), code.into(), "{hit}, {must_hit}");

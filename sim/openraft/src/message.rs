@@ -5,8 +5,8 @@ use std::fmt::Debug;
 use openraft::raft::AppendEntriesRequest;
 #[cfg(not(openraft_09))]
 use openraft::raft::{TransferLeaderRequest, TransferLeaderResponse};
-use sim::subject::{Claim, Promise};
 use sim::NodeId;
+use sim::subject::{Claim, Promise};
 
 use crate::types::{
     AppendResponseOf, SnapshotMetaOf, SnapshotResponseOf, Types, VoteOf, VoteRequestOf, VoteResponseOf, number,

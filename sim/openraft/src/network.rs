@@ -8,8 +8,8 @@ use std::time::Duration;
 use fragile::Fragile;
 use openraft::network::RaftNetworkFactory;
 use openraft::raft::AppendEntriesResponse;
-use sim::subject::Role;
 use sim::NodeId;
+use sim::subject::Role;
 
 use crate::disk::Image;
 use crate::host::{Host, PeerOf};

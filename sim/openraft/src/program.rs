@@ -11,8 +11,8 @@ use openraft::raft::AppendEntriesResponse;
 use openraft::{AsyncRuntime, ChangeMembers};
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Op, Outcome, Verdict};
-use sim::program::{Client, Incoming, Node, OperatorRequest, Program, Received};
 use sim::plan::Operation;
+use sim::program::{Client, Incoming, Node, OperatorRequest, Program, Received};
 use sim::subject::{Claim, Membership};
 use sim::{Choice, NodeId};
 

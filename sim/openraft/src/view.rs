@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use sim::LogEntry;
 use sim::program::{RaftView, View};
 use sim::subject::{AppliedDigest, Membership, Observation};
-use sim::LogEntry;
 
 use crate::disk::Record;
 use crate::types::Types;

@@ -11,11 +11,11 @@ use sim::checkers::{
 };
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Op, Outcome, Verb, Verdict};
+use sim::plan::Operation;
 use sim::subject::{
     ChangeOutcome, Claim, LeadershipMessage, LogEntry, Membership, NodeSet, Observation, RequestId, Role, Silence,
     TermAndVote,
 };
-use sim::plan::Operation;
 use sim::{Choice, Input, NodeId, Options, Outputs, Response, Setup, Subject};
 
 use crate::disk::{Disk, Write};

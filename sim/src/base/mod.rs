@@ -35,11 +35,11 @@ pub(crate) mod wrapping;
 // What the files of this layer and of higher ones import.
 pub(crate) use self::blocks::Blocks;
 pub(crate) use self::caller::Caller;
+pub(crate) use self::checker_names::{About, GROWTH, NO_BACKOFF, RUNAWAY};
 pub(crate) use self::choices::{Choice, Choices, Fixed, Kind, LazyChoice, Turn};
 pub(crate) use self::clock::{Clock, in_ms};
 pub(crate) use self::environment::{Environment, WITHOUT, file_name, parse_seed, run_name, short_hash};
 pub(crate) use self::escaping::{one_line, quoted, visible};
-pub(crate) use self::checker_names::{About, GROWTH, NO_BACKOFF, RUNAWAY};
 pub(crate) use self::fingerprint::{Fingerprint, Seen, unordered};
 pub(crate) use self::hermetic::{Aside, IS_HERMETIC};
 pub(crate) use self::hosts::{HostSet, MAX_HOSTS, Names, PerHost, UsedNames};

@@ -15,15 +15,15 @@ use super::tapes::check_tape;
 use crate::base::{Environment, HostSet, MAX_HOSTS, Names, NodeId};
 use crate::findings::{Class, Failure};
 use crate::plan::{HostRole, Nemesis};
-use crate::program::{Node, Process};
 use crate::program::hosts::{AddedCode, Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::program::script::{Error, Faults};
+use crate::program::{Node, Process};
 use crate::raft_facts::Patterns;
 use crate::run::{CampaignReport, Scenario};
 use crate::schedule::{Engine, FaultClass, LONGEST_NS, Pct};
-use crate::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
 use crate::subject::system::AfterRun;
+use crate::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
 use crate::workload::{Call, Reply, Rules, Workload};
 
 /// The name of the host that runs the workload.

@@ -7,17 +7,20 @@ use super::remembered::{self, Again};
 use super::screen::Screen;
 use crate::base::Environment;
 use crate::base::outputs::Place;
+use crate::cargo_test;
 use crate::findings::{Failure, FailureKind};
 use crate::report::nearby::{Search, counts_in_words};
 use crate::run::{AnyScenario, AnyWorld, RunReport};
 use crate::schedule::Engine;
-use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
 use crate::shrink::claim::{Claim, keep_shorter};
-use crate::shrink::folder::{ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts, write_original_text, write_run, write_tape};
+use crate::shrink::folder::{
+    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts,
+    write_original_text, write_run, write_tape,
+};
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Evidence};
 use crate::trace::lines_only_in;
-use crate::cargo_test;
 
 /// Shrinking takes a while, and the user may stop it. So this first remembers the `whole` run, and prints the finding
 /// and the line on the `saved` tape.

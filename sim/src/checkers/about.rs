@@ -1,7 +1,7 @@
 //! What each checker is called, and what it holds a run to.
 
 use crate::base::{About, GROWTH};
-use crate::findings::{Code, Failed};
+use crate::findings::{Code, Failure};
 use crate::subject::SubjectInfo;
 use crate::workload;
 use crate::world::recovery::{CALM, CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
@@ -13,7 +13,7 @@ pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static Abo
 }
 
 /// The property that `failure` violates. `None` if no checker has found it.
-pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failed) -> Option<&'static str> {
+pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'static str> {
     let own = subject.checkers.iter().filter(|_| failure.code == Code::OwnRule);
     let property = own.chain(all_of(subject)).find(|about| about.name == failure.checker)?.property;
     // The rules for any protocol come first in that of `liveness`.

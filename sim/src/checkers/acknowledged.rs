@@ -21,7 +21,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers the requests of clients and the answers to them.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct Acknowledged {
+pub(super) struct Acknowledged {
     /// By client: its requests without an answer, in the order of their numbers.
     open: Vec<VecDeque<OpenRequest>>,
     /// The highest log index of a command that was acknowledged.
@@ -47,7 +47,7 @@ impl Acknowledged {
     /// Called when a client sends a request for the first time. `digest` is the digest of its command, and `is_write`
     /// is true if the command changes a key.
     #[inline]
-    pub fn invoked(&mut self, id: RequestId, digest: u64, is_write: bool) {
+    pub(super) fn invoked(&mut self, id: RequestId, digest: u64, is_write: bool) {
         let client = usize::from(id.client);
         if self.open.len() <= client {
             self.open.resize_with(client + 1, VecDeque::new);
@@ -58,7 +58,7 @@ impl Acknowledged {
 
     /// Called when a client sends a request again, because it does not know the outcome. `digest` is the digest of the
     /// command.
-    pub fn asked_again(&mut self, id: RequestId, digest: u64) {
+    pub(super) fn asked_again(&mut self, id: RequestId, digest: u64) {
         let Some(open) = self.open.get_mut(usize::from(id.client)) else { return };
         match open.binary_search_by_key(&id.number, |open| open.number) {
             Ok(place) => open[place].attempts += 1,
@@ -209,7 +209,7 @@ fn contradicted(id: RequestId) -> Box<Finding> {
     Finding::RefusedButCommitted { id }.boxed()
 }
 
-pub(crate) use Acknowledged as Checker;
+pub(super) use Acknowledged as Checker;
 
 impl Observer for Acknowledged {
     #[inline]

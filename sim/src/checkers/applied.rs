@@ -2,7 +2,6 @@
 //! [promises it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
 
 use super::About;
-pub use super::promised::applied::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::{AppliedDigest, LogEntry};
@@ -32,14 +31,14 @@ pub(super) fn check_durable(node: NodeId, index: u64, last_durable: u64) -> Chec
 
 /// Remembers the digest that a state machine must have after each committed entry.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct Applied {
+pub(super) struct Applied {
     /// The digest after the first entry, after the second one, and so on.
     after: Vec<AppliedDigest>,
 }
 
 impl Applied {
     /// Adds the next entry of the committed log.
-    pub fn committed(&mut self, entry: LogEntry) {
+    pub(super) fn committed(&mut self, entry: LogEntry) {
         let mut digest = self.after.last().copied().unwrap_or_default();
         digest.give(entry.digest);
         self.after.push(digest);
@@ -62,7 +61,7 @@ impl Applied {
     }
 }
 
-pub(crate) use Applied as Checker;
+pub(super) use Applied as Checker;
 
 impl Observer for Applied {
     fn lone_commit_lost(&mut self, last: u64) {

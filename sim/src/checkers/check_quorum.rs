@@ -21,7 +21,7 @@ pub(super) const ABOUT: &[About] =
 
 /// Remembers when each node last heard from each other node.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Contacts {
+pub(super) struct Contacts {
     /// By receiver and sender: when the last message arrived, in ns.
     heard_ns: [[u64; MAX_NODES]; MAX_NODES],
     /// By node: the term that it was last seen to lead.
@@ -43,7 +43,7 @@ struct Leadership {
 impl Contacts {
     /// Called when `node` receives a message from `from`. `now_ns` is the time on a clock that all nodes share.
     #[inline]
-    pub fn heard(&mut self, node: NodeId, from: NodeId, now_ns: u64) {
+    pub(super) fn heard(&mut self, node: NodeId, from: NodeId, now_ns: u64) {
         if let Some(of_node) = self.heard_ns.get_mut(node.index())
             && let Some(heard_ns) = of_node.get_mut(from.index())
         {
@@ -93,7 +93,7 @@ impl Contacts {
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// `None` in runs in which no leader has to stop leading.
     contacts: Option<Box<Contacts>>,
     /// True once a node has started, and with it was decided whether `contacts` are needed.

@@ -5,7 +5,6 @@
 //! [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
 
 use super::About;
-pub use super::promised::commit_rule::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::Role;
@@ -32,7 +31,7 @@ pub(super) fn check_leader_committed(node: NodeId, term: u64, index: u64, entry_
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     #[inline]

@@ -25,7 +25,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers the sequence, and how much of it each node has shown.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct Decided {
+pub(super) struct Decided {
     /// For each position: the digest of the command, and the node that was the first to decide it.
     sequence: Vec<(u64, NodeId)>,
     /// By node: the last position that it has shown since it started.
@@ -41,18 +41,17 @@ fn shown_by(shown: &mut Vec<u64>, node: NodeId) -> &mut u64 {
 
 impl Decided {
     /// Called when a client asks for the command with this digest.
-    pub fn asked(&mut self, digest: u64) {
+    pub(super) fn asked(&mut self, digest: u64) {
         self.asked.insert(digest);
     }
 
     /// Called when `node` starts or restarts. It then counts as having shown nothing.
-    pub fn started(&mut self, node: NodeId) {
+    pub(super) fn started(&mut self, node: NodeId) {
         *shown_by(&mut self.shown, node) = 0;
     }
 
     /// The last position that `node` has shown since it started. 0 if it has shown none.
-    #[must_use]
-    pub fn shown(&self, node: NodeId) -> u64 {
+    fn shown(&self, node: NodeId) -> u64 {
         self.shown.get(node.index()).copied().unwrap_or(0)
     }
 
@@ -98,7 +97,7 @@ fn disagrees(node: NodeId, index: u64, digest: u64, (decided, by): (u64, NodeId)
     Finding::DecidesOtherwise { node, digest, index, other: by, decided }.boxed()
 }
 
-pub(crate) use Decided as Checker;
+pub(super) use Decided as Checker;
 
 impl Decided {
     /// Checks again everything that `node` has decided, from the first position on. Called when the node crashes, and

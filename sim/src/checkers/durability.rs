@@ -11,15 +11,14 @@
 //! A server never loses a committed entry that it has. So a quorum that has the entry once has it for ever.
 
 use super::About;
-use super::state_machine_safety::StateMachineSafety;
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
-use crate::subject::{AnyDisk, Disk, DiskChange, Role};
+use crate::subject::{AnyDisk, DiskChange, Role};
 use crate::world::facts::Change;
-use crate::world::view::LoneCommit;
+use crate::world::view::{CommittedLog, LoneCommit};
 use crate::world::{Checked, Cluster, Observer, Start};
 
-pub(crate) const NAME: &str = "durability";
+const NAME: &str = "durability";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
@@ -28,7 +27,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers how much of the committed log each disk has.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct Durability {
+pub(super) struct Durability {
     /// By node: the last index up to which its disk has the committed log.
     held: PerNode<u64>,
     /// The number of nodes.
@@ -41,8 +40,8 @@ pub struct Durability {
 
 impl Durability {
     /// A checker for a cluster of `nodes` nodes.
-    #[must_use]
-    pub fn new(nodes: u8) -> Self {
+    #[cfg(test)]
+    pub(super) fn new(nodes: u8) -> Self {
         Self { held: PerNode::default(), nodes, last: 0, last_under: Membership::default() }
     }
 
@@ -51,23 +50,13 @@ impl Durability {
     ///
     /// # Errors
     /// Where too few disks are left that have the last committed entry.
+    #[inline(always)]
     pub(super) fn check_disk_changed(
         &mut self,
         node: NodeId,
         first: u64,
-        disk: &impl Disk,
-        committed: &StateMachineSafety,
-    ) -> Checked {
-        self.check_changed(node, first, disk, committed)
-    }
-
-    #[inline(always)]
-    fn check_changed(
-        &mut self,
-        node: NodeId,
-        first: u64,
         disk: &dyn AnyDisk,
-        committed: &StateMachineSafety,
+        committed: &CommittedLog,
     ) -> Checked {
         if self.loses_last(node, first, disk, committed) {
             self.check(self.last, self.last_under, self.holders(self.last))
@@ -90,19 +79,9 @@ impl Durability {
     pub(super) fn check_disk_gone(
         &mut self,
         node: NodeId,
-        disk: &impl Disk,
-        in_force: &[Membership],
-        committed: &StateMachineSafety,
-    ) -> Checked {
-        self.check_gone(node, disk, in_force, committed)
-    }
-
-    fn check_gone(
-        &mut self,
-        node: NodeId,
         disk: &dyn AnyDisk,
         in_force: &[Membership],
-        committed: &StateMachineSafety,
+        committed: &CommittedLog,
     ) -> Checked {
         if !self.loses_last(node, 1, disk, committed) {
             return Ok(());
@@ -118,7 +97,7 @@ impl Durability {
     /// Updates `held` after the log on the disk of `node` has changed from the index `first` on. Returns true if the
     /// disk has lost the last committed entry. Otherwise the entry is still on a quorum.
     #[inline]
-    fn loses_last(&mut self, node: NodeId, first: u64, disk: &dyn AnyDisk, committed: &StateMachineSafety) -> bool {
+    fn loses_last(&mut self, node: NodeId, first: u64, disk: &dyn AnyDisk, committed: &CommittedLog) -> bool {
         let held = &mut self.held[node];
         let before = *held;
         *held = before.min(first - 1);
@@ -128,25 +107,11 @@ impl Durability {
 
     /// Called when a node moves its commit index to `index`. Checks that this entry is on a quorum of the disks, by one
     /// of the configurations `under`. There are two of them if the node changes its configuration in the same step.
-    /// `disks` are the disks of all nodes, and `committed` is the committed log.
+    /// The caller must first bring `held` up to date.
     ///
     /// # Errors
     /// Where the disks that have this entry are no quorum.
-    pub(super) fn check_committed(
-        &mut self,
-        index: u64,
-        under: &[Membership],
-        disks: &[impl Disk],
-        committed: &StateMachineSafety,
-    ) -> Checked {
-        for (node, disk) in (0..).map(NodeId).zip(disks) {
-            self.update_held(node, disk, committed);
-        }
-        self.check_held(index, under)
-    }
-
-    /// Like [`check_committed`](Self::check_committed), once `held` is up to date.
-    fn check_held(&mut self, index: u64, under: &[Membership]) -> Checked {
+    pub(super) fn check_committed(&mut self, index: u64, under: &[Membership]) -> Checked {
         let holders = self.holders(index);
         let under = under.iter().find(|under| under.is_quorum(holders)).or(under.first()).copied().unwrap_or_default();
         if index > self.last {
@@ -157,7 +122,7 @@ impl Durability {
 
     /// Looks for further committed entries on the disk of `node`, after those that it is known to have.
     #[inline]
-    fn update_held(&mut self, node: NodeId, disk: &dyn AnyDisk, committed: &StateMachineSafety) {
+    pub(super) fn update_held(&mut self, node: NodeId, disk: &dyn AnyDisk, committed: &CommittedLog) {
         // The contents of a snapshot are checked elsewhere, when a state machine continues from them.
         if self.held[node] < committed.log().len() as u64 {
             self.held[node] = disk.holds(committed.log(), self.held[node]);
@@ -185,7 +150,7 @@ impl Durability {
     }
 }
 
-pub(crate) use Durability as Checker;
+pub(super) use Durability as Checker;
 
 #[cold]
 fn not_durable(index: u64, membership: Membership, holding: NodeSet) -> Box<Finding> {
@@ -206,14 +171,14 @@ impl Observer for Durability {
     #[inline(always)]
     fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Checked {
         match change.log_from {
-            Some(first) => self.check_changed(node, first, change.disk, &cluster.view.committed),
+            Some(first) => self.check_disk_changed(node, first, change.disk, &cluster.view.committed),
             None => Ok(()),
         }
     }
 
     fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
         let in_force = cluster.view.current_memberships(NodeSet::all(cluster.schedule.nodes));
-        self.check_gone(node, disk, &in_force, &cluster.view.committed)
+        self.check_disk_gone(node, disk, &in_force, &cluster.view.committed)
     }
 
     #[inline]
@@ -230,18 +195,18 @@ impl Observer for Durability {
             return Ok(());
         }
         if before.membership.is_some() || now.membership.is_none() {
-            return self.check_held(now.commit_index, &under);
+            return self.check_committed(now.commit_index, &under);
         }
         // The node has just started. A crash may have hidden the step of the commit, and a change of members after it.
         let configurations = &cluster.view.configurations;
         let logged = configurations.logged(change.node).iter().rev().map(|(_, membership)| *membership);
         let under = Vec::from_iter([latest].into_iter().chain(logged).chain(configurations.base(change.node)));
-        self.check_held(now.commit_index, &under)
+        self.check_committed(now.commit_index, &under)
     }
 
     fn lone_commit_written(&mut self, cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked {
         self.update_held(lone.node, disk, &cluster.view.committed);
-        self.check_held(lone.durable, &[lone.membership])
+        self.check_committed(lone.durable, &[lone.membership])
     }
 
     fn lone_commit_lost(&mut self, last: u64) {

@@ -9,7 +9,6 @@
 use litemap::LiteMap;
 
 use super::About;
-pub use super::promised::election_quorum::*;
 use crate::base::{Membership, NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise};
@@ -37,7 +36,7 @@ pub(super) fn check_elected(node: NodeId, term: u64, membership: Membership, vot
 
 /// Remembers all votes that were sent.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// By term and voter: the candidates that were sent the vote. `one_vote` objects if there are several.
     sent: LiteMap<(u64, NodeId), NodeSet>,
 }

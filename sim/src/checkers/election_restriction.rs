@@ -9,7 +9,6 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-pub use super::promised::election_restriction::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Candidacy, Claim, Promise};
@@ -61,7 +60,7 @@ fn judge(
 
 /// The checker. The view has the vote request that the voter is handling.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// The requests of candidates with older logs, for which a voter has noted a vote and not sent it.
     unsent: Vec<VoteRequest>,
 }

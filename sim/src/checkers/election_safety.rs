@@ -29,7 +29,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers the leader of every term, and every vote that was made durable.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct ElectionSafety {
+pub(super) struct ElectionSafety {
     /// By term: its leader.
     leaders: LiteMap<u64, NodeId>,
     /// By term: the candidates, each with the voters whose votes for it are durable.
@@ -51,7 +51,7 @@ impl Hash for ElectionSafety {
 
 impl ElectionSafety {
     /// Called when the vote of `voter` for `candidate` in `term` is durable.
-    pub fn vote_durable(&mut self, voter: NodeId, term: u64, candidate: NodeId) {
+    pub(super) fn vote_durable(&mut self, voter: NodeId, term: u64, candidate: NodeId) {
         self.unproven.retain(|known| voter != candidate || *known != (term, candidate));
         let candidates = self.votes.entry(term).or_default();
         for (_, voters) in candidates.iter_mut() {
@@ -89,7 +89,7 @@ impl ElectionSafety {
 
     /// Called when `node` starts or restarts. If it led terms as the only voter, and its vote was not durable, it
     /// counts as if it had never led them. Returns these terms.
-    pub fn started(&mut self, node: NodeId) -> Vec<u64> {
+    pub(super) fn started(&mut self, node: NodeId) -> Vec<u64> {
         let forgotten: Vec<_> =
             self.unproven.extract_if(.., |(_, leader)| *leader == node).map(|(term, _)| term).collect();
         for term in &forgotten {
@@ -140,13 +140,13 @@ impl ElectionSafety {
     }
 
     /// The number of terms that had a leader.
-    #[must_use]
-    pub fn elections(&self) -> u64 {
+    #[cfg(test)]
+    pub(super) fn elections(&self) -> u64 {
         self.leaders.len() as u64
     }
 }
 
-pub(crate) use ElectionSafety as Checker;
+pub(super) use ElectionSafety as Checker;
 
 impl Observer for ElectionSafety {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {

@@ -33,7 +33,7 @@ const DELAY_PART: u64 = 8;
 
 /// Remembers since when each node has waited for its election timeout.
 #[derive(Clone, PartialEq, Debug)]
-pub struct ElectionTimeouts {
+pub(super) struct ElectionTimeouts {
     timers: PerNode<Timer>,
     /// The role in which nodes ask for pre-votes. `None` until a node has shown it.
     asking_role: Option<Role>,
@@ -41,7 +41,7 @@ pub struct ElectionTimeouts {
 
 /// An event after which a node must wait for an election timeout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Since {
+pub(super) enum Since {
     /// The node has started.
     Started,
     /// The node has heard from the leader of its own term, or of a later one.
@@ -104,13 +104,13 @@ impl Default for ElectionTimeouts {
 impl ElectionTimeouts {
     /// Called when `node` starts or restarts, at `now_ns`. `range_ns` are its shortest and its longest election
     /// timeout, and `None` if they are not known.
-    pub fn started(&mut self, node: NodeId, range_ns: Option<(u64, u64)>, now_ns: u64) {
+    pub(super) fn started(&mut self, node: NodeId, range_ns: Option<(u64, u64)>, now_ns: u64) {
         self.timers[node] = Timer::started(range_ns, now_ns);
     }
 
     /// Called after an event, `since`, that makes `node` restart its election timer. The event happened at `at_ns`.
     #[inline]
-    pub fn must_wait(&mut self, node: NodeId, since: Since, at_ns: u64) {
+    pub(super) fn must_wait(&mut self, node: NodeId, since: Since, at_ns: u64) {
         let timer = &mut self.timers[node];
         if at_ns >= timer.must_wait.1 {
             timer.must_wait = (since, at_ns);
@@ -122,13 +122,13 @@ impl ElectionTimeouts {
     }
 
     /// Called after an event at `at_ns` that allows `node` to restart its election timer, but does not demand it.
-    pub fn may_wait(&mut self, node: NodeId, at_ns: u64) {
+    pub(super) fn may_wait(&mut self, node: NodeId, at_ns: u64) {
         self.timers[node].may_wait(at_ns);
     }
 
     /// True if `node`, which now shows this role and term, has shown another role or term before.
     #[inline]
-    pub(crate) fn is_new_role_or_term(&self, node: NodeId, role: Role, term: u64) -> bool {
+    fn is_new_role_or_term(&self, node: NodeId, role: Role, term: u64) -> bool {
         let timer = &self.timers[node];
         timer.role != role || timer.term != term
     }
@@ -182,13 +182,10 @@ impl ElectionTimeouts {
     /// Called when `node` notices a deadline at `now_ns`. A node in the role that asks for pre-votes may then ask the
     /// voters again, and restart its timer. Its role does not show that, so this assumes it as soon as the shortest
     /// election timeout is over.
-    pub fn may_ask_again(&mut self, node: NodeId, now_ns: u64) {
-        self.deadline_noticed(node, false, now_ns);
-    }
-
-    /// Like [`may_ask_again`](Self::may_ask_again). `has_pre_vote` is true if the node is known to use PreVote. It may
+    ///
+    /// `has_pre_vote` is true if the node is known to use PreVote. It may
     /// have become a candidate by a transfer, before any node has asked for pre-votes.
-    fn deadline_noticed(&mut self, node: NodeId, has_pre_vote: bool, now_ns: u64) {
+    pub(super) fn deadline_noticed(&mut self, node: NodeId, has_pre_vote: bool, now_ns: u64) {
         let timer = &mut self.timers[node];
         let asks_as_candidate = self.asking_role.map_or(has_pre_vote, |role| role == Role::Candidate);
         match timer.role {
@@ -203,7 +200,7 @@ impl ElectionTimeouts {
     /// True if `node` may certainly sleep until `deadline_ns`. Otherwise [`check_sleeps`](Self::check_sleeps) must
     /// decide, once all events up to now have been reported.
     #[inline]
-    pub(crate) fn may_sleep(&self, node: NodeId, deadline_ns: u64) -> bool {
+    fn may_sleep(&self, node: NodeId, deadline_ns: u64) -> bool {
         deadline_ns <= self.timers[node].latest_ns
     }
 
@@ -250,7 +247,7 @@ fn too_late(node: NodeId, deadline_ns: Option<u64>, timer: &Timer, now_ns: u64) 
 
 /// The checker. Unless nodes report ticks, it judges nothing in runs in which clocks are set or stopped.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     timeouts: ElectionTimeouts,
     /// By node: the latest term whose leader has asked it to campaign.
     handed_over: PerNode<Option<u64>>,

@@ -10,7 +10,6 @@
 //! server has the log that the leader had when it was asked for the transfer.
 
 use super::About;
-pub use super::promised::handovers::*;
 use crate::base::{Membership, NodeId};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim};
@@ -65,7 +64,7 @@ fn check(cluster: &Cluster, node: NodeId, term: u64, to: NodeId) -> Checked {
 
 /// The checker.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// The sender, the term and the target of each handover that is wrong by the state before the current step. The
     /// step may have changed the configuration first, so the state after it decides.
     doubtful: Vec<(NodeId, u64, NodeId)>,

@@ -25,7 +25,7 @@ const TOLERANCE: u64 = 32;
 
 /// The checker. It judges nothing in runs in which clocks are set or stopped.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// The nodes that lead, and have a heartbeat interval.
     leading: NodeSet,
     /// `None` until some node does.

@@ -27,7 +27,7 @@ pub(super) const ABOUT: &[About] = &[HUNG_DISKS];
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// By node: a term that its disk may still lack, and when the node entered it, in ns on its own clock.
     entered: PerNode<(u64, u64)>,
     /// By node: the latest term for which a leader has asked it to campaign.

@@ -12,7 +12,7 @@ pub(super) const ABOUT: &[About] =
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     fn invariant_due(&mut self, invariant: Invariant<'_>) -> Checked {

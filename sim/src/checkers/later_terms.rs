@@ -13,7 +13,7 @@ pub(super) const ABOUT: &[About] = &[LATER_TERMS];
 
 /// The checker.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     fn term_handled(&mut self, cluster: &Cluster, node: NodeId, heard: u64) -> Checked {

@@ -1,7 +1,6 @@
 //! Leader Append-Only (Figure 3): a leader never overwrites or deletes entries in its log; it only appends.
 
 use super::About;
-pub use super::promised::leader_append_only::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::world::facts::Change;
@@ -26,7 +25,7 @@ pub(super) fn check_log_changed(node: NodeId, term: u64, last_before: u64, chang
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     #[inline]

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use litemap::LiteMap;
 
 use super::About;
-use super::log_matching::LogMatching;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::LogEntry;
 use crate::world::facts::Change;
+use crate::world::view::LogLinks;
 use crate::world::{Checked, Cluster, Observer, SnapshotChange};
 
 const NAME: &str = "leader_completeness";
@@ -22,7 +22,7 @@ pub(super) const ABOUT: &[About] =
 
 /// Remembers what was committed in each term, and where the log of each leader ended at its election.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct LeaderCompleteness {
+pub(super) struct LeaderCompleteness {
     /// By term: the last index that was committed in this term or in an earlier one.
     committed: BTreeMap<u64, u64>,
     /// By term: its leader, and the index and the term of the last entry in the leader's log at its election.
@@ -61,7 +61,7 @@ impl LeaderCompleteness {
     /// # Errors
     /// Where a leader of a later term lacks the entry. That leader was elected before anyone knew that the entry is
     /// committed.
-    pub(super) fn check_committed(&mut self, term: u64, index: u64, entry: LogEntry, logs: &LogMatching) -> Checked {
+    pub(super) fn check_committed(&mut self, term: u64, index: u64, entry: LogEntry, logs: &LogLinks) -> Checked {
         // The usual case: the entry is committed in the latest term, and no later term has a leader.
         if let Some(mut latest) = self.committed.last_entry()
             && *latest.key() == term
@@ -86,7 +86,7 @@ impl LeaderCompleteness {
     }
 }
 
-pub(crate) use LeaderCompleteness as Checker;
+pub(super) use LeaderCompleteness as Checker;
 
 impl Observer for LeaderCompleteness {
     fn lone_commit_lost(&mut self, last: u64) {

@@ -28,7 +28,7 @@ pub(super) const ABOUT: &[About] = &[LEADER_DUTIES];
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// By node: the last term in which it has asked another one to campaign, or 0.
     handed_over_in: PerNode<u64>,
 }

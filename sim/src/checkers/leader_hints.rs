@@ -2,7 +2,6 @@
 //! client would otherwise come back to it again and again.
 
 use super::About;
-pub use super::promised::leader_hints::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::{Response, Role};
@@ -27,7 +26,7 @@ pub(super) fn check_named(node: NodeId, role: Role, leader: NodeId) -> Checked {
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     #[inline]

@@ -6,7 +6,6 @@
 //! because the checker sees all servers and clocks.
 
 use super::About;
-pub use super::promised::leases::*;
 use crate::base::{NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise, Role};
@@ -46,7 +45,7 @@ pub(super) fn check_outlasts(leader: NodeId, voter: NodeId, vouchers: NodeSet) -
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {

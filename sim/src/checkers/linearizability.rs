@@ -18,9 +18,9 @@ pub(super) const ABOUT: &[About] = &[
 ];
 
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// The number of keys that were too costly to check.
-    pub(crate) keys_left_open: u64,
+    pub(super) keys_left_open: u64,
 }
 
 /// The hash ignores everything: the history is judged at the end of a run, which a search does not have.

@@ -26,7 +26,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers the state of the cluster at the time when each read arrived.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct LinearizableReads {
+pub(super) struct LinearizableReads {
     /// The reads without an answer, sorted by request. There are few at a time, so a list is faster than a tree.
     open: Vec<(RequestId, OpenRead)>,
 }
@@ -43,7 +43,7 @@ struct OpenRead {
 impl LinearizableReads {
     /// Called when a read arrives at a node. `committed` is the number of committed entries, and `led` the latest term
     /// that has had a leader.
-    pub fn arrived(&mut self, id: RequestId, committed: u64, led: u64) {
+    pub(super) fn arrived(&mut self, id: RequestId, committed: u64, led: u64) {
         let read = OpenRead { committed, led };
         match self.place_of(id) {
             Ok(place) => self.open[place].1 = read,
@@ -75,7 +75,7 @@ impl LinearizableReads {
     }
 
     /// Called when read `id` is answered. It is then forgotten.
-    pub fn ended(&mut self, id: RequestId) {
+    pub(super) fn ended(&mut self, id: RequestId) {
         if let Ok(place) = self.place_of(id) {
             self.open.remove(place);
         }
@@ -84,7 +84,7 @@ impl LinearizableReads {
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     reads: LinearizableReads,
     /// `None` unless the subject may relay reads.
     relays: Option<Box<Relays>>,

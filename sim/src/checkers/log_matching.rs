@@ -5,14 +5,12 @@
 //! of the entry before it. So one look-up is enough for each entry that a node appends.
 
 use super::About;
-pub use super::promised::log_matching::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::raft_facts::rules;
 use crate::subject::{AnyNode, LogEntry};
 use crate::world::facts::Change;
 use crate::world::view::Link;
-pub use crate::world::view::LogLinks as LogMatching;
 use crate::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "log_matching";
@@ -23,37 +21,13 @@ pub(super) const ABOUT: &[About] = &[About {
                reports its log and each change of it correctly",
 }];
 
-impl LogMatching {
-    /// Called when `node` appends `entry` at `index`, right after an entry of `previous_term`. Checks it against all
-    /// logs. Returns true if no log has had this entry before.
-    ///
-    /// # Errors
-    /// Where a log has had another entry of the same term at this index, or the same entry after one of another term.
-    pub(super) fn check_appended(
-        &mut self,
-        node: NodeId,
-        index: u64,
-        entry: LogEntry,
-        previous_term: u64,
-    ) -> Checked<bool> {
-        let link = Link { entry, previous_term };
-        match self.find(index, entry.term) {
-            None => {
-                self.add(index, link);
-                Ok(true)
-            }
-            Some(known) => agrees(node, index, link, known).map(|()| false),
-        }
-    }
-}
-
 /// Checks that two logs have the same at `index`. `node` has `link`, and another log has had `known`, which is of the
 /// same term.
 ///
 /// # Errors
 /// Where the two differ.
 #[inline]
-fn agrees(node: NodeId, index: u64, link: Link, known: Link) -> Checked {
+pub(super) fn check_same_link(node: NodeId, index: u64, link: Link, known: Link) -> Checked {
     let at = (index, link.entry.term);
     rules::same_entry(node, at, (link.entry.digest, known.entry.digest))?;
     rules::same_predecessor(node, at, (link.previous_term, known.previous_term))
@@ -83,7 +57,7 @@ pub(super) fn check_present(node: NodeId, index: u64, last: u64, shown: Option<L
 
 /// The checker. The view of the cluster remembers every entry that a log has had.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// True once a log has had entries that the view could not record. The run ends there, unless this checker or
     /// `snapshots` is switched off.
     pub(super) has_missed_entries: bool,
@@ -95,7 +69,7 @@ impl Observer for Checker {
         let &Appended { index, entry, previous_term, known, .. } = appended;
         match known {
             None => Ok(()),
-            Some(known) => agrees(change.node, index, Link { entry, previous_term }, known),
+            Some(known) => check_same_link(change.node, index, Link { entry, previous_term }, known),
         }
     }
 

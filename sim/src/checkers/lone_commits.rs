@@ -16,7 +16,7 @@ pub(super) const ABOUT: &[About] = &[];
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// Each put with its value and its digest, the latest last.
     puts: Vec<(RequestId, Value, u64)>,
 }

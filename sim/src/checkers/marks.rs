@@ -11,8 +11,8 @@ pub(super) const ABOUT: &[About] = &[];
 
 /// How often each state was reached.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker {
-    pub(crate) counts: MarkCounts,
+pub(super) struct Checker {
+    pub(super) counts: MarkCounts,
     /// Whether the step under way commits an entry of an earlier term.
     commits_older: bool,
 }

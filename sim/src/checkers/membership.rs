@@ -11,12 +11,11 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-pub use super::promised::membership::*;
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
 use crate::subject::{AnyNode, LogEntry, Observation, Role};
 use crate::world::facts::Change;
-pub use crate::world::view::Configurations as Memberships;
+use crate::world::view::Configurations;
 use crate::world::{Appended, Checked, Cluster, Observer, Start};
 
 const NAME: &str = "membership";
@@ -28,21 +27,13 @@ pub(super) const ABOUT: &[About] = &[About {
                down",
 }];
 
-impl Memberships {
+impl Configurations {
     /// Called when `node` appends an entry that no log has had before, and that holds the configuration `membership`.
-    /// Checks that this may follow the last configuration in the node's log. The entry is of `term` and stands at
-    /// `index`.
+    /// Checks that this may follow the last configuration in the node's log. The entry is at `index`.
     ///
     /// # Errors
     /// Where this configuration must not follow the last one in the node's log.
-    pub(super) fn check_created(&mut self, node: NodeId, (index, term): (u64, u64), membership: Membership) -> Checked {
-        self.may_create(node, index, membership)?;
-        self.record(node, (index, term), membership);
-        Ok(())
-    }
-
-    /// Like [`check_created`](Self::check_created), but records nothing.
-    fn may_create(&self, node: NodeId, index: u64, membership: Membership) -> Checked {
+    pub(super) fn check_appended(&self, node: NodeId, index: u64, membership: Membership) -> Checked {
         match self.in_force(node) {
             Some(before) if !may_follow(before, membership) => {
                 Err(Finding::AppendsUnsafeChange { node, index, membership, before }.boxed())
@@ -109,23 +100,6 @@ impl Memberships {
         }
     }
 
-    /// Called when `node` appends an entry of `term` at `index` that another log has had before. Checks that it holds
-    /// the same configuration in both. `told` returns the one that it holds in this log, as the node says.
-    ///
-    /// # Errors
-    /// Where the entry held another configuration in the other log.
-    pub(super) fn check_copied(
-        &mut self,
-        node: NodeId,
-        (index, term): (u64, u64),
-        told: impl FnOnce() -> Option<Membership>,
-    ) -> Checked {
-        let Some(membership) = self.known_at(index, term) else { return Ok(()) };
-        is_same(node, index, membership, told())?;
-        self.record(node, (index, term), membership);
-        Ok(())
-    }
-
     /// Compares all configurations in the log of `node`, except those that its snapshot has replaced, with what was
     /// recorded. For an index after `snapshot_index`, `told` returns the configuration that the entry holds, as the
     /// node says now.
@@ -141,22 +115,15 @@ impl Memberships {
         let logged = self.logged(node).iter();
         logged
             .filter(|(index, _)| *index > snapshot_index)
-            .try_for_each(|(index, membership)| is_same(node, *index, *membership, told(*index)))
+            .try_for_each(|(index, membership)| check_same_configuration(node, *index, *membership, told(*index)))
     }
 
     /// Called when the entry of `term` at `index` is committed, as the next one in the committed log.
     ///
     /// # Errors
     /// Where it holds a configuration that must not follow the last committed one.
-    pub(super) fn check_committed(&mut self, index: u64, term: u64) -> Checked {
-        self.may_commit(index, term)?;
-        self.record_committed(index, term);
-        Ok(())
-    }
-
-    /// Like [`check_committed`](Self::check_committed), but records nothing.
     #[inline]
-    fn may_commit(&self, index: u64, term: u64) -> Checked {
+    pub(super) fn check_committed(&self, index: u64, term: u64) -> Checked {
         let Some(membership) = self.known_at(index, term) else { return Ok(()) };
         match self.last_committed() {
             Some((before_index, before)) if !may_follow(before, membership) => {
@@ -170,11 +137,7 @@ impl Memberships {
     ///
     /// # Errors
     /// Where the last configuration in its log is another one.
-    pub(super) fn check_shown(&mut self, node: NodeId, shown: Membership) -> Checked {
-        self.uses(node, shown)
-    }
-
-    fn uses(&self, node: NodeId, shown: Membership) -> Checked {
+    pub(super) fn check_used(&self, node: NodeId, shown: Membership) -> Checked {
         match self.in_force(node) {
             Some(last) if last != shown => Err(Finding::UsesOtherConfiguration { node, used: shown, last }.boxed()),
             _ => Ok(()),
@@ -199,7 +162,7 @@ pub(super) fn check_stands(node: NodeId, membership: Membership, only_members: b
 
 /// Checks the configuration that `node` shows `now`, in a Raft whose changes take effect when they are applied.
 #[cold]
-fn check_applied(configurations: &Memberships, node: NodeId, now: &Observation) -> Checked {
+fn check_applied(configurations: &Configurations, node: NodeId, now: &Observation) -> Checked {
     // A node that joins may start without any member.
     let Some(used) = now.membership.filter(|used| !used.voters.is_empty()) else { return Ok(()) };
     let allowed = || configurations.committed_since(now.applied_index);
@@ -218,7 +181,12 @@ fn is_campaigning(node: &Observation) -> bool {
 ///
 /// # Errors
 /// Where the two differ.
-fn is_same(node: NodeId, index: u64, known: Membership, told: Option<Membership>) -> Checked {
+pub(super) fn check_same_configuration(
+    node: NodeId,
+    index: u64,
+    known: Membership,
+    told: Option<Membership>,
+) -> Checked {
     if told == Some(known) {
         return Ok(());
     }
@@ -252,16 +220,15 @@ fn may_follow(before: Membership, after: Membership) -> bool {
 
 /// True if `before` is a joint configuration, and `after` keeps one of its two sets of voters. All quorums of both then
 /// contain a majority of that set. A subject may [allow such changes](crate::Subject::REDIRECTS_JOINT_CHANGES).
-#[must_use]
-pub fn keeps_one_half(before: Membership, after: Membership) -> bool {
+pub(super) fn keeps_one_half(before: Membership, after: Membership) -> bool {
     let is_kept = |half| after.voters == half || after.outgoing == half;
     before.is_joint() && !after.voters.is_empty() && (is_kept(before.voters) || is_kept(before.outgoing))
 }
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
-    /// By node: the number of [changes](Memberships::changes) up to which the node is known to use the last
+pub(super) struct Checker {
+    /// By node: the number of [changes](Configurations::changes) up to which the node is known to use the last
     /// configuration in its log.
     checked: PerNode<u64>,
     /// The candidates that are handling a deadline, and those of them that have sent a message.
@@ -326,7 +293,7 @@ impl Observer for Checker {
         let configurations = &cluster.view.configurations;
         if known.is_some() {
             return match configurations.known_at(index, entry.term) {
-                Some(known) => is_same(change.node, index, known, membership),
+                Some(known) => check_same_configuration(change.node, index, known, membership),
                 None => Ok(()),
             };
         }
@@ -346,7 +313,7 @@ impl Observer for Checker {
         {
             return Ok(());
         }
-        configurations.may_create(change.node, index, membership)
+        configurations.check_appended(change.node, index, membership)
     }
 
     #[inline]
@@ -365,7 +332,7 @@ impl Observer for Checker {
             return Ok(());
         }
         self.checked[node] = configurations.changes();
-        configurations.uses(node, membership)
+        configurations.check_used(node, membership)
     }
 
     #[inline]
@@ -377,7 +344,7 @@ impl Observer for Checker {
         {
             return Ok(());
         }
-        configurations.may_commit(index, entry.term)
+        configurations.check_committed(index, entry.term)
     }
 
     #[inline]

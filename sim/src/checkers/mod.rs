@@ -1,61 +1,67 @@
-//! The properties that must hold, one in each file.
+//! The checkers: code that fails a run if it breaks a property.
 //!
-//! The simulator tells each checker the facts of a run (`Observer` in `facts.rs`). A checker compares them with what it
-//! remembers and with the view of the cluster, and returns a finding if they break its property. The functions
-//! `check_*` of each module are those rules. `promised.rs` makes them public, so that tests can call them with facts
-//! that are written by hand.
-//!
-//! To add a checker, write a file with a type `Checker` that implements `Observer` and a list `ABOUT` of the properties
-//! that it holds a run to, and name it in `checkers!` below.
+//! [`ALL`] lists them. Most are active as soon as the subject exposes the state that they need. The other constants of
+//! this module name optional checkers, which a subject enables in [`Subject::CHECKERS`](crate::Subject::CHECKERS).
+
+// Each file has one checker. The simulator tells it what happens in a run, through the trait `Observer`. The checker
+// compares that with what it remembers and with the view of the cluster, and returns a `Finding` if its property is
+// broken. Its rules are the functions `check_*`, and the tests in `tests/` call them directly.
+//
+// To add a checker, write a file with a type `Checker` that implements `Observer` and a list `ABOUT` of the properties
+// that it checks, and name it in `checkers!` below.
 
 mod about;
-pub mod acknowledged;
+mod acknowledged;
 mod advice;
-pub mod applied;
-pub mod check_quorum;
-pub mod commit_rule;
-pub mod decided;
-pub mod durability;
-pub mod election_quorum;
-pub mod election_restriction;
-pub mod election_safety;
-pub mod election_timeout;
-pub mod handovers;
+mod applied;
+mod check_quorum;
+mod commit_rule;
+mod decided;
+mod durability;
+mod election_quorum;
+mod election_restriction;
+mod election_safety;
+mod election_timeout;
+mod handovers;
 mod heartbeats;
 mod hung_disks;
 mod invariant;
 mod later_terms;
-pub mod leader_append_only;
-pub mod leader_completeness;
+mod leader_append_only;
+mod leader_completeness;
 mod leader_duties;
-pub mod leader_hints;
-pub mod leases;
+mod leader_hints;
+mod leases;
 mod linearizability;
-pub mod linearizable_reads;
-pub mod log_matching;
+mod linearizable_reads;
+mod log_matching;
 mod lone_commits;
 mod marks;
-pub mod membership;
-pub mod monotonic;
-pub mod one_vote;
+mod membership;
+mod monotonic;
+mod one_vote;
 mod opting_out;
-pub mod pre_vote;
-pub mod progress_order;
-mod promised;
-pub mod promises;
-pub mod read_confirmation;
+mod pre_vote;
+mod progress_order;
+mod promises;
+mod read_confirmation;
 mod relayed_reads;
 mod repeated_puts;
 mod restarts;
-pub mod same_state;
-pub mod silence;
-pub mod snapshots;
-pub mod state_machine_safety;
-pub mod steady_leader;
+mod same_state;
+mod silence;
+mod snapshots;
+mod state_machine_safety;
+mod steady_leader;
 mod stranded_requests;
+#[cfg(test)]
+mod tests;
 
 pub use crate::base::checker_names::About;
 pub use crate::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
+// `world::view` declares these types `pub`, so the lint `unreachable_pub` requires a public path to them.
+#[doc(hidden)]
+pub use crate::world::view::{Acknowledgements, CommittedLog, Configurations, LeaderContacts, LogLinks};
 pub(crate) use about::{all_of, rule_of};
 pub use hung_disks::HUNG_DISKS;
 pub use later_terms::LATER_TERMS;

@@ -2,7 +2,6 @@
 //! fall while the server runs.
 
 use super::About;
-pub use super::promised::monotonic::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::TermAndVote;
@@ -76,7 +75,7 @@ pub(super) fn check_applied(node: NodeId, before: u64, now: u64) -> Checked {
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {

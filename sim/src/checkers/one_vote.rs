@@ -24,7 +24,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers every vote that was sent.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct OneVote {
+pub(super) struct OneVote {
     /// By term and voter: the first candidate that got the vote.
     given: LiteMap<(u64, NodeId), NodeId>,
     /// By node: a term that it has stored with the vote of an earlier term. It has not chosen that vote again.
@@ -120,7 +120,7 @@ fn weighed(cluster: &Cluster, vote: Box<Finding>) -> Box<Finding> {
     }
 }
 
-pub(crate) use OneVote as Checker;
+pub(super) use OneVote as Checker;
 
 impl Observer for OneVote {
     fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {

@@ -26,7 +26,7 @@ const REMEMBERED: usize = 64;
 
 /// Remembers which nodes would vote for which candidate.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct PreVotes {
+pub(super) struct PreVotes {
     candidates: [Support; MAX_NODES],
 }
 
@@ -47,14 +47,14 @@ struct Support {
 impl PreVotes {
     /// Called when `node` starts or restarts. `asks_first` is true if it uses PreVote. Answers that voters gave before
     /// a crash still count, since they may arrive only now.
-    pub fn started(&mut self, node: NodeId, has_pre_vote: bool) {
+    pub(super) fn started(&mut self, node: NodeId, has_pre_vote: bool) {
         if let Some(support) = self.candidates.get_mut(node.index()) {
             support.has_pre_vote = has_pre_vote;
         }
     }
 
     /// Called when `voter` says that it would vote for `candidate` in `term`.
-    pub fn would_vote(&mut self, voter: NodeId, candidate: NodeId, term: u64) {
+    pub(super) fn would_vote(&mut self, voter: NodeId, candidate: NodeId, term: u64) {
         let Some(support) = self.candidates.get_mut(candidate.index()) else { return };
         match support.voters.binary_search_by_key(&term, |(term, _)| *term) {
             Ok(place) => support.voters[place].1 = support.voters[place].1.with(voter),
@@ -66,15 +66,14 @@ impl PreVotes {
     }
 
     /// Called when the leader of `term` asks `node` to campaign.
-    pub fn handed_over(&mut self, node: NodeId, term: u64) {
+    pub(super) fn handed_over(&mut self, node: NodeId, term: u64) {
         if let Some(support) = self.candidates.get_mut(node.index()) {
             support.handed_over = support.handed_over.max(Some(term));
         }
     }
 
     /// True if the leader of the term right before `term` has asked `node` to campaign.
-    #[must_use]
-    pub fn is_asked_to(&self, node: NodeId, term: u64) -> bool {
+    fn is_asked_to(&self, node: NodeId, term: u64) -> bool {
         let handed_over = self.candidates.get(node.index()).and_then(|support| support.handed_over);
         // That leader may hand over at any time, even if it has been deposed since.
         handed_over.is_some_and(|led| led < term && term - led == 1)
@@ -107,7 +106,7 @@ impl PreVotes {
     }
 }
 
-pub(crate) use PreVotes as Checker;
+pub(super) use PreVotes as Checker;
 
 impl Observer for PreVotes {
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {

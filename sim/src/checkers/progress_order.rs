@@ -10,7 +10,7 @@ use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
 use crate::subject::{AnyNode, Observation};
 use crate::world::facts::Change;
-pub use crate::world::view::Acknowledgements;
+use crate::world::view::Acknowledgements;
 use crate::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "progress_order";
@@ -39,7 +39,7 @@ impl Acknowledgements {
 
 /// Remembers what one leader knows about its followers.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct ProgressOrder {
+pub(super) struct ProgressOrder {
     term: u64,
     /// By follower: its match index and its next index. `(0, 0)` if nothing was observed, since a next index is at
     /// least 1.
@@ -49,7 +49,7 @@ pub struct ProgressOrder {
 impl ProgressOrder {
     /// Forgets what was observed of all followers except these, because the leader has no others. If one of them comes
     /// back later, it counts as new.
-    pub fn dismissed_all_but(&mut self, followers: NodeSet) {
+    fn dismissed_all_but(&mut self, followers: NodeSet) {
         for node in (0..).map(NodeId).take(MAX_NODES).filter(|node| !followers.contains(*node)) {
             self.followers[node] = (0, 0);
         }
@@ -57,30 +57,20 @@ impl ProgressOrder {
 
     /// Called when the leader begins to use the configuration `membership`. Forgets followers that are not members of
     /// it.
-    pub fn configured(&mut self, membership: Membership) {
+    pub(super) fn configured(&mut self, membership: Membership) {
         self.dismissed_all_but(membership.members());
     }
 
-    /// Checks what `leader` believes in `term` of `follower`: that its log matches the leader's up to `match_index`,
-    /// and that it needs the entry at `next_index` next.
-    ///
-    /// # Errors
-    /// Where the match index has fallen, or where the next entry is one that matches already.
-    #[inline]
-    pub(super) fn check_observed(
+    /// Checks that the match index `matched`, which `leader` has for `follower` in `term`, has not fallen. Records it,
+    /// and the next index `next`.
+    pub(super) fn check_match(
         &mut self,
         leader: NodeId,
         term: u64,
         follower: NodeId,
-        match_index: u64,
-        next_index: u64,
+        matched: u64,
+        next: u64,
     ) -> Checked {
-        self.check_match(leader, term, follower, match_index, next_index)?;
-        check_next(leader, follower, match_index, next_index)
-    }
-
-    /// Like [`check_observed`](Self::check_observed), but any next index is right.
-    fn check_match(&mut self, leader: NodeId, term: u64, follower: NodeId, matched: u64, next: u64) -> Checked {
         if self.term != term {
             *self = Self { term, ..Self::default() };
         }
@@ -93,13 +83,14 @@ impl ProgressOrder {
     }
 }
 
-fn check_next(leader: NodeId, follower: NodeId, matched: u64, next: u64) -> Checked {
+/// Checks that the next index which `leader` has for `follower` is above the match index.
+pub(super) fn check_next(leader: NodeId, follower: NodeId, matched: u64, next: u64) -> Checked {
     if matched < next { Ok(()) } else { Err(Finding::NextBelowMatch { leader, follower, next, matched }.boxed()) }
 }
 
 /// Remembers what every leader knows about its followers.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// `None` for a node that has not led since its start, so that a search has less to compare and hash.
     leaders: PerNode<Option<Box<ProgressOrder>>>,
     /// The followers whose progress a leader has changed in a step.

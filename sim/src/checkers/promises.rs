@@ -5,13 +5,12 @@
 //! crash it could campaign in the same term with a shorter log, and count the votes that the longer one has won.
 
 use super::About;
-pub use super::promised::promises::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, Disk, DiskState, LogEntry, Promise, TermAndVote};
+use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskState, LogEntry, Promise, TermAndVote};
 use crate::world::{Checked, Cluster, Observer};
 
-pub(super) const NAME: &str = "promises";
+const NAME: &str = "promises";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
@@ -21,23 +20,12 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Checks that a crash cannot take back what `node` has promised in a message. `disk` is its disk when it sent the
 /// message. For an acknowledgement, `entry` is the entry that the node's log has in memory at the acknowledged index,
-/// and `term_now` is the node's term in memory.
+/// and `term_now` is the node's term in memory. `latest_led` is the latest term that is known to have had a leader.
 ///
 /// # Errors
 /// Where the disk does not hold what the node has promised.
-pub(super) fn check_made(
-    node: NodeId,
-    promise: Promise,
-    entry: Option<LogEntry>,
-    term_now: u64,
-    disk: &impl Disk,
-) -> Checked {
-    check(node, promise, entry, (term_now, 0), disk)
-}
-
-/// `latest_led` is the latest term that is known to have had a leader.
 #[inline(always)]
-fn check(
+pub(super) fn check_promise(
     node: NodeId,
     promise: Promise,
     entry: Option<LogEntry>,
@@ -83,7 +71,7 @@ fn check(
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     #[inline]
@@ -105,7 +93,7 @@ impl Observer for Checker {
         // The step is not observed yet, and may have written a later term.
         let view = &cluster.view.nodes[node];
         let term_now = view.seen.term_and_vote.term.max(view.durable.term);
-        check(node, promise, entry, (term_now, cluster.view.latest_led), disk)
+        check_promise(node, promise, entry, (term_now, cluster.view.latest_led), disk)
     }
 
     fn asks_for_votes(&mut self, node: NodeId, candidacy: Candidacy, disk: &dyn AnyDisk) -> Checked {
@@ -121,6 +109,12 @@ impl Observer for Checker {
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(promise) = claim else { return Ok(()) };
-        check(node, promise, None, (cluster.seen(node).term_and_vote.term, cluster.view.latest_led), adapter.disk(node))
+        check_promise(
+            node,
+            promise,
+            None,
+            (cluster.seen(node).term_and_vote.term, cluster.view.latest_led),
+            adapter.disk(node),
+        )
     }
 }

@@ -24,7 +24,7 @@ pub(super) const ABOUT: &[About] = &[About {
 /// Remembers which messages of a node each other node has received and answered. Times are numbers that never decrease,
 /// such as event numbers. Time 0 is before all events.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Confirmations {
+pub(super) struct Confirmations {
     /// `received[receiver][sender]`: the send time of the latest message that `receiver` has received from `sender`.
     received: [[u64; MAX_NODES]; MAX_NODES],
     /// `answered[node][peer]`: the send time of the latest message from `node` that `peer` has answered. Every later
@@ -52,7 +52,7 @@ impl Confirmations {
     /// Called when `from` sends a message to `to`, in the event with the number `now`. `place` identifies the message
     /// until it arrives.
     #[inline(never)]
-    pub fn sent(&mut self, place: u32, from: NodeId, to: NodeId, now: u64) {
+    pub(super) fn sent(&mut self, place: u32, from: NodeId, to: NodeId, now: u64) {
         let place = place as usize;
         if place >= self.in_flight.len() {
             self.in_flight.resize(place + 1, (0, 0));
@@ -62,7 +62,7 @@ impl Confirmations {
 
     /// Called when the message that `place` identifies arrives.
     #[inline]
-    pub fn arrived(&mut self, place: u32, from: NodeId, to: NodeId) {
+    pub(super) fn arrived(&mut self, place: u32, from: NodeId, to: NodeId) {
         let Some(&(sent, answers)) = self.in_flight.get(place as usize) else { return };
         let received = &mut self.received[to.index()][from.index()];
         let answered = &mut self.answered[to.index()][from.index()];
@@ -71,7 +71,7 @@ impl Confirmations {
 
     /// Called when a read arrives at `leader`, in the event with the number `now`. The leader leads `term` and uses the
     /// configuration `membership`.
-    pub fn read_came(&mut self, id: RequestId, leader: NodeId, term: u64, now: u64, membership: Membership) {
+    pub(super) fn read_came(&mut self, id: RequestId, leader: NodeId, term: u64, now: u64, membership: Membership) {
         // The leader no longer answers reads that arrived in an earlier term. If they stayed in the list, it would
         // grow.
         self.reads.retain(|read| read.leader != leader || read.term >= term);
@@ -108,14 +108,14 @@ impl Confirmations {
     }
 
     /// Called when read `id` is answered. It is then forgotten.
-    pub fn ended(&mut self, id: RequestId) {
+    pub(super) fn ended(&mut self, id: RequestId) {
         self.reads.retain(|read| read.id != id);
     }
 }
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// `None` until the first read that needs a quorum arrives. Messages that were sent before cannot confirm it.
     confirmations: Option<Box<Confirmations>>,
 }

@@ -20,7 +20,7 @@ use crate::world::{Checked, Cluster, Observer, Question};
 pub(super) const ABOUT: &[About] = &[];
 
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// By value.
     puts: BTreeMap<u64, Put>,
     /// The copies that would undo a later put, until the states before and after one are known.

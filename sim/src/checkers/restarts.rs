@@ -21,7 +21,7 @@ pub(super) const ABOUT: &[About] = &[];
 
 /// Remembers how much of the committed log each node would still have after a restart.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// By node: the last index up to which a copy had the committed log. A node never loses what it has of that log, so
     /// this never falls.
     held: PerNode<u64>,

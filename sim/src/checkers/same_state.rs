@@ -22,7 +22,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers the first state that was seen after each entry.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct SameState {
+pub(super) struct SameState {
     /// By index of the last applied entry: the digest of the state, and the node that showed it first.
     after: LiteMap<u64, (u64, NodeId)>,
 }
@@ -45,7 +45,7 @@ impl SameState {
     }
 }
 
-pub(crate) use SameState as Checker;
+pub(super) use SameState as Checker;
 
 impl Observer for SameState {
     fn lone_commit_lost(&mut self, last: u64) {

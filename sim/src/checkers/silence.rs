@@ -8,11 +8,10 @@
 //! voter has learned of a later term, unless leases rely on it. A restarted server may repeat the vote on its disk.
 
 use super::About;
-pub use super::promised::silence::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise};
-pub use crate::world::view::LeaderContacts as Silences;
+use crate::world::view::LeaderContacts;
 use crate::world::{Checked, Cluster, Observer, VoteRequest};
 
 const NAME: &str = "silence";
@@ -24,7 +23,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// What a voter does for a candidate that it should ignore.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Listens {
+pub(super) enum Listens {
     /// It gives the candidate its vote.
     Votes,
     /// It says that it would vote for the candidate.
@@ -33,7 +32,7 @@ pub enum Listens {
     TakesUpTerm,
 }
 
-impl Silences {
+impl LeaderContacts {
     /// Called when `voter` does not ignore `candidate` in `term`. Checks that it may listen. It must ignore candidates
     /// for `stickiness_ns` after it has heard from a leader. `local_ns` is the time on its own clock.
     ///
@@ -71,7 +70,7 @@ pub(super) fn check_breach(voter: NodeId, candidate: NodeId, term: u64, how: Lis
 
 /// The checker. It remembers nothing: the view of the cluster knows when each node last heard from a leader.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {

@@ -3,7 +3,6 @@
 //! [`applied`](super::applied) checks the contents of a snapshot, when a state machine continues from them.
 
 use super::About;
-pub use super::promised::snapshots::*;
 use crate::base::{NodeId, PerNode};
 use crate::findings::Finding;
 use crate::subject::{DiskChange, LogEntry};
@@ -114,7 +113,7 @@ fn is_relied_on(cluster: &Cluster, change: &Change, index: u64) -> bool {
 
 /// Remembers which nodes are installing a snapshot.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// By node: true while a snapshot from a leader is in its log, and not yet in its state machine.
     is_installing: PerNode<bool>,
 }

@@ -10,7 +10,6 @@ use crate::findings::Finding;
 use crate::raft_facts::rules;
 use crate::subject::LogEntry;
 use crate::world::facts::Change;
-pub use crate::world::view::CommittedLog as StateMachineSafety;
 use crate::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "state_machine_safety";
@@ -21,57 +20,43 @@ pub(super) const ABOUT: &[About] = &[About {
                has committed, and applies no others",
 }];
 
-impl StateMachineSafety {
-    /// Called when `node` commits `entry` at `index`. Checks that no node has committed another entry there. Returns
-    /// true if `node` is the first to commit at this index.
-    ///
-    /// # Errors
-    /// Where a node has committed another entry there.
-    pub(super) fn check_committed(&mut self, node: NodeId, index: u64, entry: LogEntry) -> Checked<bool> {
-        match self.at(index) {
-            Some(known) => {
-                agrees(node, index, entry, known, || Finding::CommittedBefore { known: known.term }).map(|()| false)
-            }
-            None => {
-                debug_assert_eq!(index, self.last_index() + 1, "nodes commit in order");
-                self.push(entry);
-                Ok(true)
-            }
-        }
+/// Checks that `node` keeps all entries that it has committed. These are the entries up to `committed`, and its log
+/// now ends at `last`.
+///
+/// # Errors
+/// Where the node has removed some of these entries.
+#[inline]
+pub(super) fn check_kept(node: NodeId, committed: u64, last: u64) -> Checked {
+    if committed <= last {
+        return Ok(());
     }
+    Err(Finding::DropsCommitted { node, from: last + 1 }.boxed())
+}
 
-    /// Checks that `node` keeps all entries that it has committed. These are the entries up to `committed`, and its log
-    /// now ends at `last`.
-    ///
-    /// # Errors
-    /// Where the node has removed some of these entries.
-    #[inline]
-    pub(super) fn check_kept(node: NodeId, committed: u64, last: u64) -> Checked {
-        if committed <= last {
-            return Ok(());
-        }
-        Err(Finding::DropsCommitted { node, from: last + 1 }.boxed())
+/// Checks the order of three indexes that `node` shows: of the last entry that it has applied, of the last one that
+/// it has committed, and of the last one in its log.
+///
+/// # Errors
+/// Where `applied <= committed <= last` does not hold.
+#[inline]
+pub(super) fn check_indexes(node: NodeId, applied: u64, committed: u64, last: u64) -> Checked {
+    if applied <= committed && committed <= last {
+        return Ok(());
     }
-
-    /// Checks the order of three indexes that `node` shows: of the last entry that it has applied, of the last one that
-    /// it has committed, and of the last one in its log.
-    ///
-    /// # Errors
-    /// Where `applied <= committed <= last` does not hold.
-    #[inline]
-    pub(super) fn check_indexes(node: NodeId, applied: u64, committed: u64, last: u64) -> Checked {
-        if applied <= committed && committed <= last {
-            return Ok(());
-        }
-        Err(Finding::IndexesOutOfOrder { node, applied, committed, last }.boxed())
-    }
+    Err(Finding::IndexesOutOfOrder { node, applied, committed, last }.boxed())
 }
 
 /// Checks that `entry`, which `node` has committed at `index`, is the entry `known`, which was committed there before.
 ///
 /// # Errors
 /// Where the two differ.
-fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry, earlier: impl FnOnce() -> Finding) -> Checked {
+pub(super) fn check_same_entry(
+    node: NodeId,
+    index: u64,
+    entry: LogEntry,
+    known: LogEntry,
+    earlier: impl FnOnce() -> Finding,
+) -> Checked {
     rules::same_commit(node, index, (entry.term, entry.digest), (known.term, known.digest), earlier)
 }
 
@@ -93,7 +78,7 @@ fn who_committed(cluster: &Cluster, node: NodeId, index: u64, known: LogEntry) -
 
 /// The checker. The view has the committed log.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(super) struct Checker;
 
 impl Observer for Checker {
     #[inline]
@@ -104,24 +89,24 @@ impl Observer for Checker {
         }
         // The node replaces an entry that it believed to be committed. The new entry must be the committed one.
         let Some(known) = cluster.view.committed.at(index) else { return Ok(()) };
-        agrees(change.node, index, entry, known, || Finding::Overwritten { known: known.term })
+        check_same_entry(change.node, index, entry, known, || Finding::Overwritten { known: known.term })
     }
 
     #[inline]
     fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Checked {
         let Change { node, before, now, .. } = change;
-        StateMachineSafety::check_kept(*node, before.commit_index, now.last_index)
+        check_kept(*node, before.commit_index, now.last_index)
     }
 
     #[inline]
     fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
         let Some(known) = cluster.view.committed.at(index) else { return Ok(()) };
-        agrees(change.node, index, entry, known, || who_committed(cluster, change.node, index, known))
+        check_same_entry(change.node, index, entry, known, || who_committed(cluster, change.node, index, known))
     }
 
     #[inline]
     fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
         let Change { node, now, .. } = change;
-        StateMachineSafety::check_indexes(*node, now.applied_index, now.commit_index, now.last_index)
+        check_indexes(*node, now.applied_index, now.commit_index, now.last_index)
     }
 }

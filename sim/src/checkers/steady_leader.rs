@@ -23,7 +23,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers when the followers of each leader last answered it.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Answers {
+pub(super) struct Answers {
     /// By leader and follower: the term of the last answer, and when it was delivered, in ns.
     answered: [[(u64, u64); MAX_NODES]; MAX_NODES],
 }
@@ -38,7 +38,7 @@ impl Answers {
     /// Called when `leader` receives an answer of `follower`, which follows it in `term`. `now_ns` is the time on a clock
     /// that all nodes share.
     #[inline]
-    pub fn followed(&mut self, leader: NodeId, follower: NodeId, term: u64, now_ns: u64) {
+    pub(super) fn followed(&mut self, leader: NodeId, follower: NodeId, term: u64, now_ns: u64) {
         if let Some(of_leader) = self.answered.get_mut(leader.index())
             && let Some(answered) = of_leader.get_mut(follower.index())
         {
@@ -77,7 +77,7 @@ fn would_vote(leader: NodeId, candidate: NodeId) -> Checked {
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// `None` in runs in which no leader steps down by itself.
     answers: Option<Box<Answers>>,
     /// Nodes whose disk or clock may give them another reason to step down.

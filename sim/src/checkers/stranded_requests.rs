@@ -25,7 +25,7 @@ const REMEMBERED: usize = 32;
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Checker {
+pub(super) struct Checker {
     /// The requests that nodes got while they did not lead, and have not answered.
     forwarded: Vec<(NodeId, RequestId)>,
     is_asked_for: bool,

@@ -14,19 +14,19 @@ use super::session::{Session, processors};
 use super::tape_file::TapeFile;
 use super::watch::Watch;
 use crate::base::wrapped;
+use crate::checkers;
 use crate::findings::{Failure, FailureKind};
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
 use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
-use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::shrink::explain::{Explanation, Inquiry, Necessity, Stop, TurningPoint, Turns};
 use crate::shrink::folder::summary_of;
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Record, Slice, with_legend};
-use crate::checkers;
 
 /// If fewer of the runs with other seeds fail, the same number of runs cannot show that a fault matters.
 const TELLING: u64 = 4;

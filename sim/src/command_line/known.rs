@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::Args as ClapArgs;
 
 use super::fuzz;
-use crate::base::text_file;
 use crate::base::outputs::is_same_file;
+use crate::base::text_file;
 use crate::command_line::again::option;
 use crate::findings::Failure;
 use crate::stored::signatures::is_signature;

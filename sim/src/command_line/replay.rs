@@ -15,8 +15,8 @@ use super::protocol::{Found, Outcome};
 use super::replay_files::{ReplayFiles, subcommand};
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::base::{outputs, text_file, wrapped_within};
 use crate::base::outputs::{has_entries, new_folder};
+use crate::base::{outputs, text_file, wrapped_within};
 use crate::findings::Failure;
 use crate::report::conclusion::{Cause, Conclusion};
 use crate::report::ledger::run_warnings;
@@ -27,7 +27,9 @@ use crate::run::{AnyWorld, RunReport};
 use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::subject::SubjectInfo;
-use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend};
+use crate::trace::{
+    Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
+};
 use crate::world::length::MOST_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.

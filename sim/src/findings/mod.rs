@@ -50,8 +50,8 @@ mod table;
 
 pub(crate) use self::failure::OPT_OUT;
 pub use self::failure::{Failure, FailureKind};
-pub(crate) use self::signature::{Signature, checker_in, for_any_checkout, without_numbers};
 pub(crate) use self::fields::{Awaited, Call, Concerns, FieldKind};
+pub(crate) use self::signature::{Signature, checker_in, for_any_checkout, without_numbers};
 pub(crate) use self::table::{Code, Finding};
 
 use crate::base::{NO_BACKOFF, NodeId, RUNAWAY};

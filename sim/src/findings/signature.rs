@@ -223,7 +223,8 @@ mod tests {
         let quorum = HostSet::all(2);
         let no_leader = |verdict: Finding| {
             let problem = Finding::NoLeader {}.boxed();
-            Signature::of(&Finding::NoProgress { problem, verdict: verdict.boxed(), livelock: String::new() }).to_string()
+            Signature::of(&Finding::NoProgress { problem, verdict: verdict.boxed(), livelock: String::new() })
+                .to_string()
         };
         assert_eq!(no_leader(Finding::NoExcuse { quorum }), "liveness/no_progress/no_leader");
         assert_eq!(
@@ -269,7 +270,8 @@ mod tests {
             ("v2.apply.func1.2", "v2.apply.func#.#"),
             ("Log$1.lambda$run$0", "Log$#.lambda$run$#"),
         ] {
-            let mut failure = Failure::of(&Finding::Stops { node: NodeId(0), reason: format!("it ends, in {site}") }, "", 1, 0);
+            let mut failure =
+                Failure::of(&Finding::Stops { node: NodeId(0), reason: format!("it ends, in {site}") }, "", 1, 0);
             failure.spell_out_site(&[format!(", in {site}"), ", in parse_v1".to_owned()]);
             assert_eq!(failure.signature, format!("crash/stops: it ends, in {kept}"));
         }

@@ -15,7 +15,7 @@ use crate::checkers::{
 };
 use crate::raft_facts::RULES;
 use crate::run::growth::{counts_memory, is_long};
-use crate::run::{AnyScenario, AnyWorld, RunReport, NOT_AVAILABLE, Totals};
+use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE, RunReport, Totals};
 use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, AnyNode, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::recovery::LEFTOVERS;

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
+use super::RunReport;
 use super::scenario::Scenario;
-use super::{RunReport, RunReport};
 use crate::base::Threads;
 use crate::findings::Failure;
 use crate::schedule::PlanError;

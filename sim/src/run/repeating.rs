@@ -59,8 +59,7 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
         return Ok(first);
     }
     if let Some(seen) = first.failure.as_ref().or(second.failure.as_ref()) {
-        failure.detail +=
-            &format!("\none of the runs fails: {}", seen.detail.lines().next().unwrap_or_default());
+        failure.detail += &format!("\none of the runs fails: {}", seen.detail.lines().next().unwrap_or_default());
     }
     Ok(RunReport { failure: Some(failure), divergence: divergence.map(Box::new), ..first })
 }

@@ -9,8 +9,10 @@ use serde_json::Value;
 use super::AnyShrunk;
 use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, ORIGINAL_TEXT, REPORT, TAPE, TEST, WHOLE_PAGE, file_names};
 use super::test_source::looks_generated;
+use crate::base::outputs::{
+    Checksums, HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
+};
 use crate::base::{Fingerprint, parse_seed};
-use crate::base::outputs::{Checksums, HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at};
 use crate::findings::Failure;
 use crate::report::page::heading_of;
 use crate::run::AnyScenario;

@@ -41,12 +41,12 @@ use self::tries::{FailingRun, Tries};
 use crate::base::Choices;
 use crate::findings::{Code, Failure, FailureKind};
 use crate::plan::Plan;
+use crate::run;
 use crate::run::{AnyScenario, AnyWorld, Scenario};
 use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
 use crate::subject::{AnySchedule, Subject, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 use crate::world::Recording;
-use crate::run;
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
 

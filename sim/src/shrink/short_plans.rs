@@ -7,8 +7,8 @@ use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::{Choice, Choices, HostSet};
 use crate::findings::FailureKind;
-use crate::schedule::{Background, Clients, Effect, Injection, Moment, Schedule};
 use crate::schedule::short_plan::{FAULTS, ISOLATION, Outage, Scale};
+use crate::schedule::{Background, Clients, Effect, Injection, Moment, Schedule};
 use crate::subject::AnySchedule;
 use crate::world::Reign;
 

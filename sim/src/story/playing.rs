@@ -110,7 +110,8 @@ impl Story {
         }
         drop(called);
         if transcript.outcome.forks.is_empty() {
-            run_warnings(&RunReport::of(&transcript.world, SEED).totals).for_each(|text| cargo_test::tapes::warn(&text));
+            run_warnings(&RunReport::of(&transcript.world, SEED).totals)
+                .for_each(|text| cargo_test::tapes::warn(&text));
         }
         for (fork, (seeds, at)) in transcript.outcome.forks.iter().enumerate() {
             self.try_seeds((fork, at), *seeds, script, &environment)?;

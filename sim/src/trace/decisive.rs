@@ -8,8 +8,8 @@ use super::gaps::{Gap, idle_ticks, is_bare_tcp};
 use super::log_lines::counted;
 use super::timeline::{Lane, has_roles, heading, indent, is_turning_point, legend, update_lanes, write_line};
 use super::{MOST_ON_A_PAGE, Record, Slice, What, concerns_of, names_in};
-use crate::base::{WIDTH, sort_by_key, wrapped};
 use crate::base::logs::Line;
+use crate::base::{WIDTH, sort_by_key, wrapped};
 use crate::findings::{Concerns, Failure};
 
 /// An event shows so many of its log lines: the most severe ones, and of one level the latest.

@@ -398,7 +398,8 @@ mod tests {
             hash: 0,
         };
         let records: Vec<Record> = (0..).zip([(0, 0)].into_iter().chain(deliveries)).map(record).collect();
-        let failure = Failure::of(&Finding::BrokenInvariant { problem: String::new() }, "", records.len() as u64 - 1, 0);
+        let failure =
+            Failure::of(&Finding::BrokenInvariant { problem: String::new() }, "", records.len() as u64 - 1, 0);
         Slice::of(&records, &failure).events().collect()
     }
 

@@ -93,7 +93,6 @@ impl Totals {
         self.features.counts.resize(features.len(), 0);
         features.iter().zip(&mut self.features.counts).for_each(|(name, count)| visit(["feature", name], count));
     }
-
 }
 
 /// How often each of a subject's [`FEATURES`](crate::Subject::FEATURES) was exercised.

@@ -7,9 +7,9 @@ use sim::subject::Synchronous;
 use sim::tape::{Decisions, Tape};
 use sim::{Scenario, replay_tape, run_tape};
 
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::scripted_raft::Deed::{Becomes, Sends, Votes, Writes};
 use crate::checkers::scripted_raft::{Actor, Step, elected, scenario_of, verdict, verdict_on};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 type Lenient = Synchronous<Node<Actor<false>>>;
 

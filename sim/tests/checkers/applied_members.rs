@@ -2,9 +2,9 @@
 
 use sim::raft::{Entry, Meaning, Membership, Node, Role};
 
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::scripted_raft::Deed::{self, Appends, Commits, Sends, Uses, Votes, Writes};
 use crate::checkers::scripted_raft::{Actor, Step, elected, replicated, verdict, verdict_on};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 fn change_to(voters: u8) -> Entry {
     Entry::members(1, Membership::of_all(voters))

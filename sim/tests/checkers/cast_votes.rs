@@ -1,14 +1,14 @@
 //! A vote is what a server sends or counts for itself, not any value in the field for its vote.
 
+use sim::NodeId;
 use sim::raft::{Entry, Meaning, Node};
 use sim::subject::Promise;
-use sim::NodeId;
 
 use crate::checkers::freedoms::checker;
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{Crashes, Promises, Shows, Votes, WakesWith};
 use crate::checkers::puppets::{Act, play, shows};
 use crate::checkers::scripted_raft::{Actor, Deed, elected, replicated, verdict_on};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 fn sends(term: u64, candidate: NodeId) -> Act {
     Promises(Promise::Vote { term, candidate })

@@ -5,9 +5,9 @@ use sim::subject::{Membership, Promise};
 use sim::{NodeId, NodeSet};
 
 use crate::checkers::configurations::voters;
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{Answers, HandsOver, IsAsked, Promises, Shows, Stores, Votes, WouldVote};
 use crate::checkers::puppets::{ACT_NS, Act, Manners, Shown, play_from, play_with, play_with_duties, shows};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 type Acts = Vec<(NodeId, Act)>;
 

@@ -4,9 +4,9 @@ use sim::{LogEntry, NodeId};
 
 use crate::checkers::entries::log;
 use crate::checkers::freedoms::checker;
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{Crashes, Shows, Snapshots, Stores};
 use crate::checkers::puppets::{Act, play, shows};
-use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::{elected, then};
 
 /// `node` has a snapshot of entries of these terms.

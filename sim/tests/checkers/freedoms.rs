@@ -1,11 +1,12 @@
 //! What Raft leaves open. Each test has a run that `raft-core` would never make and that is right, and a wrong run that
 //! comes close to it.
 
-use sim::subject::LeadershipMessage::{Campaigns, Leads, WouldCampaign};
 use sim::run::Failure;
+use sim::subject::LeadershipMessage::{Campaigns, Leads, WouldCampaign};
 use sim::subject::{Candidacy, Membership, Promise};
 use sim::{NodeId, NodeSet};
 
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{
     Both, Crashes, Follows, HandsOver, IsAsked, IsToLead, Promises, Says, Shows, ShowsWhenWritten, Stores, Tells,
     Votes, WouldVote,
@@ -13,7 +14,6 @@ use crate::checkers::puppets::Act::{
 use crate::checkers::puppets::{
     ACT_NS, Act, CONFIRMED_GET, Manners, play, play_from, play_with, play_with_duties, shows, with_access,
 };
-use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::{elected, one_commit, then, two_commits};
 
 pub(crate) fn checker(failure: Option<Failure>) -> String {

@@ -4,9 +4,9 @@ use sim::run::Failure;
 use sim::subject::Membership;
 use sim::{NodeId, NodeSet};
 
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{self, Crashes, HandsOver, Shows, Votes};
 use crate::checkers::puppets::{ACT_NS, Manners, play_with, play_with_duties, shows, with_manners};
-use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::then;
 
 type Script = Vec<(NodeId, Act)>;

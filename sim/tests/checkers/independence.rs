@@ -1,14 +1,14 @@
 //! A checker that is switched off makes no other one wrong.
 
-use sim::subject::Promise;
 use sim::NodeId;
+use sim::subject::Promise;
 
 use crate::checkers::advice::{check_three_seeds, output_of};
 use crate::checkers::freedoms::checker;
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{Answers, IsAsked, Promises, Rewrites, Shows, Votes};
 use crate::checkers::puppets::{Act, Manners, play_with, shows};
 use crate::checkers::scripted_raft::{self, Deed, scenario_of};
-use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::{elected, then};
 
 fn verdict(without: &'static [&'static str], acts: Vec<(NodeId, Act)>) -> String {

@@ -1,13 +1,13 @@
 //! Marks are counted when a run reaches them, and not when it merely comes close.
 
+use sim::NodeId;
 use sim::campaign::{Mark, MarkCounts};
 use sim::subject::Membership;
-use sim::NodeId;
 
 use crate::checkers::configurations::{joint, voters};
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{Crashes, Shows, Snapshots, Stores, Votes};
 use crate::checkers::puppets::{Act, Shown, marks, shows};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 type Acts = Vec<(NodeId, Act)>;
 

@@ -2,9 +2,9 @@
 
 use sim::raft::{Entry, Meaning, Node, Role};
 
+use crate::checkers::nodes::{N1, N2};
 use crate::checkers::scripted_raft::Deed::{Appends, Becomes, Sends, Votes};
 use crate::checkers::scripted_raft::{Actor, verdict, verdict_on};
-use crate::checkers::verdicts::{N1, N2};
 
 #[test]
 fn such_a_pre_vote_counts_for_the_next_election_of_its_receiver_and_no_other() {

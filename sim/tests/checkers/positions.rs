@@ -2,9 +2,9 @@
 
 use sim::raft::{Entry, Meaning};
 
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::scripted_raft::Deed::{Appends, Matches, Sends, Votes, Writes};
 use crate::checkers::scripted_raft::{elected, replicated, verdict};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 #[test]
 fn a_position_acknowledges_an_entry_only_if_the_leader_has_it() {

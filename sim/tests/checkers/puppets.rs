@@ -2,14 +2,17 @@
 
 use std::cell::{Cell, RefCell};
 
+use sim::campaign::MarkCounts;
 use sim::checkers::{About, HUNG_DISKS, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::faults::{Fault, TimedFault};
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::plan::{Operation, TimedOperation};
-use sim::campaign::MarkCounts;
-use sim::faults::{Fault, TimedFault};
 use sim::run::Failure;
 use sim::subject::{Claim, LeadershipMessage, Membership, Observation, Promise, Role, Silence, TermAndVote};
-use sim::{Choice, Clients, Disk, DiskPlan, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Options, Outputs, Plan, RequestId, Response, RunReport, Scenario, Setup, Subject, run_seed};
+use sim::{
+    Choice, Clients, Disk, DiskPlan, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Options, Outputs, Plan,
+    RequestId, Response, RunReport, Scenario, Setup, Subject, run_seed,
+};
 
 use crate::checkers::disks::{PaperDisk, PaperWrite};
 use crate::checkers::entries::{entry, forged, given, log};

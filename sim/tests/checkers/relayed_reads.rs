@@ -1,13 +1,13 @@
 //! A relayed read is judged where the state was read.
 
+use sim::NodeId;
 use sim::linearizability::{Access, Verb};
 use sim::subject::{LeadershipMessage, Membership};
-use sim::NodeId;
 
 use crate::checkers::freedoms::checker;
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{IsAsked, Says, Shows, Tells};
 use crate::checkers::puppets::{Act, play_access, play_with_duties, shows, with_access};
-use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::{one_commit, then};
 
 const GET: Access = Access { key: 0, verb: Verb::Get };

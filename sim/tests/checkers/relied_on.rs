@@ -3,9 +3,9 @@
 use sim::raft::{Entry, Meaning, Node, Role};
 use sim::subject::Synchronous;
 
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::scripted_raft::Deed::{self, Appends, Becomes, Commits, Compacts, Sends, Votes, Writes};
 use crate::checkers::scripted_raft::{Actor, Step, elected, replicated, verdict, verdict_on};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 type Lenient = Synchronous<Node<Actor<false>>>;
 

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use sim::faults::{Fault, TimedFault};
 use sim::raft::{Entry, Input, Log, Meaning, Membership, Node, NodeSet, Outputs, Raft, Role, Rules, Start};
+use sim::run::World;
 use sim::subject::Synchronous;
 use sim::trace::Record;
-use sim::run::World;
 
+use crate::checkers::nodes::N1;
 use crate::checkers::scripted_raft::State;
-use crate::checkers::verdicts::N1;
 use crate::harness::healed::{MS, plan};
 
 /// n1 is the only voter. In one step, it wins term 1, appends its first entry, and then adds n2.

@@ -8,7 +8,7 @@ use sim::subject::Synchronous;
 use sim::{Clients, Network, Scenario, Subject, run_seed};
 
 use self::Deed::{Appends, Becomes, Sends, Votes, Writes};
-use crate::checkers::verdicts::{N1, N2};
+use crate::checkers::nodes::{N1, N2};
 use crate::harness::healed::{MS, plan};
 
 /// The time between two steps. One write ends before the next step, and two do not.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use sim::faults::{Fault, TimedFault};
 use sim::raft::{Input, Log, Meaning, Node, NodeId, NodeSet, Outputs, Raft, Role, Rules, Start};
+use sim::run::World;
 use sim::subject::Synchronous;
 use sim::trace::{Record, What};
-use sim::run::World;
 use sim::{Subject, run_plan};
 
 use crate::checkers::freedoms::checker;

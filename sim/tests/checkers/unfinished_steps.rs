@@ -2,9 +2,9 @@
 
 use sim::raft::{Entry, Meaning};
 
+use crate::checkers::nodes::{N1, N2};
 use crate::checkers::scripted_raft::Deed::{self, Appends, Commits, Compacts, Holds, Sends, Writes};
 use crate::checkers::scripted_raft::{elected, replicated, verdict};
-use crate::checkers::verdicts::{N1, N2};
 
 const TELLS: Deed = Sends(N2, Meaning::Leads);
 

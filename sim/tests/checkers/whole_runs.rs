@@ -6,12 +6,12 @@ use sim::subject::Promise;
 use sim::{LogEntry, NodeId};
 
 use crate::checkers::entries::{entry, log};
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{
     Answers, Crashes, EndsOperation, Follows, HandsOver, IsAsked, Promises, Refuses, Rewrites, Shows, Stores, Votes,
     WakesWith, WouldVote,
 };
 use crate::checkers::puppets::{ACT_NS, Act, Manners, TOO_LARGE, play, play_learning_commits, play_with, shows};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 /// The acts after `node` was elected in `term` with the votes of itself and `voter`, and leads with the log of these
 /// terms.

@@ -1,17 +1,17 @@
 //! Whole runs, like those of `whole_runs`, of servers that change who votes, compact their logs and answer reads.
 
+use sim::NodeId;
 use sim::linearizability::{Access, Value, Verb};
 use sim::run::Failure;
 use sim::subject::{Membership, Promise};
-use sim::NodeId;
 
 use crate::checkers::configurations::{joint, voters, with_learners};
 use crate::checkers::entries::{entry, log};
+use crate::checkers::nodes::{N1, N2, N3};
 use crate::checkers::puppets::Act::{
     Crashes, Follows, IsAsked, IsWiped, LosesLog, Promises, Shows, Snapshots, Stores, Tells, Votes,
 };
 use crate::checkers::puppets::{Act, Shown, play, play_access, play_from, shows, wipes};
-use crate::checkers::verdicts::{N1, N2, N3};
 
 type Acts = Vec<(NodeId, Act)>;
 

@@ -1,9 +1,9 @@
 //! In one run of three, an operator asks for something every few round trips.
 
+use sim::Nemesis;
+use sim::faults::Fault;
 use sim::plan::{Operation, Plan};
 use sim::raft::scenario;
-use sim::faults::Fault;
-use sim::Nemesis;
 
 use super::Server;
 use super::bug::Bug;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use sim::raft::{Node, scenario};
 use sim::plan::Outside;
+use sim::raft::{Node, scenario};
 use sim::{Nemesis, OperationClass, Scenario, run_seed};
 
 use super::adapter::Kv;

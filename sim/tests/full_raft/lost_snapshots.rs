@@ -1,8 +1,8 @@
 //! Some plans end with the loss of a snapshot.
 
+use sim::faults::Fault;
 use sim::raft::scenario;
 use sim::run::run_seed;
-use sim::faults::Fault;
 use sim::{FaultClass, Nemesis, Scenario};
 
 use super::Server;

@@ -1,11 +1,11 @@
 //! The same Raft, if it waits for its writes. It gets the same verdicts.
 
+use sim::faults::{Fault, TimedFault};
 use sim::plan::{Operation, Outside, Plan, TimedOperation};
 use sim::raft::{Connected, scenario};
 use sim::run::run_seed;
 use sim::story::{Story, Verdict};
 use sim::subject::Synchronous;
-use sim::faults::{Fault, TimedFault};
 use sim::{Clients, Nemesis, NodeSet, run_plan};
 
 use super::Server;

@@ -1,9 +1,9 @@
 //! How the healed core changes while members still come and go, and which nodes the probing client asks.
 
-use sim::trace::{Change, Record, Request, What};
 use sim::plan::Outside;
 use sim::run::World;
 use sim::subject::Membership;
+use sim::trace::{Change, Record, Request, What};
 use sim::{NodeId, NodeSet};
 
 use crate::harness::cores::{Idle, State, from_the_start};

@@ -1,8 +1,8 @@
 //! Features that are counted, and campaigns that must have met what their scenario is for.
 
-use sim::environment::Environment;
 use sim::campaign::{Mark, Totals, never_met};
 use sim::engine::Pct;
+use sim::environment::Environment;
 use sim::{CampaignReport, Engine, FaultClass, Scenario, run_plan};
 
 use crate::harness::toy::{Habit, Toy};

@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
-use sim::trace::What;
 use sim::faults::{Fault, TimedFault, WriteError};
 use sim::run::World;
 use sim::subject::Observation;
+use sim::trace::What;
 use sim::{Choice, Disk, DiskPlan, Input, LogEntry, NodeSet, Outputs, Plan, Setup, Subject, run_plan};
 
 use crate::harness::healed::{FAULTS_END_NS, MS, healed, plan, since_healed};

@@ -1,8 +1,8 @@
 //! Runs that end with a healed core, of any subject.
 
-use sim::trace::{Record, What};
 use sim::plan::{Heal, Outside};
 use sim::run::World;
+use sim::trace::{Record, What};
 use sim::{Clients, DiskPlan, Network, NodeSet, Plan, Subject};
 
 pub(crate) const MS: u64 = 1_000_000;

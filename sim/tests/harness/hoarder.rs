@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use sim::checkers::{About, STRANDED_REQUESTS};
+use sim::faults::Fault;
 use sim::run::{record_seed, run_seed};
 use sim::shrink::{Shrinking, shrink_seed};
 use sim::subject::{Observation, RequestId};
-use sim::faults::Fault;
 use sim::{Choice, Disk, FaultClass, Input, Nemesis, Outputs, Response, Scenario, Setup, Subject, replay_tape};
 
 const MS: u64 = 1_000_000;

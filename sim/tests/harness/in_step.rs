@@ -2,7 +2,10 @@
 
 use sim::faults::{Fault, TimedFault};
 use sim::subject::{Observation, Role, TermAndVote};
-use sim::{Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Outputs, Plan, Response, RunReport, Setup, Subject, Synchronous, run_plan};
+use sim::{
+    Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Outputs, Plan,
+    Response, RunReport, Setup, Subject, Synchronous, run_plan,
+};
 
 const MS: u64 = 1_000_000;
 

@@ -1,8 +1,8 @@
 //! Plans far beyond real use are refused, and large ones that users bring are not.
 
-use sim::tape::{Decision, Decisions, Otherwise, Request, Tape};
 use sim::engine::Pct;
 use sim::faults::{Fault, TimedFault};
+use sim::tape::{Decision, Decisions, Otherwise, Request, Tape};
 use sim::{Clients, Engine, Nemesis, NodeSet, Plan, Scenario, run_plan, run_seed};
 
 use crate::harness::toy::{Habit, Toy};

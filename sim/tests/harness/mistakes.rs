@@ -6,7 +6,9 @@ use sim::choices::Choices;
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::shrink::{Shrinking, shrink_seed};
 use sim::tape::Tape;
-use sim::{Choice, Clients, Disk, FaultClass, Input, Nemesis, Outputs, Plan, Response, Scenario, Setup, Subject, run_plan};
+use sim::{
+    Choice, Clients, Disk, FaultClass, Input, Nemesis, Outputs, Plan, Response, Scenario, Setup, Subject, run_plan,
+};
 
 const MS: u64 = 1_000_000;
 
@@ -134,7 +136,8 @@ fn an_invariant_that_is_never_asked_is_an_error() {
 #[test]
 fn a_search_refuses_an_invariant_that_is_never_asked() {
     let plan = sim::engine::search_plan(2, NOTHING, false);
-    let text = sim::engine::explore::<Clumsy>(&plan, &sim::engine::Bounds::to_depth(2)).expect_err("a refusal").to_string();
+    let text =
+        sim::engine::explore::<Clumsy>(&plan, &sim::engine::Bounds::to_depth(2)).expect_err("a refusal").to_string();
     assert!(text.contains("clumsy has an invariant that is never checked: set HAS_INVARIANT"), "{text}");
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::program::{Node, Process, Program, Request};
-use sim::tape::{CLEAN, Decision, Tape};
 use sim::shrink::Shrinking;
+use sim::tape::{CLEAN, Decision, Tape};
 use sim::{Choice, Nemesis, NodeId, Scenario};
 
 const MS: Duration = Duration::from_millis(1);

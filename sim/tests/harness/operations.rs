@@ -1,12 +1,15 @@
 //! Operations: which nodes they reach, and which of them are drawn.
 
 use sim::choices::Choices;
-use sim::trace::What;
 use sim::faults::{Fault, TimedFault};
 use sim::plan::{Operation, TimedOperation};
 use sim::run::World;
 use sim::subject::{Observation, Role, TermAndVote};
-use sim::{Choice, Clients, Disk, DiskPlan, Input, LogEntry, Nemesis, Network, NodeId, NodeSet, OperationClass, Outputs, Plan, Setup, Subject};
+use sim::trace::What;
+use sim::{
+    Choice, Clients, Disk, DiskPlan, Input, LogEntry, Nemesis, Network, NodeId, NodeSet, OperationClass, Outputs, Plan,
+    Setup, Subject,
+};
 
 const MS: u64 = 1_000_000;
 const N1: NodeId = NodeId(0);

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use sim::trace::Change;
 use sim::run::World;
 use sim::shrink::{Shrinking, shrink_seed};
 use sim::subject::{Observation, Role, TermAndVote};
+use sim::trace::Change;
 use sim::{Choice, Disk, Input, LogEntry, Outputs, Plan, Scenario, Setup, Subject};
 
 use crate::harness::{Habit, MS, plan};

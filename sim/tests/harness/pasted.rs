@@ -87,7 +87,8 @@ fn while_flawed<T>(run: impl FnOnce() -> T) -> T {
 fn the_test_of_a_failing_runs_folder_is_the_one_that_was_pasted_here() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pasted");
     while_flawed(|| {
-        let shrunk = sim::shrink::shrink_seed(&scenario(), 0x2a, &Shrinking::usual()).expect("a plan").expect("two leaders");
+        let shrunk =
+            sim::shrink::shrink_seed(&scenario(), 0x2a, &Shrinking::usual()).expect("a plan").expect("two leaders");
         sim::shrink::write_folder::<Usurper>(&folder, &shrunk, "again").expect("the test's folder can be written to");
     });
     let written = fs::read_to_string(folder.join("test.rs")).expect("it was written");

@@ -114,7 +114,8 @@ fn advice_is_no_part_of_the_signature() {
 
 #[test]
 fn a_pasted_test_names_the_mistake_too() {
-    let shrunk = sim::shrink::shrink_seed(&scenario(Mistake::IgnoresFrom), 0, &sim::shrink::Shrinking::usual()).expect("a plan");
+    let shrunk =
+        sim::shrink::shrink_seed(&scenario(Mistake::IgnoresFrom), 0, &sim::shrink::Shrinking::usual()).expect("a plan");
     let json = shrunk.expect("a failure").tape.write::<Ledger>();
     let panic = catch_unwind(|| sim::check_tape::<Ledger>(&json)).expect_err("it fails");
     assert!(panic.downcast_ref::<String>().expect("a text").contains("ignores `from`"));

@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 
 use sim::linearizability::{Access, Outcome, Value, Verb};
-use sim::tape::{CLEAN, Decision, Decisions, Otherwise, Tape};
 use sim::shrink::{Shrinking, shrink_tape};
-use sim::{Choice, Clients, DiskPlan, Engine, Input, Network, NodeSet, Outputs, Plan, RequestId, Response, Setup, Subject, run_tape};
+use sim::tape::{CLEAN, Decision, Decisions, Otherwise, Tape};
+use sim::{
+    Choice, Clients, DiskPlan, Engine, Input, Network, NodeSet, Outputs, Plan, RequestId, Response, Setup, Subject,
+    run_tape,
+};
 
 use crate::harness::toy::NoDisk;
 

@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 
-use sim::linearizability::{Access, Outcome, Value, Verb};
-use sim::tape::{CLEAN, Decisions, Tape};
 use sim::faults::{Fault, TimedFault, WriteError};
+use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::run::{Failure, World};
 use sim::shrink::{Shrinking, shrink_tape};
-use sim::{Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, Network, NodeSet, Outputs, Plan, RequestId, Response, RunReport, Scenario, Setup, Subject, Synchronous, run_plan};
+use sim::tape::{CLEAN, Decisions, Tape};
+use sim::{
+    Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, Network, NodeSet, Outputs, Plan, RequestId, Response,
+    RunReport, Scenario, Setup, Subject, Synchronous, run_plan,
+};
 
 use crate::harness::healed::heal;
 use crate::harness::toy::Toy;

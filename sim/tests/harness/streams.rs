@@ -1,8 +1,8 @@
 //! A client that asks at a fixed rate, whatever becomes of its requests: which node it asks, and when.
 
-use sim::trace::What;
 use sim::faults::{Fault, TimedFault};
 use sim::run::World;
+use sim::trace::What;
 use sim::{Choice, Clients, DiskPlan, Input, Network, NodeId, NodeSet, Outputs, Plan, Response, Setup, Subject};
 
 use crate::harness::toy::NoDisk;

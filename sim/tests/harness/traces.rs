@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 
 use sim::explain::{Part, explain};
-use sim::tape::Decisions;
-use sim::trace::{Difference, Length, MOST_ON_A_PAGE, Record, SHIVIZ_PARSER, Slice, What, mermaid, shiviz, timeline};
 use sim::faults::{Fault, TimedFault};
 use sim::run::{Failure, World};
+use sim::tape::Decisions;
+use sim::trace::{Difference, Length, MOST_ON_A_PAGE, Record, SHIVIZ_PARSER, Slice, What, mermaid, shiviz, timeline};
 use sim::{Choice, Disk, Input, NodeId, NodeSet, Outputs, Plan, Scenario, Setup, Subject, run_plan, run_seed};
 
 use crate::harness::toy::{Habit, Toy};

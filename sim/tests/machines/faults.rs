@@ -1,8 +1,8 @@
 //! What a machine and the simulator tell each other during a run.
 
-use sim::subject::MachineEvent::{Begins, Ends, Healed};
 use sim::faults::{Fault, TimedFault, WriteError};
 use sim::run::record_seed;
+use sim::subject::MachineEvent::{Begins, Ends, Healed};
 use sim::{FaultClass, NodeId, NodeSet, Plan, run_seed};
 
 use super::fake::{Behaviour, Settings};

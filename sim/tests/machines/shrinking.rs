@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use sim::choices::Choices;
-use sim::tape::Otherwise;
 use sim::faults::{Fault, TimedFault};
 use sim::shrink::{Shrinking, Shrunk, shrink_seed, write_folder};
+use sim::tape::Otherwise;
 use sim::{NodeSet, Plan, Scenario};
 
 use super::fake::{Behaviour, Fake, Settings};

@@ -8,8 +8,8 @@ mod points;
 mod rafts;
 mod services;
 
-use sim::shrink::{Shrinking, Shrunk, shrink_seed};
 use sim::run::Failure;
+use sim::shrink::{Shrinking, Shrunk, shrink_seed};
 use sim::{Campaign, CampaignReport, Scenario, Subject};
 
 const MS: u64 = 1_000_000;

@@ -146,7 +146,8 @@ fn a_test_that_passes_names_the_checkers_and_the_faults_that_need_more_from_the_
 fn a_tape_that_ends_too_soon_still_finds_its_mistake_and_passes_without_it() {
     for mistake in [Mistake::CountsReplies, Mistake::CommitsWhatDiffers, Mistake::AcknowledgesEarly] {
         let scenario = scenario(Nemesis::raft(), mistake);
-        let shrunk = (0..).find_map(|seed| sim::shrink::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan"));
+        let shrunk =
+            (0..).find_map(|seed| sim::shrink::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan"));
         let sim::shrink::Shrunk { mut tape, failure, .. } = shrunk.expect("a failure");
         tape.plan.duration_ns = (failure.virtual_ms - 30) * 1_000_000;
         let json = tape.write::<Raft>();

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use proptest::prelude::*;
-use sim::strategies::{any_plan, check_plan};
-use sim::subject::RequestId;
 use sim::faults::Fault;
 use sim::shrink::FILES;
+use sim::strategies::{any_plan, check_plan};
+use sim::subject::RequestId;
 use sim::tape::Tape;
 use sim::{Choice, Disk, Input, Outputs, Response, Setup, Subject, replay_tape, run_tape};
 

@@ -4,12 +4,12 @@ use std::fmt::Debug;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
+use sim::faults::{Fault, TimedFault};
+use sim::plan::{Operation, Outside};
 use sim::strategies::{
     any_clients, any_clocks, any_disk, any_fault, any_faults, any_heal, any_network, any_nodes, any_operations,
     any_plan, any_plan_of,
 };
-use sim::faults::{Fault, TimedFault};
-use sim::plan::{Operation, Outside};
 use sim::{Clients, DiskPlan, FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Plan};
 
 const MS: u64 = 1_000_000;

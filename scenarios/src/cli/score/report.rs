@@ -4,8 +4,8 @@ use std::fmt::Write;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use sim::command_line::numbers::grouped;
 use sim::__private::text_file;
+use sim::command_line::numbers::grouped;
 
 use super::super::VERSION;
 use super::bugs::{Bug, Cost};

@@ -6,11 +6,11 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::base::{file_name, short_hash, wrapped};
 use crate::base::environment::REMEMBER;
+use crate::base::{file_name, short_hash, wrapped};
+use crate::cargo_test;
 use crate::findings::checker_in;
 use crate::tape::AnyTape;
-use crate::cargo_test;
 
 /// Beside `Cargo.toml`.
 const FOLDER: &str = "raft-sim-failures";

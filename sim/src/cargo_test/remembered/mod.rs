@@ -11,15 +11,15 @@ use std::path::PathBuf;
 pub use self::files::do_not_remember;
 pub(super) use self::files::folder;
 use super::screen::{Screen, files_of};
-use crate::base::{Environment, one_line, sort_by_key, text_file};
 use crate::base::outputs::replace;
+use crate::base::{Environment, one_line, sort_by_key, text_file};
+use crate::cargo_test;
 use crate::findings::{Class, Failure, checker_in, for_any_checkout};
 use crate::report::nearby::{Nearby, Search};
 use crate::run::AnyScenario;
 use crate::schedule::{Decisions, Engine, Otherwise, Pct};
 use crate::shrink::{AnyShrunk, as_it_is};
 use crate::tape::{AnyTape, Evidence, MOST_BYTES, Origin, label};
-use crate::cargo_test;
 
 /// The variations of all tapes together may cost the work of the test's seeds divided by this number.
 const SHARE: u64 = 3;

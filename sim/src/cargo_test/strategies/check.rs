@@ -7,22 +7,22 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
-use crate::base::{Environment, run_name, text_file, wrapped};
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::outputs::{Checksums, Place, choose, obstacle_at};
+use crate::base::{Environment, run_name, text_file, wrapped};
+use crate::cargo_test;
 use crate::cargo_test::screen::Screen;
 use crate::findings::Failure;
 use crate::plan::Plan;
 use crate::report::ledger::checked_in_part;
 use crate::run::Scenario;
 use crate::schedule::Decisions;
-use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
+use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
-use crate::cargo_test;
 
 /// The file with the failing case.
 const CASE: &str = "case.json";

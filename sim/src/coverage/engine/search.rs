@@ -9,15 +9,15 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::explore::{Exploration, Verdict};
-use crate::base::{NodeId, Seen, boxed};
 use crate::base::logs::Route;
+use crate::base::{NodeId, Seen, boxed};
 use crate::checkers::Checkers;
 use crate::coverage::states::State;
 use crate::findings::Failure;
 use crate::schedule::PlanError;
 use crate::subject::{AnySchedule, SearchedSubject};
-use crate::world::{Bounds, Move};
 use crate::world;
+use crate::world::{Bounds, Move};
 
 /// A state of a search, judged by all checkers.
 type Position<'a> = world::Position<'a, Checkers>;

@@ -53,7 +53,8 @@ impl Sentence {
         let (head, site) = self.signature.strip_suffix(self.remark())?.rsplit_once(", in ")?;
         match site.split_once(" from ") {
             Some((inner, outer)) if inner.contains("+0x") || inner.starts_with(OF_CYTHON) => {
-                let with = |site| Self(Failure { signature: format!("{head}, in {site}{}", self.remark()), ..self.0.clone() });
+                let with =
+                    |site| Self(Failure { signature: format!("{head}, in {site}{}", self.remark()), ..self.0.clone() });
                 Some(with(outer).was(old) || inner.contains("+0x") && with(inner).was(old))
             }
             None if site.starts_with(OF_CYTHON) => {
@@ -199,7 +200,8 @@ mod tests {
 
     #[test]
     fn a_check_that_was_a_stop_keeps_its_old_signature() {
-        let finding = Finding::OwnRule { checker: "windows", node: NodeId(1), problem: "it sends 5 appends".to_owned() };
+        let finding =
+            Finding::OwnRule { checker: "windows", node: NodeId(1), problem: "it sends 5 appends".to_owned() };
         let failure = Failure::of(&finding, "", 1, 0);
         assert!(failure.has_signature("windows: n#: it sends # appends"));
         assert!(failure.has_signature("crash: n# stops: it sends # appends"));

@@ -84,9 +84,8 @@ fn fits(template: &str, sentence: &str) -> bool {
     let Some((first, later)) = template.split_once(ANY_FIELD) else { return template == sentence };
     let (middle, last) = later.rsplit_once(ANY_FIELD).unwrap_or(("", later));
     let inner = sentence.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
-    let after_middle = inner.and_then(|inner| {
-        middle.split(ANY_FIELD).try_fold(inner, |rest, words| Some(rest.split_once(words)?.1))
-    });
+    let after_middle =
+        inner.and_then(|inner| middle.split(ANY_FIELD).try_fold(inner, |rest, words| Some(rest.split_once(words)?.1)));
     after_middle.is_some() && remark_in(template) == remark_in(sentence)
 }
 

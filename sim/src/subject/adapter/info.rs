@@ -8,8 +8,8 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::{Adapter, AnyAdapter};
-use crate::base::{About, Choice, Choices, Names, NodeId, NodeSet};
 use crate::base::logs::Route;
+use crate::base::{About, Choice, Choices, Names, NodeId, NodeSet};
 use crate::findings::Failure;
 use crate::linearizability::{Op, Verdict};
 use crate::raft_facts::Patterns;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::program::{CallError, Node, Received};
 use sim::faults::{Fault, TimedFault};
+use sim::program::{CallError, Node, Received};
 use sim::{FaultClass, NodeId, NodeSet, Plan};
 
 use super::{MS, Message, Sample, Settings, count, plan};

@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::program::{Node, Task};
 use sim::faults::{Fault, TimedFault, WriteError};
+use sim::program::{Node, Task};
 use sim::{FaultClass, NodeSet, Plan};
 
 use super::{MS, Record, Sample, Settings, count, plan};

@@ -1,9 +1,9 @@
 //! A Raft of one server, which shows its log to the checkers of every Raft.
 
 use serde::{Deserialize, Serialize};
+use sim::faults::{Fault, TimedFault};
 use sim::linearizability::Outcome;
 use sim::program::{Node, Program, RaftView, Request, View};
-use sim::faults::{Fault, TimedFault};
 use sim::subject::{Observation, Role, TermAndVote};
 use sim::{Clients, FaultClass, LogEntry, NodeSet, Plan};
 

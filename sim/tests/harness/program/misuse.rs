@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim::FailureKind;
 use sim::program::Node;
 use sim::run::Failure;
-use sim::FailureKind;
 
 use super::{Message, Record, Sample, Settings, plan};
 

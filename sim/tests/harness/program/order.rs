@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sim::choices::Choices;
-use sim::program::{Decided, Executor, Incoming, Node, OperatorRequest, Process, Program, Received, Request, View};
 use sim::plan::Operation;
+use sim::program::{Decided, Executor, Incoming, Node, OperatorRequest, Process, Program, Received, Request, View};
 use sim::{Choice, Disk, Input, LogEntry, NodeId, NodeSet, Outputs, RequestId, Response, Setup, Subject};
 
 /// A request that the node drops.

@@ -4,9 +4,9 @@ use std::process::Command;
 
 use sim::explain::explain_tape;
 use sim::program::Process;
-use sim::tape::{Otherwise, Tape};
 use sim::run::record_tape;
 use sim::shrink::{Shrinking, shrink_seed, write_folder};
+use sim::tape::{Otherwise, Tape};
 use sim::{Campaign, Nemesis, Plan, Scenario, spell_out};
 
 use super::Sample;

@@ -1,7 +1,7 @@
 //! What a candidate does. The Go program has a loop for each role; this is one iteration of that loop.
 
-use sim::subject::Role;
 use sim::Outputs;
+use sim::subject::Role;
 
 use super::{KvstoreGo, Message};
 

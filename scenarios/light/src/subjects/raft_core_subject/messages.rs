@@ -1,8 +1,8 @@
 //! What the checkers and the timeline need to know of a message.
 
 use raft_core::{AppendOutcome, LogPosition, Message, RequestVote, Term};
-use sim::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 use sim::NodeId;
+use sim::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
 /// What the sender of `message` is bound to from now on, even after a crash.
 pub fn claim_in<P>(from: NodeId, to: NodeId, message: &Message<P>) -> Option<Claim> {
