@@ -22,7 +22,7 @@ pub fn assert_found_and_shrunk<S: Subject>(scenario: &Scenario<S>) {
             "seed {seed:#x} shrinks from {} steps to {} in {} tries",
             shrunk.steps.0, shrunk.steps.1, shrunk.tries
         );
-        assert!(shrunk.tape.plan.heal.is_none(), "the steps of the healed phase are not counted");
+        assert!(shrunk.tape.plan.recovery.is_none(), "the steps of the healed phase are not counted");
         (from, longest) = (seed + 1, longest.max(shrunk.steps.1));
     }
     assert!(longest <= 30);

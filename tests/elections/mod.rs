@@ -83,7 +83,7 @@ fn assert_shrinks_to(bug: Bug, checker: &str, symptom: &str, is_small: fn(&Plan<
 
 /// The number of faults and operations in `plan`.
 fn disturbances(plan: &Plan<Settings>) -> usize {
-    plan.faults.len() + plan.operations.len()
+    plan.steps.len() + plan.operations.len()
 }
 
 #[test]

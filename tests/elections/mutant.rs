@@ -23,21 +23,7 @@ impl Bug {
     /// The same plan for a [`Mutant`] with this bug.
     pub(crate) fn in_plan(self, plan: &Plan<Settings>) -> Plan<(Settings, u8)> {
         let plan = plan.clone();
-        Plan {
-            nodes: plan.nodes,
-            members: plan.members,
-            duration_ns: plan.duration_ns,
-            settings: (plan.settings, self as u8),
-            network: plan.network,
-            links: plan.links,
-            disk: plan.disk,
-            clock_drift_ppm: plan.clock_drift_ppm,
-            clients: plan.clients,
-            faults: plan.faults,
-            operations: plan.operations,
-            heal: plan.heal,
-            engine: plan.engine,
-        }
+        Plan { members: plan.members, duration_ns: plan.duration_ns, network: plan.network, links: plan.links, disk: plan.disk, clock_drift_ppm: plan.clock_drift_ppm, clients: plan.clients, steps: plan.steps, operations: plan.operations, recovery: plan.recovery, engine: plan.engine, ..Plan::new(plan.nodes, (plan.settings, self as u8)) }
     }
 }
 

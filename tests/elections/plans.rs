@@ -5,7 +5,8 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use scenarios::subjects::CatalogueSubject;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
+use sim::subject::HostSet;
 use sim::plan::Outside;
 use sim::strategies::any_plan_of;
 use sim::{FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Plan, Subject};
@@ -44,8 +45,8 @@ pub(crate) fn any_plan() -> impl Strategy<Value = Plan<Settings>> {
 
 /// Upgrades `nodes` at the start. Each then draws settings of its own, such as a part of the range of timeouts.
 fn with_own_settings(mut plan: Plan<Settings>, nodes: NodeSet) -> Plan<Settings> {
-    let upgrade = |node| TimedFault::at(0, Fault::Upgrade { nodes: NodeSet::default().with(node), down_ns: 0 });
-    plan.faults.splice(..0, NodeId::all(plan.nodes).filter(|node| nodes.contains(*node)).map(upgrade));
+    let upgrade = |node| Step::at(0, Fault::new(NodeSet::default().with(node), Effect::Upgrade, 0));
+    plan.steps.splice(..0, NodeId::all(plan.nodes).filter(|node| nodes.contains(*node)).map(upgrade));
     plan
 }
 
@@ -53,7 +54,7 @@ fn with_own_settings(mut plan: Plan<Settings>, nodes: NodeSet) -> Plan<Settings>
 /// small, votes split.
 fn with_small_knobs(mut plan: Plan<Settings>, groups: u64) -> Plan<Settings> {
     if groups != 0 {
-        plan.faults.insert(0, TimedFault::at(0, Fault::Buggify { groups, calls: 0 }));
+        plan.steps.insert(0, Step::at(0, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls: 0 }, 0)));
     }
     plan
 }
@@ -63,11 +64,11 @@ fn with_small_knobs(mut plan: Plan<Settings>, groups: u64) -> Plan<Settings> {
 fn fit_heal(mut plan: Plan<Settings>) -> Plan<Settings> {
     let (shortest_ms, longest_ms) = plan.settings.election_timeout_ms;
     let vote_ns = plan.network.latency_ns.1 + plan.disk.write_ns.1;
-    plan.heal.take_if(|_| 2 * vote_ns > (longest_ms - shortest_ms) * MS);
+    plan.recovery.take_if(|_| 2 * vote_ns > (longest_ms - shortest_ms) * MS);
     let (catch_up_ns, survived) = (RaftCore::catch_up_ns(&plan), RaftCore::lives_with(&plan.settings));
     // An upgrade may turn PreVote and CheckQuorum off.
-    let is_upgraded = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
-    if let Some(heal) = &mut plan.heal {
+    let is_upgraded = plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::Upgrade)));
+    if let Some(heal) = &mut plan.recovery {
         heal.election_timeout_ns = (shortest_ms * MS, longest_ms * MS);
         heal.catch_up_ns = catch_up_ns;
         heal.outside.retain(|state| HARMLESS.contains(state) || survived.contains(state) && !is_upgraded);

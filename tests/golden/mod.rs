@@ -9,7 +9,7 @@ use scenarios::subjects::kvstore_go::KvstoreGo;
 use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::tikv_raft::TikvRaft;
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::run::World;
 use sim::trace::{Length, Slice, timeline};
 use sim::{Campaign, Clients, DiskPlan, Network, NodeId, NodeSet, Plan};
@@ -24,29 +24,15 @@ fn assert_golden(name: &str, text: &str) {
 }
 
 /// Three nodes on a calm network.
-fn calm(duration_ms: u64, clients: Clients, faults: Vec<TimedFault>) -> Plan<Settings> {
-    Plan {
-        nodes: 3,
-        members: NodeSet::all(3),
-        duration_ns: duration_ms * MS,
-        settings: Settings { election_timeout_ms: (100, 200), heartbeat_ms: 50, keys: 2, ..Settings::default() },
-        network: Network {
+fn calm(duration_ms: u64, clients: Clients, faults: Vec<Step>) -> Plan<Settings> {
+    Plan { duration_ns: duration_ms * MS, network: Network {
             latency_ns: (MS, 3 * MS),
             loss_ppm: 0,
             duplication_ppm: 0,
             reordering_ppm: 0,
             reordering_ns: 0,
             ..Network::default()
-        },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; 3],
-        clients,
-        faults,
-        operations: Vec::new(),
-        heal: None,
-        engine: sim::Engine::Time,
-    }
+        }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() }, clients, steps: faults, ..Plan::new(3, Settings { election_timeout_ms: (100, 200), heartbeat_ms: 50, keys: 2, ..Settings::default() }) }
 }
 
 fn nobody() -> Clients {
@@ -72,10 +58,10 @@ fn a_failed_over_replication() {
     let mut world = World::<RaftCore>::new(calm(200, one_client, Vec::new()), 1).expect("the plan makes sense");
     sim::run::finish(&mut world);
     let leader = NodeId::all(3).find(|node| world.node(*node).is_some_and(RaftCore::is_leader)).expect("a leader");
-    let crash = Fault::Crash { nodes: NodeSet::default().with(leader), down_ns: 150 * MS };
+    let crash = Fault::new(NodeSet::default().with(leader), Effect::Crash, 150 * MS);
     assert_golden(
         "a_failed_over_replication",
-        &whole_run(calm(420, one_client, vec![TimedFault::at(200 * MS, crash)]), 1),
+        &whole_run(calm(420, one_client, vec![Step::at(200 * MS, crash)]), 1),
     );
 }
 

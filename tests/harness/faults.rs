@@ -3,7 +3,8 @@
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::faults::{Aim, Fault, Moment, Shape, TimedFault, Trigger, WriteError};
+use sim::faults::{Aim, Effect, Fault, Moment, Shape, StartOrder, Step, Trigger, WriteError};
+use sim::subject::HostSet;
 use sim::plan::{LatencyShape, LinkLatency};
 use sim::run::World;
 use sim::{Clients, DiskPlan, FaultClass, Network, NodeId, NodeSet, Plan, Subject, run_plan};
@@ -14,21 +15,7 @@ const ONE: NodeSet = NodeSet(0b00001);
 
 /// Five servers, three seconds, one client, and this goes wrong after one.
 pub(crate) fn plan(fault: Fault) -> Plan<Settings> {
-    Plan {
-        nodes: 5,
-        members: ALL,
-        duration_ns: 3_000 * MS,
-        settings: Settings { lease_clock_drift_ppm: None, ..Settings::default() },
-        network: Network { latency_ns: (MS, 5 * MS), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: true, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; 5],
-        clients: Clients::Closed { count: 3, think_ns: (5 * MS, 10 * MS), timeout_ns: 300 * MS },
-        faults: vec![TimedFault::at(1_000 * MS, fault)],
-        operations: Vec::new(),
-        heal: None,
-        engine: sim::Engine::Time,
-    }
+    Plan { members: ALL, duration_ns: 3_000 * MS, network: Network { latency_ns: (MS, 5 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: true, ..DiskPlan::default() }, clients: Clients::Closed { count: 3, think_ns: (5 * MS, 10 * MS), timeout_ns: 300 * MS }, steps: vec![Step::at(1_000 * MS, fault)], ..Plan::new(5, Settings { lease_clock_drift_ppm: None, ..Settings::default() }) }
 }
 
 pub(crate) fn run(plan: &Plan<Settings>) -> World<RaftCore> {
@@ -63,7 +50,7 @@ fn a_ring_or_a_bridge_is_counted_as_such_and_not_as_a_split() {
         (Shape::Link, FaultClass::LinkCut),
         (Shape::Scattered, FaultClass::ScatteredCuts),
     ] {
-        let world = run(&plan(Fault::Cut { shape, deaf: [NodeSet(0b00010); 7], for_ns: MS }));
+        let world = run(&plan(Fault::cut(shape, &[NodeSet(0b00010); 7], MS)));
         let counts = world.totals().faults;
         assert_eq!((counts[class], counts[FaultClass::Partition]), (1, 0), "{shape:?}");
     }
@@ -71,7 +58,7 @@ fn a_ring_or_a_bridge_is_counted_as_such_and_not_as_a_split() {
 
 #[test]
 fn a_clog_that_is_over_lets_go_of_no_more_than_it_has_room_for() {
-    let clog = |room| Fault::Clog { from: ALL, to: ALL, room, is_swizzled: false, for_ns: 200 * MS };
+    let clog = |room| Fault::new(ALL, Effect::Clog { to: ALL.into(), room, is_swizzled: false }, 200 * MS);
     let (little, much) = (count(&plan(clog(1)), FaultClass::Clog), count(&plan(clog(60)), FaultClass::Clog));
     assert!((5..=20).contains(&little), "{little} held on twenty links with room for one");
     assert!(much > 2 * little, "{much}");
@@ -79,15 +66,15 @@ fn a_clog_that_is_over_lets_go_of_no_more_than_it_has_room_for() {
 
 #[test]
 fn clients_that_are_cut_off_are_answered_nothing_while_servers_go_on() {
-    let cut_off = Fault::ClientPartition { nodes: ALL, for_ns: u64::MAX };
-    let (cut, free) = (run(&plan(cut_off)), run(&plan(Fault::ClientPartition { nodes: ALL, for_ns: 0 })));
+    let cut_off = Fault::new(ALL, Effect::ClientPartition, u64::MAX);
+    let (cut, free) = (run(&plan(cut_off)), run(&plan(Fault::new(ALL, Effect::ClientPartition, 0))));
     assert!(2 * cut.totals().commits < free.totals().commits);
     assert_eq!(cut.totals().elections, 1);
 }
 
 #[test]
 fn links_have_latencies_of_their_own_and_messages_come_back() {
-    let mut plan = plan(Fault::Pause { nodes: NodeSet::default(), for_ns: 0 });
+    let mut plan = plan(Fault::new(NodeSet::default(), Effect::Pause, 0));
     let link = LinkLatency { shape: LatencyShape::HeavyTail, latency_ns: (MS, 5 * MS), tail_ns: 50 * MS };
     plan.links = vec![link; 25];
     (plan.network.stale_ppm, plan.network.stale_ns) = (100_000, 800 * MS);
@@ -100,7 +87,7 @@ fn links_have_latencies_of_their_own_and_messages_come_back() {
 #[test]
 fn those_that_crash_together_start_one_by_one_in_the_order_of_the_plan() {
     let order = [4, 3, 2, 1, 0, 0, 0];
-    let plan = plan(Fault::CrashTogether { nodes: ALL, down_ns: 100 * MS, apart_ns: 100 * MS, order });
+    let plan = plan(Fault::new(ALL, Effect::CrashTogether { apart_ns: 100 * MS, order: StartOrder::new(&order) }, 100 * MS));
     let seen: Vec<u8> = [1_050, 1_150, 1_250, 1_350, 1_450, 1_550].map(|ms| down(&at(&plan, ms)).0).to_vec();
     assert_eq!(seen, [0b11111, 0b01111, 0b00111, 0b00011, 0b00001, 0]);
     assert_eq!(count(&plan, FaultClass::ShuffledRestart), 1);
@@ -108,7 +95,7 @@ fn those_that_crash_together_start_one_by_one_in_the_order_of_the_plan() {
 
 #[test]
 fn a_disk_that_stalls_completes_nothing_until_it_is_over() {
-    let plan = plan(Fault::StallDisk { nodes: ALL, for_ns: 500 * MS });
+    let plan = plan(Fault::new(ALL, Effect::StallDisk, 500 * MS));
     let (before, within) = (at(&plan, 1_010).totals().commits, at(&plan, 1_490).totals().commits);
     assert_eq!(before, within);
     assert!(run(&plan).totals().commits > within);
@@ -118,7 +105,7 @@ fn a_disk_that_stalls_completes_nothing_until_it_is_over() {
 #[test]
 fn a_server_whose_writes_fail_stops_and_is_back_when_the_disk_is_well() {
     for (error, class) in [(WriteError::Io, FaultClass::IoError), (WriteError::Full, FaultClass::DiskFull)] {
-        let plan = plan(Fault::FailWrites { nodes: ONE, error, for_ns: 300 * MS, down_ns: 100 * MS });
+        let plan = plan(Fault::new(ONE, Effect::FailWrites { error, down_ns: 100 * MS }, 300 * MS));
         assert_eq!(down(&at(&plan, 1_350)), ONE);
         assert_eq!(down(&at(&plan, 1_450)), NodeSet::default());
         assert_eq!(count(&plan, class), 1);
@@ -127,12 +114,12 @@ fn a_server_whose_writes_fail_stops_and_is_back_when_the_disk_is_well() {
 
 #[test]
 fn a_disk_that_lied_costs_its_server_and_no_other_may_go_that_way_where_they_are_needed() {
-    let lie = |node| TimedFault::at(1_000 * MS, Fault::LyingSync { node: NodeId(node), for_ns: 50 * MS });
-    let mut plan = plan(Fault::LyingSync { node: NodeId(0), for_ns: 300 * MS });
+    let lie = |node| Fault::new(NodeId(node), Effect::LyingSync, 50 * MS);
+    let mut plan = plan(Fault::new(NodeId(0), Effect::LyingSync, 300 * MS));
     // While there is much to be lost.
-    plan.faults = (0..5)
+    plan.steps = (0..5)
         .flat_map(|node| (0..8).map(move |k| (node, k)))
-        .map(|(node, k)| TimedFault { at_ns: (1_000 + 60 * (5 * k + u64::from(node))) * MS, ..lie(node) })
+        .map(|(node, k)| Step::at((1_000 + 60 * (5 * k + u64::from(node))) * MS, lie(node)))
         .collect();
     let world = run(&plan);
     let lost = world.totals().faults[FaultClass::LyingSync];
@@ -141,10 +128,10 @@ fn a_disk_that_lied_costs_its_server_and_no_other_may_go_that_way_where_they_are
 
 #[test]
 fn a_server_that_finds_a_rotten_record_does_not_start_and_a_minority_may_rot() {
-    let mut plan = plan(Fault::BitRot { node: NodeId(0), down_ns: MS });
+    let mut plan = plan(Fault::new(NodeId(0), Effect::BitRot, MS));
     // As often as it takes for nothing to be under way.
-    plan.faults = (0..400)
-        .map(|k| TimedFault::at((1_000 + 4 * k) * MS, Fault::BitRot { node: NodeId((k % 5) as u8), down_ns: MS }))
+    plan.steps = (0..400)
+        .map(|k| Step::at((1_000 + 4 * k) * MS, Fault::new(NodeId((k % 5) as u8), Effect::BitRot, MS)))
         .collect();
     let world = run(&plan);
     let lost = world.totals().faults[FaultClass::BitRot];
@@ -153,10 +140,10 @@ fn a_server_that_finds_a_rotten_record_does_not_start_and_a_minority_may_rot() {
 
 #[test]
 fn a_server_whose_disk_is_destroyed_is_replaced_under_another_id() {
-    let mut plan = plan(Fault::Wipe { node: NodeId(0), ask_every_ns: 50 * MS });
+    let mut plan = plan(Fault::new(NodeId(0), Effect::Wipe { ask_every_ns: 50 * MS }, 0));
     plan.members = NodeSet(0b01111);
-    plan.faults = (0..100)
-        .map(|k| TimedFault::at((1_000 + 10 * k) * MS, Fault::Wipe { node: NodeId(0), ask_every_ns: 50 * MS }))
+    plan.steps = (0..100)
+        .map(|k| Step::at((1_000 + 10 * k) * MS, Fault::new(NodeId(0), Effect::Wipe { ask_every_ns: 50 * MS }, 0)))
         .collect();
     let mut world = run(&plan);
     assert_eq!((world.totals().faults[FaultClass::Wipe], down(&world)), (1, ONE));
@@ -172,9 +159,9 @@ fn a_server_whose_disk_is_destroyed_is_replaced_under_another_id() {
 #[test]
 fn clocks_are_set_and_stopped_only_where_nobody_trusts_them() {
     for (fault, class) in [
-        (Fault::StepClock { nodes: ONE, by_ns: 500 * MS as i64 }, FaultClass::ClockForward),
-        (Fault::StepClock { nodes: ONE, by_ns: -500 * MS as i64 }, FaultClass::ClockBackward),
-        (Fault::FreezeClock { nodes: ONE, for_ns: 500 * MS }, FaultClass::ClockFreeze),
+        (Fault::new(ONE, Effect::StepClock { by_ns: 500 * MS as i64 }, 0), FaultClass::ClockForward),
+        (Fault::new(ONE, Effect::StepClock { by_ns: -500 * MS as i64 }, 0), FaultClass::ClockBackward),
+        (Fault::new(ONE, Effect::FreezeClock, 500 * MS), FaultClass::ClockFreeze),
     ] {
         let mut plan = plan(fault);
         assert_eq!(count(&plan, class), 1);
@@ -185,15 +172,15 @@ fn clocks_are_set_and_stopped_only_where_nobody_trusts_them() {
 
 #[test]
 fn frozen_clocks_hold_back_every_timeout_until_they_go_on() {
-    let mut plan = plan(Fault::FreezeClock { nodes: ALL, for_ns: 1_000 * MS });
-    plan.faults[0].at_ns = 0;
+    let mut plan = plan(Fault::new(ALL, Effect::FreezeClock, 1_000 * MS));
+    plan.steps[0].at_ns = 0;
     assert_eq!(at(&plan, 990).totals().elections, 0);
     assert!(run(&plan).totals().elections > 0);
 }
 
 #[test]
 fn a_server_that_starts_again_may_have_other_settings() {
-    let plan = plan(Fault::Upgrade { nodes: ONE, down_ns: 10 * MS });
+    let plan = plan(Fault::new(ONE, Effect::Upgrade, 10 * MS));
     assert_eq!(count(&plan, FaultClass::RollingUpgrade), 1);
     assert_eq!(down(&at(&plan, 1_005)), ONE);
 }
@@ -202,9 +189,9 @@ fn a_server_that_starts_again_may_have_other_settings() {
 fn a_fault_that_waits_strikes_who_does_what_it_waits_for() {
     let kind = RaftCore::MESSAGE_KINDS.iter().position(|name| *name == "RequestVoteReply").expect("there are") as u8;
     for moment in [Moment::LeaderElected, Moment::LeaderCommits, Moment::WriteStarts, Moment::Sent { kind }] {
-        let mut plan = plan(Fault::Crash { nodes: NodeSet::default(), down_ns: 100 * MS });
-        let trigger = Trigger { moment, nth: 1, after_ns: 0, aim: Aim::There };
-        plan.faults[0] = TimedFault { at_ns: 0, trigger: Some(trigger), ..plan.faults[0].clone() };
+        let mut plan = plan(Fault::new(NodeSet::default(), Effect::Crash, 100 * MS));
+        let trigger = Trigger::new(moment, Aim::There);
+        plan.steps[0] = Step::new(0, Some(trigger), plan.steps[0].faults()[0]);
         let counts = run(&plan).totals().faults;
         assert_eq!((counts[FaultClass::Ambush], counts[FaultClass::Crash]), (1, 1), "{moment:?}");
         // What is started is not over: a crash while it writes is that.
@@ -219,11 +206,11 @@ fn faults_that_take_turns_wait_for_the_one_before_them_and_no_longer_than_they_m
         let trigger = serde_json::json!({"moment": moment, "nth": 1, "after_ns": 0, "aim": "there"});
         let step = serde_json::json!({"effect": "crash", "for_ns": 9_000 * MS, "longest_wait_ns": longest_wait_ns});
         let timed = serde_json::json!({"at_ns": 1_000 * MS, "trigger": trigger, "fault": {"step": step}});
-        serde_json::from_value::<TimedFault>(timed).expect("a fault")
+        serde_json::from_value::<Step>(timed).expect("a fault")
     };
     let down_at = |steps: &[(&str, u64)], ms: u64| {
         let faults = steps.iter().map(|(moment, longest_wait_ns)| step(moment, *longest_wait_ns)).collect();
-        down(&at(&Plan { faults, ..plan(Fault::Lull { for_ns: 0 }) }, ms)).len()
+        down(&at(&Plan { steps: faults, ..plan(Fault::new(HostSet::NONE, Effect::Lull, 0)) }, ms)).len()
     };
     // The commit that triggers the first fault is not that of the second, which hits the next leader.
     let commits = [("leader_commits", 2_000 * MS); 2];
@@ -236,12 +223,12 @@ fn faults_that_take_turns_wait_for_the_one_before_them_and_no_longer_than_they_m
 #[test]
 fn a_process_that_is_killed_while_it_writes_leaves_the_write_in_the_page_cache() {
     let kill = |at_ms| {
-        let trigger = Trigger { moment: Moment::WriteStarts, nth: 1, after_ns: 0, aim: Aim::There };
-        let fault = Fault::ProcessCrash { nodes: NodeSet::default(), down_ns: 20 * MS };
-        TimedFault { at_ns: at_ms * MS, trigger: Some(trigger), fault }
+        let trigger = Trigger::new(Moment::WriteStarts, Aim::There);
+        let fault = Fault::new(NodeSet::default(), Effect::Kill, 20 * MS);
+        Step::new(at_ms * MS, Some(trigger), fault)
     };
-    let mut plan = plan(Fault::Pause { nodes: NodeSet::default(), for_ns: 0 });
-    plan.faults = (1..20).map(|place| kill(100 * place)).collect();
+    let mut plan = plan(Fault::new(NodeSet::default(), Effect::Pause, 0));
+    plan.steps = (1..20).map(|place| kill(100 * place)).collect();
     (plan.disk.loses, plan.disk.tears) = (false, false);
     let counts = run(&plan).totals().faults;
     assert!(counts[FaultClass::Crash] > 10 && counts[FaultClass::ProcessCrash] == 0, "{counts:?}");
@@ -255,22 +242,14 @@ fn a_process_that_is_killed_while_it_writes_leaves_the_write_in_the_page_cache()
 
 #[test]
 fn a_power_failure_takes_what_a_killed_process_left_in_the_page_cache() {
-    let mut plan = plan(Fault::Pause { nodes: NodeSet::default(), for_ns: 0 });
+    let mut plan = plan(Fault::new(NodeSet::default(), Effect::Pause, 0));
     (plan.disk.loses, plan.disk.tears) = (false, false);
-    let trigger = |moment, after_ns| Some(Trigger { moment, nth: 1, after_ns, aim: Aim::There });
+    let trigger = |moment, after_ns| Some(Trigger { after_ns, ..Trigger::new(moment, Aim::There) });
     let nodes = NodeSet::default();
-    plan.faults = vec![
-        TimedFault {
-            at_ns: 1_000 * MS,
-            trigger: trigger(Moment::WriteStarts, 0),
-            fault: Fault::ProcessCrash { nodes, down_ns: 20 * MS },
-        },
+    plan.steps = vec![
+        Step::new(1_000 * MS, trigger(Moment::WriteStarts, 0), Fault::new(nodes, Effect::Kill, 20 * MS)),
         // Before it has written anything again.
-        TimedFault {
-            at_ns: 1_000 * MS,
-            trigger: trigger(Moment::Restarted, 0),
-            fault: Fault::Crash { nodes, down_ns: 20 * MS },
-        },
+        Step::new(1_000 * MS, trigger(Moment::Restarted, 0), Fault::new(nodes, Effect::Crash, 20 * MS)),
     ];
     let report = run_plan::<KvstoreServer>(&plan.with_settings(plan.settings.clone().into()), 1)
         .expect("a plan that makes sense");
@@ -281,9 +260,9 @@ fn a_power_failure_takes_what_a_killed_process_left_in_the_page_cache() {
 #[test]
 fn a_fault_aimed_at_the_leader_takes_it_down_whoever_it_is() {
     for seed in 0..10 {
-        let mut plan = plan(Fault::Crash { nodes: NodeSet::default(), down_ns: u64::MAX });
-        let trigger = Trigger { moment: Moment::LeaderElected, nth: 1, after_ns: 0, aim: Aim::Leader };
-        plan.faults[0] = TimedFault { at_ns: 0, trigger: Some(trigger), ..plan.faults[0].clone() };
+        let mut plan = plan(Fault::new(NodeSet::default(), Effect::Crash, u64::MAX));
+        let trigger = Trigger::new(Moment::LeaderElected, Aim::Leader);
+        plan.steps[0] = Step::new(0, Some(trigger), plan.steps[0].faults()[0]);
         let report = run_plan::<RaftCore>(&plan, seed).expect("a plan");
         assert_eq!((report.failure, report.totals.faults[FaultClass::Crash]), (None, 1));
         assert!(report.totals.elections > 1, "another had to be elected");
@@ -294,27 +273,27 @@ fn a_fault_aimed_at_the_leader_takes_it_down_whoever_it_is() {
 fn a_fault_that_makes_no_sense_is_refused() {
     let refused = |fault, trigger| {
         let mut plan = plan(fault);
-        plan.faults[0].trigger = trigger;
+        plan.steps[0] = Step::new(plan.steps[0].at_ns, trigger, fault);
         run_plan::<RaftCore>(&plan, 1).expect_err("must be refused").field
     };
     let nobody = NodeId(5);
-    let trigger = Trigger { moment: Moment::WriteStarts, nth: 1, after_ns: 0, aim: Aim::There };
+    let trigger = Trigger::new(Moment::WriteStarts, Aim::There);
     for fault in [
-        Fault::Wipe { node: nobody, ask_every_ns: 1 },
-        Fault::Wipe { node: NodeId(0), ask_every_ns: 0 },
-        Fault::LyingSync { node: nobody, for_ns: 1 },
-        Fault::BitRot { node: nobody, down_ns: 1 },
-        Fault::Clog { from: ONE, to: ALL, room: 0, is_swizzled: false, for_ns: 1 },
-        Fault::Hold { kind: 0, room: 0, until: Moment::Restarted, after_ns: 0, for_ns: 1 },
-        Fault::Hold { kind: 0, room: 1, until: Moment::Restarted, after_ns: u64::MAX, for_ns: 1 },
-        Fault::StepClock { nodes: ONE, by_ns: i64::MIN },
+        Fault::new(nobody, Effect::Wipe { ask_every_ns: 1 }, 0),
+        Fault::new(NodeId(0), Effect::Wipe { ask_every_ns: 0 }, 0),
+        Fault::new(nobody, Effect::LyingSync, 1),
+        Fault::new(nobody, Effect::BitRot, 1),
+        Fault::new(ONE, Effect::Clog { to: ALL.into(), room: 0, is_swizzled: false }, 1),
+        Fault::new(HostSet::NONE, Effect::Hold { kind: 0, room: 0, until: Moment::Restarted, after_ns: 0 }, 1),
+        Fault::new(HostSet::NONE, Effect::Hold { kind: 0, room: 1, until: Moment::Restarted, after_ns: u64::MAX }, 1),
+        Fault::new(ONE, Effect::StepClock { by_ns: i64::MIN }, 0),
     ] {
-        assert_eq!(refused(fault, None), "faults", "{fault:?}");
+        assert_eq!(refused(fault, None), "steps", "{fault:?}");
     }
-    let pause = Fault::Pause { nodes: ONE, for_ns: 1 };
-    assert_eq!(refused(pause, Some(Trigger { nth: 0, ..trigger })), "faults");
-    assert_eq!(refused(pause, Some(Trigger { after_ns: u64::MAX, ..trigger })), "faults");
-    assert_eq!(refused(pause, Some(Trigger { moment: Moment::Sent { kind: 24 }, ..trigger })), "faults");
+    let pause = Fault::new(ONE, Effect::Pause, 1);
+    assert_eq!(refused(pause, Some(Trigger { nth: 0, ..trigger })), "steps");
+    assert_eq!(refused(pause, Some(Trigger { after_ns: u64::MAX, ..trigger })), "steps");
+    assert_eq!(refused(pause, Some(Trigger { moment: Moment::Sent { kind: 24 }, ..trigger })), "steps");
 }
 
 #[test]
@@ -324,7 +303,7 @@ fn no_plan_that_is_drawn_sets_clocks_where_leases_trust_them() {
     for seed in 0..500 {
         let plan = swarm.plan(seed);
         let breaks =
-            plan.faults.iter().any(|timed| matches!(timed.fault, Fault::StepClock { .. } | Fault::FreezeClock { .. }));
+            plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::StepClock { .. } | Effect::FreezeClock)));
         assert!(!(breaks && RaftCore::trusts_clocks(&plan.settings)), "seed {seed}");
         leases += u32::from(RaftCore::trusts_clocks(&plan.settings));
         steps += u32::from(breaks);
@@ -334,7 +313,7 @@ fn no_plan_that_is_drawn_sets_clocks_where_leases_trust_them() {
 
 #[test]
 fn clients_begin_no_request_in_a_lull_and_go_on_after_it() {
-    let plan = plan(Fault::Lull { for_ns: 1_000 * MS });
+    let plan = plan(Fault::new(HostSet::NONE, Effect::Lull, 1_000 * MS));
     let commits = |after_ms| at(&plan, after_ms).totals().commits;
     assert!(commits(1_200) > 10);
     assert_eq!(commits(1_200), commits(1_990));
@@ -345,7 +324,7 @@ fn clients_begin_no_request_in_a_lull_and_go_on_after_it() {
 fn each_salt_of_a_redraw_gives_another_run() {
     let hash = |salt| {
         let mut plan = scenarios::catalogue::find::<RaftCore>("swarm", None).unwrap().plan(1);
-        plan.faults.push(TimedFault::at(plan.duration_ns / 2, Fault::Redraw { salt }));
+        plan.steps.push(Step::at(plan.duration_ns / 2, Fault::new(HostSet::NONE, Effect::Reseed { salt }, 0)));
         run_plan::<RaftCore>(&plan, 1).unwrap().trace_hash
     };
     assert_eq!(hash(1), hash(1));

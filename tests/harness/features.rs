@@ -2,8 +2,8 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
+use sim::faults::{Effect, Fault};
 use sim::campaign::Totals;
-use sim::faults::Fault;
 use sim::{NodeSet, Plan, Subject, run_plan};
 
 /// How often each of `features` is counted in 150 runs of a scenario, whose plans `change` alters.
@@ -13,8 +13,8 @@ fn counts<const N: usize>(scenario: &str, features: [&str; N], change: impl Fn(&
     for seed in 0..150 {
         let mut plan = scenario.plan(seed);
         // An upgrade would bring other settings, and the healed phase was drawn for the unchanged plan.
-        plan.faults.retain(|timed| !matches!(timed.fault, Fault::Upgrade { .. }));
-        plan.heal = None;
+        plan.steps.retain(|timed| !timed.has(|effect| matches!(effect, Effect::Upgrade)));
+        plan.recovery = None;
         change(&mut plan);
         let report = run_plan::<RaftCore>(&plan, seed).expect("the plan is valid");
         assert_eq!(report.failure, None);
@@ -40,7 +40,7 @@ fn features_that_the_settings_turn_off_are_never_counted() {
 #[test]
 fn an_operators_transfer_is_no_handover_of_a_slow_disk() {
     let [transfers, handovers] = counts("transfers", ["transfers", "slow_disk_handovers"], |plan| {
-        plan.faults.clear();
+        plan.steps.clear();
         plan.disk.write_ns = (0, 0);
     });
     assert!(transfers > 0);

@@ -2,7 +2,8 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::faults::{Fault, Moment, TimedFault};
+use sim::faults::{Effect, Fault, Moment, Step};
+use sim::subject::HostSet;
 use sim::trace::{Record, What};
 use sim::{FaultClass, Nemesis, NodeId, NodeSet, Plan, Scenario, Subject, run_plan, run_seed};
 
@@ -17,9 +18,9 @@ fn kind(name: &str) -> u8 {
 
 /// n1 is down from 1,000 ms to 1,500 ms. Meanwhile two appends are held for it, until 7 ms after `until`.
 fn holding(until: Moment, for_ns: u64) -> Plan<Settings> {
-    let mut plan = plan(Fault::Crash { nodes: N1, down_ns: 500 * MS });
-    let hold = Fault::Hold { kind: kind("AppendEntries"), room: 2, until, after_ns: 7 * MS, for_ns };
-    plan.faults.push(TimedFault::at(1_000 * MS, hold));
+    let mut plan = plan(Fault::new(N1, Effect::Crash, 500 * MS));
+    let hold = Fault::new(HostSet::NONE, Effect::Hold { kind: kind("AppendEntries"), room: 2, until, after_ns: 7 * MS }, for_ns);
+    plan.steps.push(Step::at(1_000 * MS, hold));
     plan
 }
 
@@ -76,8 +77,8 @@ fn late_messages_only_add_holds_to_plans_with_reordering() {
     let mut holds = 0;
     for seed in 0..100 {
         let (before, after) = (plain.plan(seed), late.plan(seed));
-        let added = after.faults.strip_prefix(&*before.faults).unwrap();
-        assert!(added.iter().all(|timed| matches!(timed.fault, Fault::Hold { .. })), "{added:?}");
+        let added = after.steps.strip_prefix(&*before.steps).unwrap();
+        assert!(added.iter().all(|timed| timed.has(|effect| matches!(effect, Effect::Hold { .. }))), "{added:?}");
         assert!(added.is_empty() || before.network.reordering_ppm > 0);
         holds += added.len();
     }
@@ -97,9 +98,9 @@ fn the_swarm_holds_messages_of_rare_types() {
     for seed in 0..1_000 {
         let mut plan = swarm.plan(seed);
         // Clogs hold messages too.
-        plan.faults.retain(|timed| !matches!(timed.fault, Fault::Clog { .. }));
+        plan.steps.retain(|timed| !timed.has(|effect| matches!(effect, Effect::Clog { .. })));
         let is_wanted = |name: &&str| {
-            plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Hold { kind: held, .. } if held == kind(name)))
+            plan.faults().any(|fault| matches!(fault.effect, Effect::Hold { kind: held, .. } if held == kind(name)))
         };
         if missing.iter().any(is_wanted) {
             let mut world = sim::run::World::<RaftCore>::recording(plan, seed).unwrap();

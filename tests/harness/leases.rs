@@ -16,7 +16,7 @@ fn fails_with(trusted_ppm: u32) -> Vec<String> {
             *drift_ppm = if place % 2 == 0 { 100_000 } else { -100_000 };
         }
         plan.settings.lease_clock_drift_ppm = Some(trusted_ppm);
-        plan.heal = None;
+        plan.recovery = None;
         run_plan::<RaftCore>(&plan, seed).expect("the plan makes sense").failure
     };
     let failures = (0..SEEDS).filter_map(failure_of);

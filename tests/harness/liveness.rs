@@ -1,8 +1,8 @@
 //! The healed phase: which nodes are in the core, what happens to the others, and what the core must achieve.
 
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::faults::{Fault, TimedFault};
-use sim::plan::{Heal, Outside};
+use sim::faults::{Effect, Fault, Step};
+use sim::plan::{RecoveryPhase, Outside};
 use sim::run::{Failure, World};
 use sim::trace::{Record, Request, What};
 use sim::{FailureKind, NodeSet, OperationClass, Plan, RunReport, run_plan};
@@ -22,8 +22,8 @@ fn raft_settings() -> Settings {
 }
 
 /// A fault from 1 s on, until all faults end.
-fn lasting(fault: Fault) -> TimedFault {
-    TimedFault::at(1_000 * MS, fault)
+fn lasting(fault: Fault) -> Step {
+    Step::at(1_000 * MS, fault)
 }
 
 fn run(plan: &Plan<Settings>, seed: u64) -> RunReport {
@@ -31,14 +31,14 @@ fn run(plan: &Plan<Settings>, seed: u64) -> RunReport {
 }
 
 /// The failure of a run of three servers with a flaw, all of them in the core.
-fn end_of(flaw: Flaw, faults: Vec<TimedFault>, seed: u64) -> Option<Failure> {
+fn end_of(flaw: Flaw, faults: Vec<Step>, seed: u64) -> Option<Failure> {
     let settings = Flawed::settings(raft_settings(), flaw, FAULTS_END_NS);
-    let plan = Plan { faults, ..plan(3, settings, &[]) };
+    let plan = Plan { steps: faults, ..plan(3, settings, &[]) };
     run_plan::<Flawed>(&plan, seed).expect("a plan that makes sense").failure
 }
 
 #[track_caller]
-fn assert_no_liveness(flaw: Flaw, faults: &[TimedFault], words: &str) {
+fn assert_no_liveness(flaw: Flaw, faults: &[Step], words: &str) {
     for seed in 0..5 {
         let failure = end_of(flaw, faults.to_vec(), seed).expect("a failure");
         assert_eq!((failure.kind, failure.checker.as_str()), (FailureKind::Liveness, "liveness"), "{}", failure.detail);
@@ -47,24 +47,24 @@ fn assert_no_liveness(flaw: Flaw, faults: &[TimedFault], words: &str) {
 }
 
 /// All servers are down when the faults end, so that one of them must campaign.
-fn all_down() -> TimedFault {
-    lasting(Fault::Crash { nodes: NodeSet::all(3), down_ns: u64::MAX })
+fn all_down() -> Step {
+    lasting(Fault::new(NodeSet::all(3), Effect::Crash, u64::MAX))
 }
 
 /// The server with the flaw misses so much that the others do not elect it.
-fn bad_down() -> TimedFault {
-    lasting(Fault::Crash { nodes: NodeSet::default().with(BAD), down_ns: u64::MAX })
+fn bad_down() -> Step {
+    lasting(Fault::new(NodeSet::default().with(BAD), Effect::Crash, u64::MAX))
 }
 
 #[test]
 fn sound_servers_recover_from_any_fault_that_lasts() {
     let (nodes, for_ns) = (NodeSet::all(3), u64::MAX);
     for fault in [
-        Fault::Crash { nodes, down_ns: u64::MAX },
-        Fault::Pause { nodes, for_ns },
-        Fault::Partition { side: NodeSet(1), for_ns },
-        Fault::OneWayPartition { from: NodeSet(1), to: NodeSet(2), for_ns },
-        Fault::SlowDisk { nodes, extra_ns: 200 * MS, for_ns },
+        Fault::new(nodes, Effect::Crash, u64::MAX),
+        Fault::new(nodes, Effect::Pause, for_ns),
+        Fault::new(NodeSet(1), Effect::Partition { peers: None }, for_ns),
+        Fault::new(NodeSet(1), Effect::OneWayPartition { to: NodeSet(2).into() }, for_ns),
+        Fault::new(nodes, Effect::SlowDisk { extra_ns: 200 * MS }, for_ns),
     ] {
         for seed in 0..5 {
             assert_eq!(end_of(Flaw::Sound, vec![lasting(fault)], seed), None, "{fault:?}");
@@ -96,7 +96,7 @@ fn a_core_that_answers_no_client_fails() {
 #[test]
 fn a_core_in_a_livelock_fails_while_the_run_is_short_enough_for_a_tape() {
     let mut plan = plan(3, Flawed::settings(raft_settings(), Flaw::Spins, FAULTS_END_NS), &[]);
-    plan.heal = Some(Heal { catch_up_ns: 600_000 * MS, ..heal(&[]) });
+    plan.recovery = Some(RecoveryPhase { catch_up_ns: 600_000 * MS, ..heal(&[]) });
     let failure = run_plan::<Flawed>(&plan, 1).expect("a plan that makes sense").failure.expect("a failure");
     assert_eq!(failure.checker, "liveness");
     assert!(failure.detail.contains("no write that was sent after"), "{}", failure.detail);
@@ -176,7 +176,7 @@ fn a_core_whose_leader_is_deposed_again_and_again_fails() {
 fn asked(flaw: Flaw, then: OperationClass, seed: u64) -> RunReport {
     let settings = Flawed::settings(raft_settings(), flaw, FAULTS_END_NS);
     let mut plan = plan(3, settings, &[]);
-    plan.heal = Some(Heal { then: Some(then), ..heal(&[]) });
+    plan.recovery = Some(RecoveryPhase { then: Some(then), ..heal(&[]) });
     run_plan::<Flawed>(&plan, seed).expect("a plan that makes sense")
 }
 
@@ -214,7 +214,7 @@ fn an_operator_who_is_never_told_what_became_of_it_is_noticed() {
 
 #[test]
 fn a_plan_without_a_healed_phase_ends_with_its_faults() {
-    let plan = Plan { heal: None, ..plan(3, raft_settings(), &[]) };
+    let plan = Plan { recovery: None, ..plan(3, raft_settings(), &[]) };
     let report = run(&plan, 1);
     assert_eq!((report.totals.virtual_ns, report.totals.recoveries), (FAULTS_END_NS, 0));
 }
@@ -238,7 +238,7 @@ fn a_recovery_costs_few_events() {
     assert_eq!(seeds.len(), 10);
     let events = |heal: bool| -> u64 {
         let mut plan = plan(5, raft_settings(), &[Outside::Down]);
-        plan.heal = plan.heal.filter(|_| heal);
+        plan.recovery = plan.recovery.filter(|_| heal);
         seeds.iter().map(|seed| run(&plan, *seed).totals.events).sum()
     };
     // The faults of this plan take 15 longest election timeouts, which is less than any scenario's.
@@ -286,8 +286,8 @@ fn a_node_that_is_cut_off_neither_sends_nor_receives_and_a_mute_or_deaf_one_does
 #[test]
 fn a_node_that_is_down_when_the_faults_end_stays_down_or_starts_for_good() {
     let mut plan = plan(5, raft_settings(), &[Outside::Down]);
-    plan.faults =
-        vec![TimedFault::at(FAULTS_END_NS - 200 * MS, Fault::Crash { nodes: NodeSet::all(5), down_ns: 400 * MS })];
+    plan.steps =
+        vec![Step::at(FAULTS_END_NS - 200 * MS, Fault::new(NodeSet::all(5), Effect::Crash, 400 * MS))];
     for seed in 0..10 {
         let (world, words) = healed::<RaftCore>(plan.clone(), seed);
         assert_eq!(world.failure(), None);
@@ -306,8 +306,8 @@ fn the_same_seed_has_the_same_core_and_others_have_others() {
 #[test]
 fn faults_clients_and_operations_end_when_the_core_is_healed() {
     let mut plan = plan(3, raft_settings(), &[]);
-    let crash = Fault::Crash { nodes: NodeSet::all(3), down_ns: MS };
-    plan.faults = vec![TimedFault::at(FAULTS_END_NS + 100 * MS, crash)];
+    let crash = Fault::new(NodeSet::all(3), Effect::Crash, MS);
+    plan.steps = vec![Step::at(FAULTS_END_NS + 100 * MS, crash)];
     let (world, _) = healed::<RaftCore>(plan, 1);
     assert_eq!(world.failure(), None);
     for record in since_healed(&world) {
@@ -320,7 +320,7 @@ fn faults_clients_and_operations_end_when_the_core_is_healed() {
 fn timeouts_that_make_no_sense_are_refused() {
     for wrong in [(0, 1), (2, 1), (1, u64::MAX)] {
         let mut plan = plan(3, raft_settings(), &[]);
-        plan.heal = Some(Heal { election_timeout_ns: wrong, ..heal(&[]) });
+        plan.recovery = Some(RecoveryPhase { election_timeout_ns: wrong, ..heal(&[]) });
         let error = run_plan::<RaftCore>(&plan, 1).expect_err("must be refused");
         assert_eq!(error.field, "heal.election_timeout_ns");
     }

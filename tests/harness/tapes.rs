@@ -182,7 +182,7 @@ fn backwards(json: &serde_json::Value) -> String {
 
 #[test]
 fn what_makes_no_sense_is_refused_with_its_field() {
-    let is_healed = |tape: &Tape<_>| tape.plan.heal.is_some();
+    let is_healed = |tape: &Tape<_>| tape.plan.recovery.is_some();
     let tape = (0..).map(|seed| tape_of_seed(seed, Engine::Time)).find(is_healed).expect("some run is healed");
     let json = tape.write::<RaftCore>();
     let refused = |json: &str| {
@@ -224,7 +224,7 @@ fn what_makes_no_sense_is_refused_with_its_field() {
 #[test]
 fn runs_near_a_tape_with_a_healed_phase_are_fair_to_a_correct_raft() {
     let excuse = "nothing excuses it: {n#} is a quorum, and has all that is committed";
-    let is_healed = |tape: &Tape<_>| tape.plan.heal.is_some();
+    let is_healed = |tape: &Tape<_>| tape.plan.recovery.is_some();
     let tapes = (0..).map(|seed| tape_of_seed(seed, Engine::Time)).filter(is_healed);
     for (tape, problem) in tapes.zip([
         "no node of the core leads",

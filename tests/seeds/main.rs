@@ -4,6 +4,7 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::RaftCore;
+use sim::faults::Effect;
 use sim::environment::Environment;
 use sim::{CampaignReport, FaultClass, Scenario};
 
@@ -70,8 +71,8 @@ fn these_seeds_raise_no_false_alarm() {
     ] {
         // These runs had no holds, which come last in a plan.
         let mut plan = scenario("swarm").plan(seed);
-        let holds = plan.faults.iter().position(|timed| matches!(timed.fault, sim::faults::Fault::Hold { .. }));
-        plan.faults.truncate(holds.unwrap_or(usize::MAX));
+        let holds = plan.steps.iter().position(|step| step.has(|effect| matches!(effect, Effect::Hold { .. })));
+        plan.steps.truncate(holds.unwrap_or(usize::MAX));
         assert_eq!(sim::run_plan::<RaftCore>(&plan, seed).unwrap().failure, None, "{about}");
     }
 }

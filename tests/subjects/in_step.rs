@@ -133,7 +133,7 @@ fn a_raft_that_waits_for_its_disk_in_its_steps_is_clean() {
     let (mut commits, mut crashes_in_write) = (0, 0);
     for seed in 0..300 {
         // How soon such a server recovers depends on its disk.
-        let plan = sim::Plan { heal: None, ..swarm.plan(seed) };
+        let plan = sim::Plan { recovery: None, ..swarm.plan(seed) };
         let report = run_plan::<Synchronous<InStep>>(&plan, seed).expect("a plan that makes sense");
         assert_eq!(report.failure, None, "seed {seed}");
         commits += report.totals.commits;
@@ -147,7 +147,7 @@ fn a_raft_that_waits_for_its_disk_in_its_steps_is_clean() {
 fn the_same_seeds_without_waiting() {
     let swarm = catalogue::find::<RaftCore>(catalogue::DEFAULT, None).expect("every subject takes part");
     for seed in 0..300 {
-        let plan = sim::Plan { heal: None, ..swarm.plan(seed) };
+        let plan = sim::Plan { recovery: None, ..swarm.plan(seed) };
         assert_eq!(run_plan::<RaftCore>(&plan, seed).expect("a plan that makes sense").failure, None);
     }
 }

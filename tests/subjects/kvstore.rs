@@ -3,7 +3,7 @@
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::{Commands, KvstoreServer, ServerSettings, WrongClocks};
 use scenarios::subjects::raft_core_subject::Settings;
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::tape::{CLEAN, Decisions, Tape};
 use sim::{Clients, DiskPlan, Network, Scenario, run_plan, run_seed};
 
@@ -62,7 +62,7 @@ fn wrong_settings_of_a_tape_are_refused_with_their_field() {
 fn the_answers_that_sessions_keep_level_off_in_a_long_run() {
     let swarm = swarm();
     let (seed, plan) = (0x846b, swarm.plan(0x846b));
-    assert!(plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {})), "the run must be long");
+    assert!(plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::MeasureGrowth))), "the run must be long");
     let cluster = &plan.settings.cluster;
     assert!(cluster.snapshots.is_some() && !cluster.sessions, "clients must send unconfirmed commands");
     assert_eq!(run_seed(&swarm, seed).expect("a plan").failure, None);
@@ -76,8 +76,9 @@ fn a_retry_stays_in_its_session_after_that_is_evicted() {
     plan.settings.cluster = Settings { sessions: true, lease_clock_drift_ppm: None, ..Settings::default() };
     plan.clients = Clients::Closed { count: 14, think_ns: (10 * MS, 40 * MS), timeout_ns: 50 * MS };
     plan.network = Network { latency_ns: (MS, 2 * MS), stale_ppm: 300_000, stale_ns: 800 * MS, ..Network::default() };
-    plan.faults = vec![TimedFault::at(0, Fault::SmallKnobs { groups: u64::MAX })];
-    (plan.duration_ns, plan.disk, plan.heal) = (8_000 * MS, DiskPlan::default(), None);
+    plan.clear_faults();
+    plan.small_knobs = u64::MAX;
+    (plan.duration_ns, plan.disk, plan.recovery) = (8_000 * MS, DiskPlan::default(), None);
     (plan.links, plan.operations) = (Vec::new(), Vec::new());
     let report = run_plan::<KvstoreServer>(&plan, 1).expect("a plan");
     assert_eq!(report.failure, None);

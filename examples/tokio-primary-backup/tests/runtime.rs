@@ -132,21 +132,7 @@ async fn mixes_tasks(node: &Node<Sample>) {
 
 /// A cluster of three nodes, for a second without any fault.
 fn plan(does: Does) -> Plan<Does> {
-    Plan {
-        nodes: 3,
-        members: NodeSet::all(3),
-        duration_ns: 1_000_000_000,
-        settings: does,
-        network: Network { latency_ns: (1_000_000, 2_000_000), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (1_000_000, 2_000_000), ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; 3],
-        clients: Clients::Open { every_ns: 10_000_000_000 },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    }
+    Plan { duration_ns: 1_000_000_000, network: Network { latency_ns: (1_000_000, 2_000_000), ..Network::default() }, disk: DiskPlan { write_ns: (1_000_000, 2_000_000), ..DiskPlan::default() }, clients: Clients::Open { every_ns: 10_000_000_000 }, ..Plan::new(3, does) }
 }
 
 fn run(does: Does, seed: u64) -> RunReport {

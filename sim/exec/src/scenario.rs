@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use sim::faults::Moment;
+use sim::faults::{Moment, Step};
 use sim::os::Packet;
 use sim::{Scenario, Subject};
 
@@ -28,7 +28,7 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
         let mut plan = suite.draw(choice).draw_plan(line, choice);
         let is_maelstrom = plan.settings.0.workload.protocol == Protocol::Maelstrom;
         // Maelstrom's nodes send only lines.
-        for trigger in plan.faults.iter_mut().filter_map(|timed| timed.trigger.as_mut()).filter(|_| is_maelstrom) {
+        for trigger in plan.steps.iter_mut().filter_map(Step::trigger_mut).filter(|_| is_maelstrom) {
             if let Moment::Sent { kind } = &mut trigger.moment {
                 *kind = line;
             }

@@ -1,7 +1,7 @@
 //! Faults that wait for a call, reorder input or damage files, in plans that are written by hand.
 
+use sim::faults::{CallTrigger, Calls, Effect, Fault, Step};
 use sim::NodeId;
-use sim::faults::{Calls, Fault, TimedFault};
 use sim::plan::{Clients, Plan};
 use sim::run::{World, finish, run_seed};
 use sim::subject::NodeSet;
@@ -15,14 +15,21 @@ const N1: NodeSet = NodeSet(1);
 
 /// The timeline of three seconds of `aimed.py`, with `faults` after half a second. Nothing may fail.
 fn run(habit: &str, faults: &[Fault]) -> String {
-    let plan = edited("tests/servers/aimed.toml", &[("py works", &format!("py {habit}"))]).plan(1);
-    timeline_of(plan, 500 * MS, faults)
+    timeline_of(plan_of(habit), faults.iter().map(|fault| Step::at(500 * MS, *fault)).collect())
 }
 
-fn timeline_of(plan: Plan<Cluster>, at_ns: u64, faults: &[Fault]) -> String {
-    let faults = faults.iter().map(|fault| TimedFault::at(at_ns, *fault)).collect();
+/// The same with faults that wait for a call.
+fn run_aimed(habit: &str, aim: CallTrigger, faults: &[Fault]) -> String {
+    timeline_of(plan_of(habit), vec![Step::at_call(500 * MS, aim, faults.to_vec())])
+}
+
+fn plan_of(habit: &str) -> Plan<Cluster> {
+    edited("tests/servers/aimed.toml", &[("py works", &format!("py {habit}"))]).plan(1)
+}
+
+fn timeline_of(plan: Plan<Cluster>, steps: Vec<Step>) -> String {
     let clients = Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 };
-    let mut plan = Plan { faults, clients, duration_ns: 3_000 * MS, heal: None, ..plan };
+    let mut plan = Plan { bursts: Vec::new(), steps, clients, duration_ns: 3_000 * MS, recovery: None, ..plan };
     (plan.network.latency_ns, plan.disk.write_ns) = ((MS, MS), (1_000, 1_000));
     let mut world = World::<Server>::recording(plan, 1).expect("the plan is valid");
     finish(&mut world);
@@ -37,10 +44,7 @@ fn after<'a>(text: &'a str, start: &str) -> Vec<&'a str> {
 
 /// The call after which a crash of n1 strikes, if any, and the node that it strikes.
 fn aimed(calls: Calls, nth: u32) -> (Option<String>, String) {
-    let text = run(
-        "works",
-        &[Fault::AtCall { calls, nth, for_ns: 2_000 * MS }, Fault::Crash { nodes: N1, down_ns: 5_000 * MS }],
-    );
+    let text = run_aimed("works", CallTrigger { calls, nth, for_ns: 2_000 * MS }, &[Fault::new(N1, Effect::Crash, 5_000 * MS)]);
     let [crash] = after(&text, "FAULT power failure of {")[..] else { panic!("{text}") };
     (after(&text, "CALL: ").pop().map(str::to_owned), crash[..2].to_owned())
 }
@@ -65,11 +69,11 @@ fn a_drawn_isolation_cuts_off_the_caller_and_no_client() {
     }
     let edits = [("classes = []", "classes = ['isolation']\nduration = '2s'"), ("port = 1", "port = 1\nmachines = 1")];
     let scenario = edited("tests/servers/aimed.toml", &edits);
-    let aim = Fault::AtCall { calls: Calls::Sends, nth: 20, for_ns: 2_000 * MS };
+    let aim = CallTrigger { calls: Calls::Sends, nth: 20, for_ns: 2_000 * MS };
     for plan in (0..4).map(|seed| scenario.plan(seed)) {
-        let wait = plan.faults.iter().position(|timed| matches!(timed.fault, Fault::AtCall { .. })).expect("a round");
-        let cut = plan.faults[wait + 1].fault;
-        let text = timeline_of(plan, 500 * MS, &[aim, cut]).split_whitespace().collect::<Vec<_>>().join(" ");
+        let cut = *plan.faults().next().expect("a round");
+        let text = timeline_of(plan, vec![Step::at_call(500 * MS, aim, vec![cut])]);
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(text.contains("n1 unheard by {n3}, n2 unheard by {n3}, n3 unheard by {n1 n2}"), "{cut:?}");
     }
 }
@@ -79,8 +83,8 @@ fn a_fault_can_wait_for_a_line() {
     if !sim_exec::is_available() {
         return;
     }
-    let aim = Fault::AtCall { calls: Calls::Lines, nth: 2, for_ns: 2_000 * MS };
-    let text = run("listens", &[aim, Fault::Crash { nodes: N1, down_ns: 5_000 * MS }]);
+    let aim = CallTrigger { calls: Calls::Lines, nth: 2, for_ns: 2_000 * MS };
+    let text = run_aimed("listens", aim, &[Fault::new(N1, Effect::Crash, 5_000 * MS)]);
     assert_eq!(after(&text, "CALL: "), ["n1 prints \"hears 2\""]);
 }
 
@@ -89,10 +93,10 @@ fn only_the_thread_that_has_printed_a_win_is_held() {
     if !sim_exec::is_available() {
         return;
     }
-    let aim = Fault::AtCall { calls: Calls::Wins, nth: 1, for_ns: 2_000 * MS };
+    let aim = CallTrigger { calls: Calls::Wins, nth: 1, for_ns: 2_000 * MS };
     let said = |text: &str| after(text, "said: ").join(" ");
-    assert_eq!(said(&run("wins", &[aim])), "tick tick leads tick tick");
-    let text = run("wins", &[aim, Fault::HoldCaller { nodes: N1, for_ns: 600 * MS }]);
+    assert_eq!(said(&run_aimed("wins", aim, &[])), "tick tick leads tick tick");
+    let text = run_aimed("wins", aim, &[Fault::new(N1, Effect::HoldCaller, 600 * MS)]);
     assert_eq!(after(&text, "CALL: "), ["n2 prints that it has won term 2"]);
     assert_eq!(said(&text), "tick tick tick leads tick");
 }
@@ -103,8 +107,8 @@ fn a_fault_can_wait_for_a_follower_of_the_stated_leader() {
         return;
     }
     let plan = edited("tests/servers/aimed.toml", &[("py works", "py wins")]).plan(1);
-    let aim = Fault::AtCall { calls: Calls::OfFollower, nth: 1, for_ns: 1_000 * MS };
-    let text = timeline_of(plan, 1_500 * MS, &[aim, Fault::Pause { nodes: N1, for_ns: MS }]);
+    let aim = CallTrigger { calls: Calls::OfFollower, nth: 1, for_ns: 1_000 * MS };
+    let text = timeline_of(plan, vec![Step::at_call(1_500 * MS, aim, vec![Fault::new(N1, Effect::Pause, MS)])]);
     assert_eq!(after(&text, "CALL: "), ["n3 reads from a connection with server 2"]);
 }
 
@@ -113,8 +117,8 @@ fn the_removal_of_a_file_that_is_not_empty_is_a_cut() {
     if !sim_exec::is_available() {
         return;
     }
-    let aim = Fault::AtCall { calls: Calls::Cuts, nth: 1, for_ns: 2_000 * MS };
-    let text = run("removes", &[aim, Fault::Crash { nodes: N1, down_ns: 5_000 * MS }]);
+    let aim = CallTrigger { calls: Calls::Cuts, nth: 1, for_ns: 2_000 * MS };
+    let text = run_aimed("removes", aim, &[Fault::new(N1, Effect::Crash, 5_000 * MS)]);
     assert_eq!(after(&text, "CALL: "), ["n2 removes given"]);
 }
 
@@ -132,8 +136,8 @@ fn after_a_reordering_pause_the_last_sender_is_heard_first() {
         return;
     }
     let heard = |pause| after(&run("listens", &[pause]), "hears ").concat();
-    assert_eq!(heard(Fault::Pause { nodes: N1, for_ns: 2_000 * MS }), "123");
-    assert!(heard(Fault::ReorderingPause { nodes: N1, for_ns: 2_000 * MS, apart_ns: MS }).ends_with("321"));
+    assert_eq!(heard(Fault::new(N1, Effect::Pause, 2_000 * MS)), "123");
+    assert!(heard(Fault::new(N1, Effect::ReorderingPause { apart_ns: MS }, 2_000 * MS)).ends_with("321"));
 }
 
 #[test]
@@ -159,7 +163,7 @@ fn a_server_may_refuse_a_damaged_file_and_given_files_stay_whole() {
     if !sim_exec::is_available() {
         return;
     }
-    let text = run("checks", &[Fault::BitRot { node: NodeId(1), down_ns: MS }; 6]);
+    let text = run("checks", &[Fault::new(NodeId(1), Effect::BitRot, MS); 6]);
     assert!(after(&text, "n2 ERROR disk: ").iter().any(|line| line.contains("/data/values")), "{text}");
     assert!(text.contains("n2 INFO stderr: the values are damaged") && !text.contains("n1 INFO stderr"), "{text}");
     assert!(after(&text, "given: ").iter().all(|given| *given == "whole"), "{text}");
@@ -172,8 +176,8 @@ fn in_a_first_start_a_fault_can_aim_at_the_very_first_call() {
     }
     let edits =
         [("command = ", "ready = true\nfirst_starts = 'all'\ncommand = 'mkdir first'\n# "), ("nodes = 3", "nodes = 1")];
-    let faults =
-        [Fault::AtCall { calls: Calls::All, nth: 1, for_ns: MS }, Fault::Crash { nodes: N1, down_ns: 5_000 * MS }];
-    let text = timeline_of(edited("tests/servers/aimed.toml", &edits).plan(1), 0, &faults);
+    let aim = CallTrigger { calls: Calls::All, nth: 1, for_ns: MS };
+    let step = Step::at_call(0, aim, vec![Fault::new(N1, Effect::Crash, 5_000 * MS)]);
+    let text = timeline_of(edited("tests/servers/aimed.toml", &edits).plan(1), vec![step]);
     assert_eq!(after(&text, "CALL: "), ["n1 creates first"]);
 }

@@ -94,7 +94,7 @@ impl CProgram {
         let file = self.folder.join("cluster.toml");
         fs::write(&file, text).expect("the file can be written");
         let mut plan = sim_exec::scenario(file).expect("the file is valid").plan(seed);
-        (plan.clients, plan.heal) = (Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, None);
+        (plan.clients, plan.recovery) = (Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, None);
         if let Some(model) = self.model {
             let mut settings = serde_json::to_value(&plan.settings).expect("plain data");
             settings["model"] = model.into();

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use sim::subject::{HostSet, NodeSet};
+use sim::faults::{Action, CallTrigger, Calls, Effect, Fault, Step};
 use sim::Scenario;
-use sim::faults::{Calls, Fault, TimedFault};
 use sim::plan::{Clients, Plan};
 use sim::run::record_seed;
 use sim::shrink::{Shrinking, shrink_seed, shrink_tape, write_folder};
-use sim::subject::NodeSet;
 use sim::tape::Tape;
 use sim::trace::{Length, Slice, What, timeline};
 use sim_exec::{Cluster, Server};
@@ -30,7 +30,7 @@ pub(crate) fn deployed(habits: &str, nodes: u8, workload: &str, faults: &str) ->
 }
 
 fn is_dense(plan: &Plan<Cluster>) -> bool {
-    plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Burst { .. }))
+    !plan.bursts.is_empty()
 }
 
 fn clients(plan: &Plan<Cluster>) -> u16 {
@@ -46,7 +46,7 @@ fn most_seeds_are_dense_and_the_others_are_those_of_a_light_file() {
     let [mixed, light] = ["Mixed", "light"].map(|runs| deployed("plain", 3, "", &format!("runs = '{runs}'")));
     let others: Vec<u64> = (0..200).filter(|seed| !is_dense(&mixed.plan(*seed))).collect();
     assert!((30..70).contains(&others.len()), "{others:?}");
-    assert!(others.iter().all(|seed| mixed.plan(*seed).faults == light.plan(*seed).faults));
+    assert!(others.iter().all(|seed| mixed.plan(*seed).steps == light.plan(*seed).steps));
 }
 
 #[test]
@@ -63,12 +63,9 @@ fn dense_plans_are_valid_and_keep_to_their_file() {
     }
     let scenario = deployed("plain", 5, "", "runs = 'dense'\nclasses = ['bit_rot']\nduration = '20s'");
     for plan in (0..60).map(|seed| scenario.plan(seed)) {
-        let damaged = |timed: &TimedFault| match timed.fault {
-            Fault::BitRot { node, .. } => Some(node),
-            Fault::Burst { .. } | Fault::AtCall { .. } => None,
-            other => panic!("{other:?}"),
-        };
-        assert!((1..=2).contains(&plan.faults.iter().filter_map(damaged).collect::<BTreeSet<_>>().len()));
+        assert!(plan.faults().all(|fault| fault.effect == Effect::BitRot), "{plan:#?}");
+        let damaged = plan.faults().fold(HostSet::NONE, |all, fault| all.union(fault.hosts));
+        assert!((1..=2).contains(&damaged.len()));
         assert_eq!(plan.duration_ns, 20_100_000_000);
     }
 }
@@ -80,11 +77,11 @@ fn with_the_default_classes_many_runs_have_few_kinds_of_faults() {
     }
     let (scenario, mut focused, mut only_kills) = (deployed("plain", 3, "", "runs = 'dense'"), 0, 0);
     for plan in (0..300).map(|seed| scenario.plan(seed)) {
-        let variant = |timed: &TimedFault| format!("{:?}", timed.fault).split([' ', '(']).next().map(str::to_owned);
-        let mut kinds: BTreeSet<String> = plan.faults.iter().filter_map(variant).collect();
-        kinds.retain(|kind| !["Burst", "AtCall", "Step", "HoldThreads", "ReorderingPause"].contains(&kind.as_str()));
+        let variant = |fault: &Fault| format!("{:?}", fault.effect).split(' ').next().map(str::to_owned);
+        let mut kinds: BTreeSet<String> = plan.faults().filter_map(variant).collect();
+        kinds.retain(|kind| !["FastForward", "HoldThreads", "ReorderingPause"].contains(&kind.as_str()));
         focused += u32::from(kinds.len() <= 2);
-        only_kills += u32::from(kinds.iter().eq(["ProcessCrash"]));
+        only_kills += u32::from(kinds.iter().eq(["Kill"]));
     }
     assert!((220..285).contains(&focused) && only_kills >= 8, "{focused}, {only_kills}");
 }
@@ -97,14 +94,7 @@ fn clients_are_busy_in_bursts() {
     let scenario = deployed("plain", 1, "most_value_bytes = 20000", "runs = 'dense'\nclasses = []\nduration = '2s'");
     let (world, report) = record_seed(&scenario, 1).expect("the plan is valid");
     assert_eq!(report.failure, None);
-    let is_in_burst = |at_ns: u64| {
-        let lasts = |timed: &TimedFault| timed.at_ns..timed.at_ns + timed.fault.lasts_ns();
-        world
-            .plan()
-            .faults
-            .iter()
-            .any(|timed| matches!(timed.fault, Fault::Burst { .. }) && lasts(timed).contains(&at_ns))
-    };
+    let is_in_burst = |at_ns: u64| world.plan().bursts.iter().any(|burst| (burst.at_ns..burst.at_ns + burst.for_ns).contains(&at_ns));
     let asks =
         world.records().iter().filter(|record| matches!(record.what, What::Ask(_)) && record.at_ns < 2_000_000_000);
     let (inside, outside): (Vec<u64>, Vec<u64>) =
@@ -149,8 +139,8 @@ fn a_kill_between_two_rare_calls_is_found_shrunk_and_told() {
     let (seed, _) = assert_found(&scenario, "linearizability");
     let how = Shrinking { most_events: 60_000, ..Shrinking::usual() };
     let shrunk = shrink_seed(&scenario, seed, &how).expect("the plan is valid").expect("the seed fails");
-    let kills = shrunk.tape.plan.faults.iter().filter(|timed| matches!(timed.fault, Fault::ProcessCrash { .. }));
-    assert!(kills.count() <= 2, "{:?}", shrunk.tape.plan.faults);
+    let kills = shrunk.tape.plan.steps.iter().filter(|timed| timed.has(|effect| matches!(effect, Effect::Kill)));
+    assert!(kills.count() <= 2, "{:?}", shrunk.tape.plan.steps);
 
     let out = folder().join("failure");
     write_folder::<Server>(&out, &shrunk, "").expect("the folder is writable");
@@ -168,30 +158,27 @@ fn a_kill_between_two_rare_calls_is_found_shrunk_and_told() {
     assert_in_order(&report, &story);
 }
 
-/// A round with a short burst, and a pause that does no harm.
-fn harmless_round(number: u64) -> [TimedFault; 3] {
-    let faults = [
-        Fault::Burst { think_ns: MS, for_ns: 2 * MS },
-        Fault::AtCall { calls: Calls::All, nth: 1, for_ns: MS },
-        Fault::Pause { nodes: NodeSet(1), for_ns: MS },
-    ];
-    faults.map(|fault| TimedFault::at((100 + 20 * number) * MS, fault))
-}
-
-/// The faults that shrinking leaves of a failing run with these.
-fn left_of(scenario: &Scenario<Server>, faults: Vec<TimedFault>) -> Vec<Fault> {
+/// A plan with this number of rounds. Each has a short burst, and a pause that does no harm.
+fn harmless_rounds(scenario: &Scenario<Server>, rounds: u64) -> Plan<Cluster> {
     let clients = Clients::Closed { count: 3, think_ns: (100 * MS, 200 * MS), timeout_ns: 200 * MS };
-    let mut plan = Plan { faults, clients, duration_ns: 2_100 * MS, heal: None, ..scenario.plan(1) };
+    let mut plan = Plan { clients, duration_ns: 2_100 * MS, recovery: None, ..scenario.plan(1) };
     (plan.network.latency_ns, plan.disk.write_ns) = ((1_000, 1_000), (1_000, 1_000));
-    left_of_plan(plan)
+    plan.clear_faults();
+    for at_ns in (0..rounds).map(|number| (100 + 20 * number) * MS) {
+        plan.add_burst(at_ns, 2 * MS, MS);
+        let wait = CallTrigger { calls: Calls::All, nth: 1, for_ns: MS };
+        plan.steps.push(Step::at_call(at_ns, wait, vec![Fault::new(NodeSet(1), Effect::Pause, MS)]));
+    }
+    plan
 }
 
-fn left_of_plan(plan: Plan<Cluster>) -> Vec<Fault> {
+/// What shrinking leaves of a `plan` whose run fails.
+fn left_of(plan: Plan<Cluster>) -> Plan<Cluster> {
     let tape =
         Tape { scenario: "cluster".to_owned(), seed: 1, expects: String::new(), plan, decisions: Default::default() };
     let how = Shrinking { most_events: 60_000, ..Shrinking::usual() };
     let shrunk = shrink_tape::<Server>(tape, &how).expect("the plan is valid").expect("the run fails");
-    shrunk.tape.plan.faults.iter().map(|timed| timed.fault).collect()
+    shrunk.tape.plan
 }
 
 #[test]
@@ -199,10 +186,11 @@ fn faults_that_only_keep_a_server_away_shrink_to_one_long_fault() {
     if !sim_exec::is_available() {
         return;
     }
-    let pause = Fault::Pause { nodes: NodeSet(1), for_ns: 120 * MS };
-    let faults = (2..10).map(|number| TimedFault::at(100 * number * MS, pause)).collect();
-    let left = left_of_plan(Plan { faults, ..deployed("sulks", 1, "", "runs = 'light'").plan(1) });
-    assert!(matches!(left[..], [Fault::Pause { .. }] | [Fault::Pause { .. }, Fault::Lull { .. }]), "{left:?}");
+    let pause = Fault::new(NodeSet(1), Effect::Pause, 120 * MS);
+    let faults = (2..10).map(|number| Step::at(100 * number * MS, pause)).collect();
+    let left = left_of(Plan { bursts: Vec::new(), steps: faults, ..deployed("sulks", 1, "", "runs = 'light'").plan(1) });
+    let effects: Vec<Effect> = left.faults().map(|fault| fault.effect).collect();
+    assert!(matches!(effects[..], [Effect::Pause] | [Effect::Pause, Effect::Lull]) && left.bursts.is_empty(), "{left:#?}");
 }
 
 #[test]
@@ -210,8 +198,8 @@ fn a_failure_that_needs_many_requests_and_no_fault_shrinks_to_one_burst() {
     if !sim_exec::is_available() {
         return;
     }
-    let left = left_of(&deployed("tires", 1, "clients = 3", ""), (0..100).flat_map(harmless_round).collect());
-    assert!(matches!(left[..], [Fault::Burst { .. }]), "{left:?}");
+    let left = left_of(harmless_rounds(&deployed("tires", 1, "clients = 3", ""), 100));
+    assert_eq!((left.steps.len(), left.bursts.len()), (0, 1), "{left:#?}");
 }
 
 #[test]
@@ -219,16 +207,12 @@ fn a_round_that_only_lets_time_pass_is_replaced_by_a_longer_wait_for_the_call() 
     if !sim_exec::is_available() {
         return;
     }
-    let last = [
-        Fault::AtCall { calls: Calls::Cuts, nth: 1, for_ns: 200 * MS },
-        Fault::ProcessCrash { nodes: NodeSet(1), down_ns: MS },
-    ];
-    let faults = (0..25).flat_map(harmless_round).chain(last.map(|fault| TimedFault::at(600 * MS, fault))).collect();
-    let left = left_of(&deployed("rewrites-later", 1, "clients = 3", ""), faults);
-    assert!(
-        matches!(left[..], [Fault::AtCall { calls: Calls::OfKind(_), .. }, Fault::ProcessCrash { .. }]),
-        "{left:?}"
-    );
+    let mut plan = harmless_rounds(&deployed("rewrites-later", 1, "clients = 3", ""), 25);
+    let wait = CallTrigger { calls: Calls::Cuts, nth: 1, for_ns: 200 * MS };
+    plan.steps.push(Step::at_call(600 * MS, wait, vec![Fault::new(NodeSet(1), Effect::Kill, MS)]));
+    let left = left_of(plan);
+    let ([Step { action: Action::OnCall(wait, faults), .. }], []) = (&left.steps[..], &left.bursts[..]) else { panic!("{left:#?}") };
+    assert!(matches!((wait.calls, &faults[..]), (Calls::OfKind(_), [Fault { effect: Effect::Kill, .. }])), "{left:#?}");
 }
 
 #[test]
@@ -253,8 +237,7 @@ fn bursts_grow_with_the_number_of_requests() {
         // With a planned fault, no wait is skipped, so bursts last as long as they say.
         let planned = "planned = [{ class = 'pause', at = '1ms', for = '1ms' }]";
         let scenario = deployed("plain", 3, "", &format!("runs = 'dense'\n{planned}\n{line}"));
-        let faults = (0..20).flat_map(|seed| scenario.plan(seed).faults);
-        faults.filter(|timed| matches!(timed.fault, Fault::Burst { .. })).map(|timed| timed.fault.lasts_ns()).sum()
+        (0..20).flat_map(|seed| scenario.plan(seed).bursts).map(|burst| burst.for_ns).sum()
     };
     let [few, usual, many]: [u64; 3] = ["requests = 400", "", "requests = 80000"].map(bursts_ns);
     assert_eq!(bursts_ns("requests = 4000"), usual);
@@ -293,10 +276,7 @@ fn a_slow_disk_does_not_multiply_the_requests_that_fail_at_once() {
     }
     let scenario = deployed("plain", 1, "", "runs = 'dense'");
     for plan in (0..200).map(|seed| scenario.plan(seed)) {
-        let pauses = plan.faults.iter().filter_map(|timed| match timed.fault {
-            Fault::Burst { think_ns, .. } => Some(think_ns),
-            _ => None,
-        });
+        let pauses = plan.bursts.iter().map(|burst| burst.think_ns);
         let (shortest_ns, write_ns) = (pauses.min().expect("the plan has a burst"), plan.disk.write_ns.1);
         assert!(write_ns / shortest_ns <= 8, "a write takes {write_ns} ns, and a pause {shortest_ns} ns");
     }

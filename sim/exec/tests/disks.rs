@@ -26,7 +26,7 @@ fn reads_take_time_while_the_faults_last_if_the_file_allows_pauses() {
         (0..100).map(|seed| scenario.plan(seed)).find(|plan| serde_json::json!(plan.settings)["read_time"] == "100us")
     };
     assert!(slowest_plan("crash").is_none());
-    let plan = Plan { faults: Vec::new(), ..slowest_plan("pause").expect("some plan has slow reads") };
+    let plan = Plan { bursts: Vec::new(), steps: Vec::new(), ..slowest_plan("pause").expect("some plan has slow reads") };
     let failure =
         |duration_ns| run_plan::<Server>(&Plan { duration_ns, ..plan.clone() }, 1).expect("it is valid").failure;
     assert!(failure(1_000_000_000).is_some_and(|failure| failure.detail.contains("exit code 1")));
@@ -47,5 +47,5 @@ fn shrinking_first_tries_a_failed_sync_with_the_power_failure_that_lost_its_writ
     // It ends with the first try that passes.
     let how = Shrinking { most_events: 1, jobs: 1, ..Shrinking::usual() };
     let shrunk = shrink_seed(&scenario, 1, &how).expect("the plan is valid").expect("the seed fails");
-    assert_eq!(shrunk.tape.plan.faults.len(), 2, "{:?}", shrunk.tape.plan.faults);
+    assert_eq!(shrunk.tape.plan.steps.len(), 2, "{:?}", shrunk.tape.plan.steps);
 }

@@ -5,8 +5,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use sim::faults::{Effect, Fault};
 use sim::Subject;
-use sim::faults::Fault;
 use sim::run::run_seed;
 use sim_exec::Server;
 
@@ -35,7 +35,7 @@ fn start_write_and_repeat(file: &Path) -> Result<(), String> {
     let mut failures = Vec::new();
     // A dense run of a slow server takes minutes.
     let is_light =
-        |seed: &u64| scenario.plan(*seed).faults.iter().all(|timed| !matches!(timed.fault, Fault::Burst { .. }));
+        |seed: &u64| scenario.plan(*seed).bursts.is_empty();
     for seed in (1..100).filter(is_light).take(3) {
         let run = || run_seed(&scenario, seed).expect("the plan is valid");
         let first = run();
@@ -81,6 +81,6 @@ fn a_held_winner_breaks_log_matching_in_hashicorp_raft() {
         failure.is_some_and(|failure| failure.checker == "log_matching")
     };
     let holds =
-        |seed: &u64| scenario.plan(*seed).faults.iter().any(|timed| matches!(timed.fault, Fault::HoldCaller { .. }));
+        |seed: &u64| scenario.plan(*seed).steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::HoldCaller)));
     assert!((1..200).filter(holds).any(is_violation));
 }

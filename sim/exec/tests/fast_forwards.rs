@@ -1,9 +1,9 @@
 //! Plans that skip ahead at a milestone.
 
-use sim::faults::{Calls, Fault, Milestone, TimedFault};
+use sim::subject::{HostSet, NodeSet};
+use sim::faults::{CallTrigger, Calls, Effect, Fault, Milestone, Step};
 use sim::plan::{Clients, Plan};
 use sim::run::{World, finish};
-use sim::subject::NodeSet;
 use sim::trace::What;
 use sim_exec::Server;
 
@@ -15,18 +15,18 @@ const MS: u64 = 1_000_000;
 /// 1,300 ms. n1 has the data, and n2 redirects to it.
 fn run(servers: u8, nodes: NodeSet, milestone: Milestone) -> World<Server> {
     let faults = [
-        Fault::Pause { nodes, for_ns: 1_000 * MS },
-        Fault::fast_forward(milestone, 1_000 * MS),
-        Fault::AtCall { calls: Calls::Syncs, nth: 1, for_ns: 1_000 * MS },
+        Fault::new(nodes, Effect::Pause, 1_000 * MS),
+        Fault::new(HostSet::NONE, Effect::FastForward { at: milestone }, 1_000 * MS),
     ];
-    let faults = faults.map(|fault| TimedFault::at(200 * MS, fault)).to_vec();
+    let mut faults = faults.map(|fault| Step::at(200 * MS, fault)).to_vec();
+    faults.push(Step::at_call(200 * MS, CallTrigger { calls: Calls::Syncs, nth: 1, for_ns: 1_000 * MS }, Vec::new()));
     let clients = Clients::Closed { count: 2, think_ns: (20 * MS, 30 * MS), timeout_ns: 20 * MS };
     let plan = edited(
         "tests/servers/deployed.toml",
         &[("nodes = 1", &format!("nodes = {servers}")), ("port = 80", "port = 80\nnodes = [1, 2]")],
     )
     .plan(1);
-    let mut plan = Plan { faults, clients, duration_ns: 1_300 * MS, heal: None, ..plan };
+    let mut plan = Plan { bursts: Vec::new(), steps: faults, clients, duration_ns: 1_300 * MS, recovery: None, ..plan };
     (plan.network.latency_ns, plan.disk.write_ns) = ((MS, MS), (1_000, 1_000));
     let mut world = World::<Server>::recording(plan, 1).expect("the plan is valid");
     finish(&mut world);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::run::{World, finish};
 use sim::subject::NodeSet;
 use sim::trace::{Length, Slice, timeline};
@@ -40,10 +40,10 @@ fn with_holds(program: &CProgram, how: &str, model: u32) -> String {
     let mut plan = sim_exec::scenario(program.folder.join("cluster.toml")).expect("the file is valid").plan(0);
     let mut settings = serde_json::to_value(&plan.settings).expect("plain data");
     settings["model"] = model.into();
-    let holds = Fault::HoldThreads { nodes: NodeSet::all(1), one_in: 1, longest_ns: 40 * MS, for_ns: 900 * MS };
-    (plan.settings, plan.faults) =
-        (serde_json::from_value(settings).expect("settings"), vec![TimedFault::at(100 * MS, holds)]);
-    (plan.duration_ns, plan.heal) = (1_000 * MS, None);
+    let holds = Fault::new(NodeSet::all(1), Effect::HoldThreads { one_in: 1, longest_ns: 40 * MS }, 900 * MS);
+    (plan.settings, plan.steps) =
+        (serde_json::from_value(settings).expect("settings"), vec![Step::at(100 * MS, holds)]);
+    (plan.duration_ns, plan.recovery) = (1_000 * MS, None);
     let mut world = World::<Server>::recording(plan, 0).expect("the plan is valid");
     finish(&mut world);
     timeline(1, world.records(), &Slice::default(), Length::Full)

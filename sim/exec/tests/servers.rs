@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::run::{Failure, record_seed};
 use sim::shrink::{Shrinking, shrink_seed, write_folder};
 use sim::{Campaign, CampaignReport, FaultClass, Scenario};
@@ -247,8 +247,8 @@ fn nearly_all_plans_of_a_file_with_an_upgrade_have_one() {
         return;
     }
     let scenario = edited(REDIS, &[("nodes = 1", "nodes = 1\nupgrade = 'redis-server'")]);
-    let is_upgrade = |timed: &TimedFault| matches!(timed.fault, Fault::Upgrade { .. });
-    let count = (0..100).filter(|seed| scenario.plan(*seed).faults.iter().any(is_upgrade)).count();
+    let is_upgrade = |timed: &Step| timed.has(|effect| matches!(effect, Effect::Upgrade));
+    let count = (0..100).filter(|seed| scenario.plan(*seed).steps.iter().any(is_upgrade)).count();
     assert!(count >= 80, "{count}");
 }
 
@@ -441,7 +441,7 @@ fn neither_one_run_nor_a_tape_passes_if_all_requests_all_reads_or_all_writes_fai
         let edits = [("perform(json.loads(line))", reply.as_str()), ("node {dir}/store.mjs", "sleep 1000"), NO_FAULTS];
         let mut plan = edited(CLIENT, &edits).plan(0);
         assert_eq!(run_command("fuzz --cluster @cluster.toml --count 1 --without liveness"), 6.into(), "{result}");
-        plan.heal = None;
+        plan.recovery = None;
         let (scenario, expects) = ("cluster".to_owned(), "linearizability: a lost write".to_owned());
         let json =
             sim::tape::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();

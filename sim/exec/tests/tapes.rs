@@ -35,7 +35,7 @@ fn two_checkouts([first, second]: [&str; 2], edit: fn(&mut serde_json::Value)) {
     checkout("a", first);
     checkout("further/away", second);
     let mut plan = sim_exec::scenario(folder().join("a/deploy/store.toml")).expect("the file is valid").plan(1);
-    (plan.clients, plan.heal) = (Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, None);
+    (plan.clients, plan.recovery) = (Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, None);
     let tape = Tape {
         scenario: "cluster".to_owned(),
         seed: 1,

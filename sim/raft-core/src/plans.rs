@@ -77,7 +77,7 @@ fn bound_drift(plan: &mut Plan<Settings>, configs: &[Config]) {
 
 /// Demands progress only where the core promises it, and allows for settings that make it slow.
 fn fit_recovery(plan: &mut Plan<Settings>, configs: &[Config], snapshot_bytes: u64) {
-    let Some(mut heal) = plan.heal.take() else { return };
+    let Some(mut heal) = plan.recovery.take() else { return };
     let (shortest_ns, longest_ns) = heal.election_timeout_ns;
     let (latency_ns, write_ns) = (plan.network.latency_ns.1, plan.disk.write_ns.1);
     let spread_ns = configs.iter().map(timeouts_ns).map(|(start, end)| end.saturating_sub(start)).min().unwrap_or(0);
@@ -94,7 +94,7 @@ fn fit_recovery(plan: &mut Plan<Settings>, configs: &[Config], snapshot_bytes: u
     // The leader may compact its log during a transfer, and must then send a second snapshot.
     let slower_ns = transfers_ns.max().unwrap_or(0).saturating_mul(2).saturating_add(elections_ns);
     heal.catch_up_ns = heal.catch_up_ns.saturating_add(slower_ns);
-    plan.heal = Some(heal);
+    plan.recovery = Some(heal);
 }
 
 /// The longest time in which a leader sends a snapshot of `size` bytes.

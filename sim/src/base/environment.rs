@@ -6,7 +6,12 @@ use std::path::{Path, PathBuf};
 use super::logs;
 
 /// Stands before the name of each checker that is switched off, in the label of a scenario.
-pub(crate) const WITHOUT: &str = " --without ";
+const WITHOUT: &str = " --without ";
+
+/// The name of a scenario and the names that it opts out of, as on the command line: `swarm --without one_vote`.
+pub(crate) fn label_of(scenario: &str, without: &[&str]) -> String {
+    [&[scenario], without].concat().join(WITHOUT)
+}
 
 /// The values of the environment variables.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

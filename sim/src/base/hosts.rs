@@ -1,4 +1,4 @@
-//! Sets and names of up to 64 hosts. A [`NodeSet`] is public and has room for seven, which is also the limit for the checkers of Raft.
+//! Sets and names of up to 64 hosts. A [`NodeSet`] has room for seven, the limit for the checkers of Raft.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -12,76 +12,100 @@ use super::node::{MAX_NODES, NodeId, NodeSet};
 /// The largest number of nodes in a run, for a protocol that does not show the state of a Raft.
 pub const MAX_HOSTS: usize = 64;
 
-/// Bit k stands for `NodeId(k)`.
+/// Some hosts of a run, such as those that a fault hits. A [`NodeId`] and a [`NodeSet`] convert into it.
+// Bit k stands for `NodeId(k)`.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Hash)]
-pub(crate) struct HostSet(u64);
+pub struct HostSet(u64);
 
 impl HostSet {
-    pub(crate) const NONE: Self = Self(0);
+    /// The empty set.
+    pub const NONE: Self = Self(0);
 
     /// All nodes of a cluster of `nodes`.
     #[inline]
-    pub(crate) fn all(nodes: u8) -> Self {
-        Self(u64::MAX.checked_shl(nodes.into()).map_or(u64::MAX, |rest| !rest))
+    #[must_use]
+    pub const fn all(nodes: u8) -> Self {
+        Self(!u64::MAX.unbounded_shl(nodes as u32))
     }
 
+    /// The set that has only `node`.
     #[inline]
-    pub(crate) fn only(node: NodeId) -> Self {
+    #[must_use]
+    pub fn only(node: NodeId) -> Self {
         Self(1_u64.wrapping_shl(node.0.into()))
     }
 
+    /// True if `node` is in the set.
     #[inline]
-    pub(crate) fn contains(self, node: NodeId) -> bool {
+    #[must_use]
+    pub fn contains(self, node: NodeId) -> bool {
         self.0.wrapping_shr(node.0.into()) & 1 == 1
     }
 
+    /// The set with `node` added.
     #[inline]
-    pub(crate) fn with(self, node: NodeId) -> Self {
+    #[must_use]
+    pub fn with(self, node: NodeId) -> Self {
         self.union(Self::only(node))
     }
 
+    /// The set with `node` removed.
     #[inline]
-    pub(crate) fn without(self, node: NodeId) -> Self {
+    #[must_use]
+    pub fn without(self, node: NodeId) -> Self {
         self.difference(Self::only(node))
     }
 
+    /// The hosts that are in either set.
     #[inline]
-    pub(crate) fn union(self, other: Self) -> Self {
+    #[must_use]
+    pub fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
+    /// The hosts that are in both sets.
     #[inline]
-    pub(crate) fn intersection(self, other: Self) -> Self {
+    #[must_use]
+    pub fn intersection(self, other: Self) -> Self {
         Self(self.0 & other.0)
     }
 
+    /// The hosts that are in this set and not in `other`.
     #[inline]
-    pub(crate) fn difference(self, other: Self) -> Self {
+    #[must_use]
+    pub fn difference(self, other: Self) -> Self {
         Self(self.0 & !other.0)
     }
 
+    /// True if all its hosts are in `other`.
     #[inline]
-    pub(crate) fn is_within(self, other: Self) -> bool {
+    #[must_use]
+    pub fn is_within(self, other: Self) -> bool {
         self.difference(other).is_empty()
     }
 
+    /// True if it has no host.
     #[inline]
-    pub(crate) fn is_empty(self) -> bool {
+    #[must_use]
+    pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    pub(crate) fn len(self) -> usize {
+    /// The number of its hosts.
+    #[must_use]
+    pub fn len(self) -> usize {
         self.0.count_ones() as usize
     }
 
     /// The node with the lowest number.
-    pub(crate) fn first(self) -> Option<NodeId> {
+    #[must_use]
+    pub fn first(self) -> Option<NodeId> {
         self.iter().next()
     }
 
     /// The nodes of the set, in order.
     #[inline]
-    pub(crate) fn iter(mut self) -> impl Iterator<Item = NodeId> {
+    pub fn iter(mut self) -> impl Iterator<Item = NodeId> {
         std::iter::from_fn(move || {
             let lowest = std::num::NonZero::new(self.0)?.trailing_zeros();
             self.0 &= self.0 - 1;
@@ -106,6 +130,12 @@ impl From<NodeSet> for HostSet {
     #[inline]
     fn from(nodes: NodeSet) -> Self {
         Self(nodes.0.into())
+    }
+}
+
+impl From<NodeId> for HostSet {
+    fn from(node: NodeId) -> Self {
+        Self::only(node)
     }
 }
 
@@ -145,6 +175,11 @@ impl<'de> Deserialize<'de> for HostSet {
             None => Ok(nodes.into_iter().collect()),
         }
     }
+}
+
+/// The host of the current run that has this name.
+pub(crate) fn host_named(name: &str) -> Option<NodeId> {
+    NodeId::all(MAX_HOSTS as u8).find(|host| host.to_string() == name)
 }
 
 /// One value for each node of a cluster.

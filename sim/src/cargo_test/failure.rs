@@ -145,7 +145,7 @@ pub(crate) fn of_tape(
     environment: &Environment,
 ) -> Found {
     let seed = whole.1.seed;
-    let usual = cargo_test::run_folder(environment, tape.subject().name, &tape.scenario, seed);
+    let usual = cargo_test::run_folder(environment, tape.subject().name, &tape.label(), seed);
     let Place { path: folder, warning } = Claim::of_tape(&tape).folder(&usual);
     let (saved, warnings) = (save_original(&tape, &folder), cargo_test::warning_line(warning));
     announce(scenario, seed, failure, &tape, &saved);

@@ -68,7 +68,7 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
 /// The text for the `failure` of `world`, which is the run of `tape` or one near it.
 fn failure_text(tape: &AnyTape, failure: &Failure, world: Option<&AnyWorld>, hints: &str) -> String {
     let (subject, environment) = (tape.subject(), Environment::read().unwrap_or_default());
-    let head = format!("the tape of {} in the scenario {} fails", subject.name, tape.scenario);
+    let head = format!("the tape of {} in the scenario {} fails", subject.name, tape.label());
     let folder = cargo_test::run_folder(&environment, subject.name, "tape", tape.seed);
     let files = world.map_or_else(String::new, |world| files_of(world, failure, &head, &folder));
     Screen { hints, world, foot: files.trim_start(), ..Screen::new(subject, &head, failure) }.text()

@@ -13,20 +13,19 @@ use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
 use super::watch::Watch;
+use crate::schedule::{Decision, Decisions, Effect, Otherwise, PlanError};
 use crate::base::wrapped;
-use crate::checkers;
 use crate::findings::{Failure, FailureKind};
-use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
-use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::shrink::explain::{Explanation, Inquiry, Necessity, Stop, TurningPoint, Turns};
 use crate::shrink::folder::summary_of;
-use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Record, Slice, with_legend};
+use crate::checkers;
 
 /// If fewer of the runs with other seeds fail, the same number of runs cannot show that a fault matters.
 const TELLING: u64 = 4;
@@ -129,7 +128,7 @@ impl Page<'_> {
 
     fn write_json(&mut self, session: &Session) -> Result<(), Stop> {
         let (run, failure, watch, records) = (self.run, self.failure, self.watch, self.world.records());
-        let explanation = Inquiry::new(&run.tape, failure, self.jobs, &|| Self::goes_on(watch))?.whole();
+        let explanation = Inquiry::new(&run.tape, failure, self.jobs, &|| Self::goes_on(watch)).whole();
         watch.clear();
         let printed = match &explanation {
             Ok(it) => {
@@ -154,7 +153,7 @@ impl Page<'_> {
         let shrunk = shrunk.as_ref().filter(|shrunk| shrunk.tape.decisions.otherwise != Otherwise::Nothing);
         let (tape, asked) = shrunk.map_or((&run.tape, failure), |shrunk| (&shrunk.tape, &shrunk.failure));
         let goes_on = || Self::goes_on(watch);
-        let mut inquiry = Inquiry::new(tape, asked, self.jobs, &goes_on)?;
+        let mut inquiry = Inquiry::new(tape, asked, self.jobs, &goes_on);
         if !watch.may_go_on() {
             return Err(Stop::Ended);
         } else if tape.decisions.otherwise == Otherwise::Nothing {
@@ -166,7 +165,7 @@ impl Page<'_> {
         let mut runs = inquiry.runs;
         // That takes hundreds of runs, and names an event. Those of real servers are mostly packets, which say nothing.
         if !subject.platform.is_slow {
-            let mut inquiry = Inquiry::new(&run.tape, failure, self.jobs, &goes_on)?;
+            let mut inquiry = Inquiry::new(&run.tape, failure, self.jobs, &goes_on);
             let turns = inquiry.turns()?;
             self.print(turning_points(&turns, failure, records).trim_end());
             runs += inquiry.runs;
@@ -211,10 +210,8 @@ impl Page<'_> {
         let (minimal, mut parts) = inquiry.minimal_plan()?;
         // Load, waits and the usual time of writes are no faults.
         let is_cause = |part: &Part| match part {
-            Part::Fault(timed) => {
-                let alone = Plan { faults: vec![timed.clone()], ..minimal.with_settings(()) };
-                alone.lower(0).fault_count() > 0
-            }
+            Part::Step(step) => step.has(Effect::is_fault),
+            Part::Burst(_) | Part::SmallKnobs => false,
             _ => *part != Part::DiskLatency,
         };
         let planned = Part::all_of(&tape.plan).iter().filter(|part| is_cause(part)).count();

@@ -64,11 +64,11 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
     let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
     let path = file.path.to_string_lossy();
     let argument = path_argument(&path) + &session.option_of(subject);
-    let is_own = |title: &str| is_title_of(title, &tape.plan.settings, &tape.scenario, tape.seed);
+    let is_own = |title: &str| is_title_of(title, &tape.plan.settings, &tape.label(), tape.seed);
     let files = &ReplayFiles::choose(args, Some(&file.path), &argument, &is_own)?;
     if args.until.is_some() || args.disks.is_some() {
         let run =
-            Run { files, scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default(), is_seed: false };
+            Run { files, scenario: &tape.label(), about: "", argument, doubts: &Doubts::default(), is_seed: false };
         return show_part(session, args, &run, tape.seed, tape.world());
     }
     let in_tape = |problem| format!("{path}: {problem}");
@@ -100,7 +100,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         let decisions = counted(tape.decisions.values.len() as u64, "decision");
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
-    let run = Run { files, scenario: &tape.scenario, about: &expects, argument, doubts: &doubts, is_seed: false };
+    let run = Run { files, scenario: &tape.label(), about: &expects, argument, doubts: &doubts, is_seed: false };
     let outcome = show(session, args, &run, &report, world, || muted(subject, || tape.record()));
     if report.failure.is_none() && tape.expects_failure() && outcome.is_ok() {
         tell(&format!("A clean run does not show a fix. To check one: {} regress {}", session.command, run.argument));

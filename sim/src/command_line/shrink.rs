@@ -75,7 +75,7 @@ pub(super) fn of_tape(
     } else {
         tape.run_once().map_err(in_tape)?;
     }
-    let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());
+    let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario);
     let sizes = scenario.map_or(Sizes::default(), Sizes::of);
     let replay = session.replay_tape(&args.seed_or_tape) + &session.option_of(subject);
     shrink_and_show(session, subject, args, &replay, &Start::Tape { seed: tape.seed, file: &file.path }, |how| {
@@ -113,7 +113,7 @@ fn folder_for(
     let (tape, subject) = (&shrunk.tape, shrunk.tape.subject().name);
     let (first_seed, scenario, input) = match start {
         Start::Seed { seed, scenario, .. } => (*seed, scenario.clone(), None),
-        Start::Tape { seed, file } => (*seed, tape.plan.settings.folder_label(&tape.scenario), Some(*file)),
+        Start::Tape { seed, file } => (*seed, tape.plan.settings.folder_label(&tape.label()), Some(*file)),
     };
     // Different tapes may have the same seed. So one from elsewhere is known only by its command.
     let run = input.map(|_| (&[][..], replay));
@@ -182,7 +182,7 @@ fn shrink_and_show(
     }
     let printed = if args.json {
         print_json(&Document {
-            scenario: tape.scenario_name(),
+            scenario: &tape.scenario,
             subject: shrunk.tape.subject().name,
             seed,
             steps_before: shrunk.steps.0,

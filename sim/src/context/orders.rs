@@ -2,7 +2,7 @@
 
 use super::RunContext;
 use crate::base::{HostSet, NodeId};
-use crate::schedule::Injection;
+use crate::schedule::Fault;
 
 #[derive(Clone, Debug)]
 #[cfg_attr(not(all(feature = "io", feature = "tokio")), allow(dead_code))]
@@ -12,9 +12,9 @@ pub(crate) enum Order {
     /// The script of the client has ended.
     Ends(NodeId),
     /// Injects faults, which last until a script undoes them. A timeline `says` that in the terms of the script.
-    Inject { faults: Vec<Injection>, says: String },
+    Inject { faults: Vec<Fault>, says: String },
     /// Undoes these effects on these hosts, whichever orders have caused them.
-    Undo { faults: Vec<Injection>, says: String },
+    Undo { faults: Vec<Fault>, says: String },
 }
 
 /// The latency or the loss of the links between two sides, in both directions.

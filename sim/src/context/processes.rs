@@ -12,7 +12,7 @@ use crate::schedule::HoldPoint;
 pub(crate) struct ProcessFaults {
     /// `None` if no further task is to be held.
     pub(crate) hold: Option<TaskHold>,
-    /// The `operations` and `each_ns` of [`Fault::DelayFiles`](crate::faults::Fault::DelayFiles).
+    /// The `operations` and `each_ns` of [`Effect::DelayFiles`](crate::faults::Effect::DelayFiles).
     pub(crate) file_delay: Option<(u64, u64)>,
     /// The bytes by which files can still grow. `None` unless the disk is full.
     pub(crate) room_bytes: Option<u64>,
@@ -37,7 +37,7 @@ pub(crate) struct ProcessFaults {
 /// What a process is told in a step for a deadline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Signal {
-    /// See [`Fault::Terminate`](crate::faults::Fault::Terminate).
+    /// See [`Effect::Terminate`](crate::faults::Effect::Terminate).
     Terminate,
     Kill,
     /// What a script or a condition waits for has happened.
@@ -46,7 +46,7 @@ pub(crate) enum Signal {
     Reset(HostSet),
 }
 
-/// What [`Fault::HoldTasks`](crate::faults::Fault::HoldTasks) asks of one node.
+/// What [`Effect::HoldTasks`](crate::faults::Effect::HoldTasks) asks of one node.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(not(all(feature = "tokio", tokio_unstable)), allow(dead_code))]
 pub(crate) struct TaskHold {

@@ -11,15 +11,13 @@ pub(crate) mod parts;
 pub(crate) mod text;
 
 // What the files of this layer and of higher ones import.
-pub(crate) use self::faults::{Fault, TimedFault, Trigger};
 pub(crate) use self::nemesis::short_plans::ShortPlans;
 pub(crate) use self::nemesis::{
     AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, add_busy_operator, add_compound_crashes,
     add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies,
-    harms_its_hosts, hasten, lengthen, make_burst_run, make_race_run, services, spread, vary_held_tasks,
+    harms_its_hosts, hasten, lengthen, make_burst_run, make_race_run, services, shrink_knobs_of_first_fault_points, spread, vary_held_tasks,
 };
 
-pub use crate::compat::{Heal, Outside, Plan};
 pub use crate::schedule::{
-    Clients, DiskPlan, LatencyShape, LinkLatency, Network, Operation, OperationClass, PlanError, TimedOperation,
+    AskedStages, Burst, Clients, DiskPlan, LatencyShape, LinkLatency, Network, Operation, OperationClass, Outside, Plan, PlanError, RecoveryPhase, TimedOperation,
 };

@@ -2,15 +2,17 @@
 //!
 //! A nemesis draws only the chosen classes. This is for the faults that a scenario adds by itself.
 
-use super::{Fault, Outside, Plan, TimedFault};
 use crate::schedule::without::{CONNECTED_SERVERS, DEAF_SERVERS};
-use crate::schedule::{Background, FaultClass, WriteError, class_of};
+use crate::schedule::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger, WriteError, class_of};
 
 impl<Settings> Plan<Settings> {
     /// Removes each fault whose class is not among `classes`. What has no class stays, such as fault points.
     pub(crate) fn keep_only(&mut self, classes: &[FaultClass]) {
         let is_kept = |any_of: &[FaultClass]| any_of.is_empty() || any_of.iter().any(|class| classes.contains(class));
-        self.faults.retain(|timed| is_kept(&classes_of(timed)));
+        self.retain_steps(&mut |step| {
+            let trigger = step.trigger();
+            step.retain_faults(&mut |fault| is_kept(&classes_of(fault, trigger)))
+        });
         let backgrounds: [(_, &[_]); 8] = [
             (Background::Loss, &[FaultClass::Loss]),
             (Background::Duplication, &[FaultClass::Duplication]),
@@ -25,11 +27,11 @@ impl<Settings> Plan<Settings> {
             background.remove_from(&mut self.network, &mut self.disk, &mut self.links, &mut self.clock_drift_ppm);
         }
         self.disk.overtakes &= is_kept(&[FaultClass::ReorderedWrites]);
-        if let Some(heal) = &mut self.heal {
-            heal.outside.retain(|state| is_kept(class_of_state(*state).as_slice()));
+        if let Some(recovery) = &mut self.recovery {
+            recovery.outside.retain(|state| is_kept(class_of_state(*state).as_slice()));
             // No voter can be outside the healthy quorum then, so all nodes recover.
-            if heal.outside.iter().all(|state| class_of_state(*state).is_none()) {
-                heal.outside.retain(|state| *state == Outside::Recovered);
+            if recovery.outside.iter().all(|state| class_of_state(*state).is_none()) {
+                recovery.outside.clear();
             }
         }
     }
@@ -48,34 +50,44 @@ impl Outside {
 }
 
 /// The classes that give a plan this fault. Any one of them is enough.
-fn classes_of(TimedFault { fault, trigger, .. }: &TimedFault) -> Vec<FaultClass> {
-    let class = match *fault {
-        Fault::Crash { .. } if trigger.is_some() => return vec![FaultClass::Crash, FaultClass::CrashInWrite],
-        Fault::Crash { .. } | Fault::CrashInCompoundWrite { .. } => FaultClass::Crash,
-        Fault::Partition { .. } => FaultClass::Partition,
-        Fault::OneWayPartition { .. } => FaultClass::OneWayPartition,
-        Fault::Cut { shape, .. } => class_of(shape),
-        Fault::ClientPartition { .. } => FaultClass::ClientPartition,
-        Fault::Clog { is_swizzled: true, .. } => FaultClass::SwizzleClog,
-        Fault::Clog { .. } => FaultClass::Clog,
-        Fault::CrashTogether { .. } => FaultClass::ShuffledRestart,
-        Fault::Upgrade { .. } => FaultClass::RollingUpgrade,
-        Fault::Wipe { .. } => FaultClass::Wipe,
-        Fault::StepClock { by_ns: ..0, .. } => FaultClass::ClockBackward,
-        Fault::StepClock { .. } => FaultClass::ClockForward,
-        Fault::FreezeClock { .. } => FaultClass::ClockFreeze,
-        Fault::StallDisk { .. } => FaultClass::DiskStall,
-        Fault::FailWrites { error: WriteError::Io, .. } => FaultClass::IoError,
-        Fault::FailWrites { .. } | Fault::FillDisk { .. } => FaultClass::DiskFull,
-        Fault::LyingSync { .. } => FaultClass::LyingSync,
-        Fault::BitRot { .. } => FaultClass::BitRot,
-        Fault::Pause { .. } | Fault::ReorderingPause { .. } => FaultClass::Pause,
-        Fault::HoldThreads { .. } | Fault::HoldCaller { .. } => FaultClass::Pause,
-        Fault::LoseLog { .. } => FaultClass::LostLog,
-        Fault::SlowDisk { .. } => FaultClass::SlowDisk,
-        Fault::ProcessCrash { .. } => FaultClass::ProcessCrash,
-        Fault::Hold { .. } => FaultClass::Reordering,
-        _ => return Vec::new(),
+fn classes_of(fault: &Fault, trigger: Option<Trigger>) -> Vec<FaultClass> {
+    let class = match fault.effect {
+        Effect::Crash if trigger.is_some_and(|trigger| !trigger.needs_compound_write) => {
+            return vec![FaultClass::Crash, FaultClass::CrashInWrite];
+        }
+        Effect::Crash => FaultClass::Crash,
+        Effect::Partition { .. } => FaultClass::Partition,
+        Effect::OneWayPartition { .. } => FaultClass::OneWayPartition,
+        Effect::Cut { shape, .. } => class_of(shape),
+        Effect::ClientPartition => FaultClass::ClientPartition,
+        Effect::Clog { is_swizzled: true, .. } => FaultClass::SwizzleClog,
+        Effect::Clog { .. } => FaultClass::Clog,
+        Effect::Hold { .. } => FaultClass::Reordering,
+        Effect::ResetConnections => FaultClass::ConnectionReset,
+        Effect::FailAccepts => FaultClass::AcceptError,
+        Effect::CrashTogether { .. } => FaultClass::ShuffledRestart,
+        Effect::Kill => FaultClass::ProcessCrash,
+        Effect::Upgrade => FaultClass::RollingUpgrade,
+        Effect::Pause | Effect::ReorderingPause { .. } | Effect::HoldThreads { .. } | Effect::HoldCaller => FaultClass::Pause,
+        Effect::StallDisk => FaultClass::DiskStall,
+        Effect::SlowDisk { .. } => FaultClass::SlowDisk,
+        Effect::FailWrites { error: WriteError::Io, .. } => FaultClass::IoError,
+        Effect::FailWrites { .. } | Effect::FillDisk { .. } | Effect::FailAppend { .. } => FaultClass::DiskFull,
+        Effect::Wipe { .. } => FaultClass::Wipe,
+        Effect::LyingSync => FaultClass::LyingSync,
+        Effect::BitRot => FaultClass::BitRot,
+        Effect::LoseLog => FaultClass::LostLog,
+        Effect::StepClock { by_ns: ..0 } => FaultClass::ClockBackward,
+        Effect::StepClock { .. } => FaultClass::ClockForward,
+        Effect::FreezeClock => FaultClass::ClockFreeze,
+        Effect::Terminate
+        | Effect::HoldTasks { .. }
+        | Effect::FaultPoints { .. }
+        | Effect::DelayFiles { .. }
+        | Effect::Reseed { .. }
+        | Effect::MeasureGrowth
+        | Effect::Lull
+        | Effect::FastForward { .. } => return Vec::new(),
     };
     vec![class]
 }
@@ -88,8 +100,6 @@ fn class_of_state(state: Outside) -> Option<FaultClass> {
         Outside::CutOff => Some(FaultClass::Partition),
         Outside::Mute | Outside::Deaf => Some(FaultClass::OneWayPartition),
         Outside::HungDisk => Some(FaultClass::DiskStall),
-        Outside::Connected | Outside::Recovered | Outside::Following | Outside::StableLeader | Outside::Failover => {
-            None
-        }
+        Outside::Connected => None,
     }
 }

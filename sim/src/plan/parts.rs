@@ -1,10 +1,10 @@
 //! The parts of a plan that can be removed one by one. `explain` tries a run without each.
 
-use super::{Plan, TimedFault};
-use crate::schedule::{Background, TimedOperation, Wording};
+use crate::schedule::{Action, Background, Burst, Entry, Plan, Step, TimedOperation, Wording};
 
 /// A part of a plan that can be removed.
 #[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
 pub enum Part {
     /// Messages are lost at random.
     Loss,
@@ -24,8 +24,12 @@ pub enum Part {
     TornWrites,
     /// Clocks run fast or slow.
     ClockDrift,
-    /// A fault.
-    Fault(TimedFault),
+    /// Some knobs are small.
+    SmallKnobs,
+    /// One fault, or the wait of some faults for a system call.
+    Step(Step),
+    /// Clients send requests faster for a while.
+    Burst(Burst),
     /// An operation that an operator asks for.
     Operation(TimedOperation),
 }
@@ -43,7 +47,7 @@ impl Part {
             Self::LostWrites => Background::LostWrites,
             Self::TornWrites => Background::TornWrites,
             Self::ClockDrift => Background::ClockDrift,
-            Self::Fault(_) | Self::Operation(_) => return None,
+            Self::SmallKnobs | Self::Step(_) | Self::Burst(_) | Self::Operation(_) => return None,
         })
     }
 
@@ -58,24 +62,39 @@ impl Part {
             (plan.disk.loses, Self::LostWrites),
             (plan.disk.tears, Self::TornWrites),
             (plan.clock_drift_ppm.iter().any(|drift| *drift != 0), Self::ClockDrift),
+            (plan.small_knobs != 0, Self::SmallKnobs),
         ];
         let properties = properties.into_iter().filter_map(|(is_on, part)| is_on.then_some(part));
-        let faults = plan.faults.iter().cloned().map(Self::Fault);
-        let operations = plan.operations.iter().copied().map(Self::Operation);
-        properties.chain(faults).chain(operations).collect()
+        let mut parts: Vec<Self> = properties.collect();
+        plan.for_entries(&mut |at_ns, entry| parts.push(Self::of_entry(at_ns, entry)));
+        parts.extend(plan.operations.iter().copied().map(Self::Operation));
+        parts
+    }
+
+    /// The part is the same whichever other parts its plan has.
+    fn of_entry(at_ns: u64, entry: Entry) -> Self {
+        match entry {
+            Entry::Now(fault) | Entry::OnCall(fault) => Self::Step(Step::at(at_ns, fault)),
+            Entry::OnMoment(trigger, fault) => Self::Step(Step { at_ns, action: Action::OnMoment(trigger, fault) }),
+            Entry::Wait(trigger, _) => Self::Step(Step::at_call(at_ns, trigger, Vec::new())),
+            Entry::Burst(burst) => Self::Burst(Burst { after_steps: 0, ..burst }),
+        }
     }
 
     /// `plan` without this part.
     pub(crate) fn removed_from<Settings: Clone>(&self, plan: &Plan<Settings>) -> Plan<Settings> {
         let mut plan = plan.clone();
-        if let Some(background) = self.background() {
-            background.remove_from(&mut plan.network, &mut plan.disk, &mut plan.links, &mut plan.clock_drift_ppm);
-        } else if let Some(place) =
-            plan.faults.iter().position(|other| matches!(self, Self::Fault(own) if own == other))
-        {
-            plan.faults.remove(place);
-        } else if let Some(place) = plan.operations.iter().position(|other| *self == Self::Operation(*other)) {
-            plan.operations.remove(place);
+        match self {
+            Self::SmallKnobs => plan.small_knobs = 0,
+            Self::Step(_) => {
+                let mut of_steps = Self::all_of(&plan).into_iter().filter(|part| matches!(part, Self::Step(_)));
+                let own = of_steps.position(|part| part == *self);
+                let mut indexes = 0..;
+                plan.retain_entries(&mut || indexes.next() != own);
+            }
+            Self::Burst(own) => remove_first(&mut plan.bursts, &|burst| Burst { after_steps: 0, ..*burst } == *own),
+            Self::Operation(own) => remove_first(&mut plan.operations, &|operation| operation == own),
+            _ => self.background().into_iter().for_each(|background| plan.remove(background)),
         }
         plan
     }
@@ -83,7 +102,7 @@ impl Part {
     /// The time in milliseconds at which the part takes effect. `None` for one that lasts for the whole run.
     pub(crate) fn starts_ms(&self) -> Option<u64> {
         match self {
-            Self::Fault(TimedFault { at_ns, .. }) | Self::Operation(TimedOperation { at_ns, .. }) => {
+            Self::Step(Step { at_ns, .. }) | Self::Burst(Burst { at_ns, .. }) | Self::Operation(TimedOperation { at_ns, .. }) => {
                 Some(at_ns / 1_000_000)
             }
             _ => None,
@@ -112,10 +131,22 @@ impl Part {
             Self::LostWrites => "crashes lose writes that are not complete".to_owned(),
             Self::TornWrites => "crashes leave parts of writes that are not complete".to_owned(),
             Self::ClockDrift => format!("clocks drift by {:?} ppm", plan.clock_drift_ppm),
-            Self::Fault(timed) => timed.in_words(plan.nodes, wording),
+            Self::SmallKnobs => "some knobs are small".to_owned(),
+            Self::Step(Step { at_ns, action }) => match *action {
+                Action::Now(fault) => Entry::Now(fault).in_words(*at_ns, wording),
+                Action::OnMoment(trigger, fault) => Entry::OnMoment(trigger, fault).in_words(*at_ns, wording),
+                Action::OnCall(trigger, _) => Entry::Wait(trigger, 0).in_words(*at_ns, wording),
+            },
+            Self::Burst(burst) => Entry::Burst(*burst).in_words(burst.at_ns, wording),
             Self::Operation(TimedOperation { at_ns, operation }) => {
                 format!("at {} ms  an operator asks to {operation}", at_ns / 1_000_000)
             }
         }
+    }
+}
+
+fn remove_first<T>(list: &mut Vec<T>, is_meant: &dyn Fn(&T) -> bool) {
+    if let Some(index) = list.iter().position(is_meant) {
+        list.remove(index);
     }
 }

@@ -2,12 +2,11 @@
 
 use std::fmt::{self, Debug};
 
-use super::Plan;
 use super::parts::Part;
 use crate::base::{WIDTH, wrapped_within};
-use crate::schedule::{Engine, Pct, Schedule, clocks_in_words};
+use crate::schedule::{Engine, Pct, Plan, clocks_in_words};
 
-impl<Settings: Debug> Schedule<Settings> {
+impl<Settings: Debug> Plan<Settings> {
     /// The settings, network, disks, clocks and clients, as rows of a table.
     pub(crate) fn surroundings_in_words(&self, width: usize) -> String {
         let row = |name, words: &str| row_within(name, words, width);
@@ -29,18 +28,21 @@ impl Plan<&dyn Debug> {
         if self.members.len() != usize::from(self.nodes) {
             text += &row("members", &self.members.to_string());
         }
-        text += &self.clone().lower(0).surroundings_in_words(WIDTH);
-        let links = (!self.links.is_empty()).then_some(("links", Part::UnevenLatency));
-        let faults = self.faults.iter().map(|fault| ("fault", Part::Fault(fault.clone())));
-        let operations = self.operations.iter().map(|operation| ("operation", Part::Operation(*operation)));
-        for (name, part) in links.into_iter().chain(faults).chain(operations) {
+        text += &self.surroundings_in_words(WIDTH);
+        for part in Part::all_of(self) {
+            let name = match part {
+                Part::UnevenLatency => "links",
+                Part::SmallKnobs | Part::Step(_) | Part::Burst(_) => "fault",
+                Part::Operation(_) => "operation",
+                _ => continue,
+            };
             // A plan does not know the names of its subject's messages.
             text += &row(name, &part.words(self, &[]));
         }
         if let Engine::Pct(Pct { depth, events }) = self.engine {
             text += &row("order", &format!("PCT, depth {depth}, {events} events"));
         }
-        text + &row("recovery", if self.heal.is_some() { "follows the faults" } else { "not tested" })
+        text + &row("recovery", if self.recovery.is_some() { "follows the faults" } else { "not tested" })
     }
 }
 
@@ -61,35 +63,23 @@ impl Plan<&dyn Debug> {
         if f.alternate() {
             return f.write_str(self.in_words().trim_end());
         }
-        let Self {
-            nodes,
-            members,
-            duration_ns,
-            settings,
-            network,
-            links,
-            disk,
-            clock_drift_ppm,
-            clients,
-            faults,
-            operations,
-            heal,
-            engine,
-        } = self;
         f.debug_struct("Plan")
-            .field("nodes", nodes)
-            .field("members", members)
-            .field("duration_ns", duration_ns)
-            .field("settings", settings)
-            .field("network", network)
-            .field("links", links)
-            .field("disk", disk)
-            .field("clock_drift_ppm", clock_drift_ppm)
-            .field("clients", clients)
-            .field("faults", faults)
-            .field("operations", operations)
-            .field("heal", heal)
-            .field("engine", engine)
+            .field("nodes", &self.nodes)
+            .field("members", &self.members)
+            .field("duration_ns", &self.duration_ns)
+            .field("settings", &self.settings)
+            .field("network", &self.network)
+            .field("links", &self.links)
+            .field("disk", &self.disk)
+            .field("clock_drift_ppm", &self.clock_drift_ppm)
+            .field("clients", &self.clients)
+            .field("bursts", &self.bursts)
+            .field("steps", &self.steps)
+            .field("operations", &self.operations)
+            .field("small_knobs", &self.small_knobs)
+            .field("recovery", &self.recovery)
+            .field("without", &self.without)
+            .field("engine", &self.engine)
             .finish()
     }
 }

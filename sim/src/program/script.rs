@@ -13,7 +13,7 @@ use crate::base::hermetic::IS_HERMETIC;
 use crate::base::panics::{on_any_machine, without_task_ids};
 use crate::base::{HostSet, in_ms};
 use crate::context::{LinkSetting, Order, RunContext};
-use crate::schedule::{Effect, Injection, LONGEST_NS, WriteError};
+use crate::schedule::{Effect, Fault, LONGEST_NS, WriteError};
 
 pub use super::per_run::PerRun;
 pub use crate::subject::system::System;
@@ -243,8 +243,8 @@ fn undo(faults: &[(HostSet, Effect)], says: String) {
     RunContext::order(Order::Undo { faults: lasting(faults), says });
 }
 
-fn lasting(faults: &[(HostSet, Effect)]) -> Vec<Injection> {
-    faults.iter().map(|(hosts, effect)| Injection::lasting(*hosts, *effect)).collect()
+fn lasting(faults: &[(HostSet, Effect)]) -> Vec<Fault> {
+    faults.iter().map(|(hosts, effect)| Fault::lasting(*hosts, *effect)).collect()
 }
 
 fn clog(from: HostSet, to: HostSet) -> (HostSet, Effect) {

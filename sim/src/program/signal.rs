@@ -10,7 +10,7 @@
 //! }
 //! ```
 //!
-//! If a scenario has crashes, servers [get SIGTERM](crate::faults::Fault::Terminate) in half of its runs. That kills a
+//! If a scenario has crashes, servers [get SIGTERM](crate::faults::Effect::Terminate) in half of its runs. That kills a
 //! process that does not handle the signal. One that handles it must exit, or `liveness` fails. Both restart. To opt
 //! out, give `shutdowns` to [`without`](crate::Scenario::without). For SIGTERM without crashes, use
 //! [`with_shutdowns`](crate::Options::with_shutdowns).

@@ -287,7 +287,7 @@ impl Sample {
         }
         self.has_gap = true;
         scenario.run_once_and(seed, &mut |world, adapter| {
-            if world.failure().is_none() && world.schedule().without.is_empty() && !is_long(world.schedule()) {
+            if world.failure().is_none() && world.schedule().opt_outs().next().is_none() && !is_long(world.schedule()) {
                 // An error or a panic must not hide the failure of a later seed. It comes again after the campaign.
                 let _ = catch_panic(|| self.has_gap = self.add(world, adapter, seed).is_err());
             }
@@ -296,7 +296,7 @@ impl Sample {
 
     /// Runs `seed` with all checkers, and adds it.
     fn run(&mut self, scenario: &AnyScenario, seed: u64) -> Result<(), PlanError> {
-        let new_world = || AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed);
+        let new_world = || AnyWorld::new(scenario.plan(seed).with_all_checkers(), seed);
         let (mut world, is_slow) = (new_world()?, scenario.subject().platform.is_slow);
         world.with_nodes(|world, adapter| {
             if !is_slow {
@@ -379,7 +379,7 @@ impl ActiveCheckers {
         let Sample { has_fault_points, names_sizes, shows_members, changes_members, .. } = sample;
         // Long runs are too rare for the sample.
         let mut others = seeds.take(scenario.source.long_one_in.saturating_mul(20) as usize);
-        if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed).lower(0))) {
+        if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed))) {
             shown.push(Part::LongRuns);
         }
         let unanswered = unanswered(subject, (asked, answered));
@@ -579,7 +579,7 @@ fn why_progress_is_unchecked(scenario: &AnyScenario, is_raft: bool, off: &[&str]
         ),
         false
             if !is_raft
-                && (0..scenario.subject().platform.sample.0 as u64).any(|seed| scenario.plan(seed).heal.is_some()) =>
+                && (0..scenario.subject().platform.sample.0 as u64).any(|seed| scenario.plan(seed).recovery.is_some()) =>
         {
             format!("For this protocol, `Plan::heal` is not enough. {switch_on}")
         }

@@ -19,7 +19,7 @@ const EVENTS: u64 = 2_000;
 /// If the plan of the scenario makes no sense.
 pub(crate) fn warning(scenario: &AnyScenario, seed: u64) -> Result<Option<String>, PlanError> {
     let record = || -> Result<AnyWorld, PlanError> {
-        let mut world = AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?.recorded();
+        let mut world = AnyWorld::new(scenario.plan(seed).with_all_checkers(), seed)?.recorded();
         // The campaign reports a panic.
         world.with_nodes(|world, adapter| world.advance(adapter, EVENTS));
         Ok(world)

@@ -3,19 +3,13 @@
 use std::sync::Arc;
 
 use super::supported::{add_supported_faults, names_sizes};
-use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
+use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, label_of};
 use crate::checkers::to_switch_off;
-use crate::compat::single_nodes;
-use crate::plan::{
-    AimedErrors, BUSY_ONE_IN, Fault, HostRole, LostSnapshot, Nemesis, Pace, Plan, ShortPlans, TimedFault,
-    add_busy_operator, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks, add_holds,
-    add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run, make_race_run, services, spread,
-    vary_held_tasks,
-};
+use crate::plan::{AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, ShortPlans, add_busy_operator, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run, make_race_run, services, shrink_knobs_of_first_fault_points, spread, vary_held_tasks};
 use crate::program::kind_of_data;
+use crate::schedule::{Decisions, Engine, FaultClass, Moment, Plan, PlanError};
 use crate::schedule::without::{SHUTDOWNS, SMALL_CLUSTERS};
-use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
-use crate::subject::{AnyPlan, AnySchedule, AnySettings, SubjectInfo};
+use crate::subject::{AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
 /// A [`Scenario`](crate::Scenario) without the type of its subject. That type documents most fields and functions.
@@ -212,7 +206,8 @@ impl AnyScenario {
 
     /// The run of `seed` with `plan` as a tape that expects no failure.
     pub(crate) fn tape(&self, seed: u64, plan: AnyPlan) -> AnyTape {
-        Tape { scenario: self.label(), seed, expects: CLEAN.to_owned(), plan, decisions: Decisions::default() }
+        let plan = Plan { without: self.source.own_opt_outs(), ..plan };
+        Tape { scenario: self.name.to_owned(), seed, expects: CLEAN.to_owned(), plan, decisions: Decisions::default() }
     }
 
     /// The run of `seed` as a tape that expects the failure with this `signature`.
@@ -227,9 +222,7 @@ impl AnyScenario {
 
     /// The name, and what only this scenario opts out of, as on the command line: `swarm --without one_vote`.
     pub(crate) fn label(&self) -> String {
-        let is_own = |name: &&&str| self.subject().options.without.names().all(|other| other != **name);
-        let off = self.source.off.iter().flatten().filter(is_own).map(|name| format!("{WITHOUT}{name}"));
-        self.name.to_owned() + &off.collect::<String>()
+        label_of(self.name, &self.source.own_opt_outs())
     }
 
     /// Like [`label`](Self::label), for the folder of a failing run. The same seed is another run under random
@@ -271,13 +264,19 @@ impl AnyScenario {
         self.plan(choice.below(u64::MAX))
     }
 
-    pub(crate) fn schedule(&self, seed: u64) -> Result<AnySchedule, PlanError> {
-        let off = self.off()?;
-        self.plan(seed).schedule(off)
+    /// Like [`plan`](Self::plan), but an error if the scenario itself makes no sense.
+    pub(crate) fn checked_plan(&self, seed: u64) -> Result<AnyPlan, PlanError> {
+        self.off().map(|_| self.plan(seed))
     }
 }
 
 impl RunSource {
+    /// The names that the scenario opts out of, and its subject does not.
+    pub(crate) fn own_opt_outs(&self) -> Vec<&'static str> {
+        let is_own = |name: &&str| self.subject.options.without.names().all(|other| other != *name);
+        self.off.iter().flatten().copied().filter(is_own).collect()
+    }
+
     pub(crate) fn is_off(&self, name: &str) -> bool {
         self.off.as_ref().is_ok_and(|off| off.contains(&name))
     }
@@ -336,7 +335,9 @@ impl RunSource {
             None if plan.settings.deployment.is_some() && client_hosts > 0 => &clients,
             None => &[],
         };
-        spread(&mut plan, roles, self.subject.client_hosts, &mut choice);
+        // Only a nemesis draws for groups. The faults of other plans mean the hosts that they name.
+        let has_groups = self.timeout_ns.is_some();
+        spread(&mut plan, roles, self.subject.client_hosts, has_groups, &mut choice);
         // The holds of a plan that no nemesis has drawn may be the user's own.
         if let Some((shortest_ns, _)) = self.timeout_ns
             && IS_HERMETIC
@@ -348,6 +349,8 @@ impl RunSource {
                 add_first_hold(&mut plan, shortest_ns, &mut choice);
             }
         }
+        shrink_knobs_of_first_fault_points(&mut plan);
+        plan.without = self.own_opt_outs();
         plan.clients = plan.subject().possible_clients(plan.clients);
         // The plan may come from another scenario. A long run measures what nodes keep, so it needs all until its end.
         plan.ask_for_no_stages();
@@ -368,7 +371,7 @@ impl RunSource {
         if self.fixed.removed_bits != 0 {
             plan.keep_only(&Vec::from_iter(FaultClass::ALL.iter().copied().filter(|it| !self.fixed.removes(*it))));
         }
-        if let (Some(heal), Ok(off)) = (&mut plan.heal, &self.off) {
+        if let (Some(heal), Ok(off)) = (&mut plan.recovery, &self.off) {
             heal.outside.retain(|state| !state.is_removed_by(off));
         }
     }
@@ -458,18 +461,12 @@ impl RunSource {
 
     fn usual_plan(&self, choice: &mut Choice) -> AnyPlan {
         let mut plan = Plan { engine: self.engine, ..(self.draw)(choice) };
-        // Only a nemesis draws for groups. The faults of other plans mean the nodes that they name.
-        if self.timeout_ns.is_none() && plan.nodes > plan.groups() {
-            for timed in &mut plan.faults {
-                timed.fault = timed.fault.spread(single_nodes(), HostSet::NONE);
-            }
-        }
         if self.subject.has_compound_writes && self.faults.contains(&FaultClass::Crash) {
             add_compound_crashes(&mut plan, choice);
         }
         self.add_sync_crashes(&mut plan, choice);
         if let Engine::Pct(pct) = self.engine {
-            thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, choice);
+            thin(&mut plan, pct.events / EVENTS_A_FAULT, choice);
         }
         if self.has_fault_points == Some(true) {
             add_fault_points(&mut plan, choice);
@@ -491,12 +488,12 @@ impl RunSource {
             }
         }
         if plan.settings.is_bounded() {
-            let timeouts_ns = self.timeout_ns.or(plan.heal.as_ref().map(|heal| heal.election_timeout_ns));
+            let timeouts_ns = self.timeout_ns.or(plan.recovery.as_ref().map(|heal| heal.election_timeout_ns));
             let timeout_ns = timeouts_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
             lengthen(&mut plan, timeout_ns, &self.faults, self.subject.has_compound_writes, choice);
             // A threshold that no run reaches would look like a leak.
             if self.is_standard && self.has_fault_points == Some(true) {
-                plan.faults.push(TimedFault::at(0, Fault::SmallKnobs { groups: u64::MAX }));
+                plan.small_knobs = u64::MAX;
             }
         }
         plan
@@ -515,9 +512,9 @@ const LONG_CANDIDATES: u8 = 6;
 const EVENTS_A_FAULT: u64 = 50;
 
 /// Keeps about `most` of the faults, chosen at random.
-fn thin(faults: &mut Vec<TimedFault>, most: u64, choice: &mut Choice) {
-    let count = faults.len() as u64;
-    faults.retain(|_| choice.below(count) < most);
+fn thin(plan: &mut AnyPlan, most: u64, choice: &mut Choice) {
+    let count = plan.steps.len() as u64;
+    plan.retain_steps(&mut |_| choice.below(count) < most);
 }
 
 impl std::fmt::Debug for AnyScenario {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use crate::base::hermetic::on_new_thread;
 use crate::base::{Scope, catch_panic};
-use crate::checkers::{Checkers, all_of};
+use crate::checkers::{Checkers, all_of, to_switch_off};
 use crate::schedule::{Decisions, PlanError};
-use crate::subject::{AnyAdapter, AnySchedule, SubjectInfo};
+use crate::subject::{AnyAdapter, AnyPlan, SubjectInfo};
 use crate::trace::Totals;
 
 use crate::world::{Simulator, Timetable};
@@ -66,26 +66,32 @@ impl fmt::Debug for AnyWorld {
 /// Looks at a run that is over, and at its nodes.
 pub(crate) type Look<'a> = &'a mut (dyn FnMut(&AnyWorld, &mut dyn AnyAdapter) + Send);
 
+/// All checkers, without those that `plan` opts out of. An error says which of its names is unknown.
+fn checkers_of(plan: &AnyPlan) -> Result<Checkers, PlanError> {
+    to_switch_off(plan.subject(), &plan.without)?;
+    Ok(Checkers::of(plan.subject(), &Vec::from_iter(plan.opt_outs())))
+}
+
 impl AnyWorld {
     /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
-    pub(crate) fn new(schedule: AnySchedule, seed: u64) -> Result<Self, PlanError> {
-        let checkers = Checkers::of(schedule.subject(), &schedule.without);
+    pub(crate) fn new(schedule: AnyPlan, seed: u64) -> Result<Self, PlanError> {
+        let checkers = checkers_of(&schedule)?;
         Simulator::new(schedule, seed, checkers).map(Self)
     }
 
     /// The run of `seed` with `schedule`, except that `decisions` decide what they name.
-    pub(crate) fn taped(schedule: AnySchedule, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
+    pub(crate) fn taped(schedule: AnyPlan, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
         Self::by_timetable(schedule, seed, decisions, None)
     }
 
     /// Like [`taped`](Self::taped). A `timetable` replaces what `decisions` say about messages and writes.
     pub(crate) fn by_timetable(
-        schedule: AnySchedule,
+        schedule: AnyPlan,
         seed: u64,
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
-        let checkers = Checkers::of(schedule.subject(), &schedule.without);
+        let checkers = checkers_of(&schedule)?;
         Simulator::taped(schedule, seed, decisions, timetable, checkers).map(Self)
     }
 
@@ -207,7 +213,7 @@ impl AnyWorld {
         self.0.stop_run(adapter);
     }
 
-    pub(crate) fn schedule(&self) -> &AnySchedule {
+    pub(crate) fn schedule(&self) -> &AnyPlan {
         &self.0.cluster().schedule
     }
 

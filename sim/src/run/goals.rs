@@ -4,9 +4,9 @@
 
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
-use crate::compat::static_name;
-use crate::schedule::{Action, Effect, FaultClass, FaultCounts, Schedule, WriteError, class_of};
-use crate::subject::{AnySchedule, Subject};
+use crate::base::static_name;
+use crate::schedule::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError, class_of};
+use crate::subject::{AnyPlan, Subject};
 use crate::trace::{Mark, Totals};
 
 use super::scenario::Scenario;
@@ -152,7 +152,7 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
         if missing.is_empty() {
             break;
         }
-        let schedule = scenario.plan(seed).lower(0);
+        let schedule = scenario.plan(seed);
         missing.retain(|class| !contains(&schedule, *class));
     }
     if missing.is_empty() {
@@ -165,8 +165,8 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
 }
 
 /// True if faults of this class may happen in a run of `schedule`.
-pub(crate) fn contains(schedule: &AnySchedule, class: FaultClass) -> bool {
-    let Schedule { network, disk, .. } = schedule;
+pub(crate) fn contains(schedule: &AnyPlan, class: FaultClass) -> bool {
+    let Plan { network, disk, .. } = schedule;
     let has = |is_meant| schedule.has(is_meant);
     let writes_take_time = disk.write_ns.1 > 0;
     match class {

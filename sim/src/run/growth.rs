@@ -13,7 +13,7 @@ use super::AnyWorld;
 use crate::base::{GROWTH, NodeId, catch_panic};
 use crate::findings::Finding;
 use crate::schedule::{Effect, PROLONGED};
-use crate::subject::{AnyAdapter, AnyNode, AnySchedule};
+use crate::subject::{AnyAdapter, AnyNode, AnyPlan};
 
 /// The run is measured after so many 128ths of its events, and at its end. Each stage ends before half of the next one.
 const PARTS: u64 = 128;
@@ -75,7 +75,7 @@ pub(crate) fn counts_memory() -> bool {
 }
 
 /// True for the plan of a long run.
-pub(crate) fn is_long(schedule: &AnySchedule) -> bool {
+pub(crate) fn is_long(schedule: &AnyPlan) -> bool {
     schedule.has(|effect| *effect == Effect::MeasureGrowth)
 }
 
@@ -87,7 +87,7 @@ impl AnyWorld {
         if self.failure().is_some()
             || self.now_ns() < schedule.duration_ns
             || !is_long(schedule)
-            || schedule.without.contains(&GROWTH)
+            || schedule.opts_out_of(GROWTH)
             || !schedule.settings.is_bounded()
         {
             return;

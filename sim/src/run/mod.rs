@@ -30,15 +30,14 @@ use std::sync::Arc;
 use self::repeating::repeated;
 use crate::base::IS_HERMETIC;
 use crate::base::logs::SingleRun;
-use crate::checkers;
-use crate::plan::Plan;
-use crate::schedule::PlanError;
+use crate::schedule::{Plan, PlanError};
 use crate::schedule::decisions::Decisions;
 use crate::subject::Subject;
-use crate::subject::adapter::{AnyPlan, AnySchedule, SubjectInfo};
+use crate::subject::adapter::{AnyPlan, SubjectInfo};
 use crate::tape::{AnyTape, Tape, TapeError};
 use crate::trace::Divergence;
 use crate::world::tape::timetable::Timetable;
+use crate::checkers;
 
 pub use self::world::World;
 pub use crate::findings::{Failure, FailureKind};
@@ -92,7 +91,7 @@ pub fn finish<S: Subject>(world: &mut World<S>) {
 /// Where the plan makes no sense.
 pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    run_schedule(AnyPlan::of::<S>(plan).schedule(&[])?, seed)
+    run_any_plan(AnyPlan::of::<S>(plan), seed)
 }
 
 /// Like [`run_plan`], with only the checkers that every subject has. For comparisons of speed.
@@ -102,21 +101,21 @@ pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunRe
 #[doc(hidden)]
 pub fn run_plan_with_general_checkers<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    run_schedule(AnyPlan::of::<S>(plan).schedule(&own_checkers(SubjectInfo::of::<S>()))?, seed)
+    run_any_plan(Plan { without: own_checkers(SubjectInfo::of::<S>()), ..AnyPlan::of::<S>(plan) }, seed)
 }
 
 fn own_checkers(subject: &SubjectInfo) -> Vec<&'static str> {
     checkers::all_of(subject).skip(checkers::ALL.len()).map(|about| about.name).collect()
 }
 
-fn run_schedule(schedule: AnySchedule, seed: u64) -> Result<RunReport, PlanError> {
+fn run_any_plan(schedule: AnyPlan, seed: u64) -> Result<RunReport, PlanError> {
     let world = AnyWorld::new(schedule, seed)?.finished();
     world.within_limits().map(|()| RunReport::of(&world, seed))
 }
 
 /// Runs `schedule` with `seed`, except for what `decisions` says.
 pub(crate) fn run_taped(
-    schedule: &AnySchedule,
+    schedule: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
 ) -> Result<(AnyWorld, RunReport), PlanError> {
@@ -125,7 +124,7 @@ pub(crate) fn run_taped(
 
 /// Like [`run_taped`]. A `timetable` replaces what `decisions` say about messages and writes.
 pub(crate) fn run_by_timetable(
-    schedule: &AnySchedule,
+    schedule: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,
@@ -209,7 +208,7 @@ impl AnyScenario {
 
     /// The run of `seed`, before its first event.
     pub(crate) fn world(&self, seed: u64) -> Result<AnyWorld, PlanError> {
-        AnyWorld::new(self.schedule(seed)?, seed)
+        AnyWorld::new(self.checked_plan(seed)?, seed)
     }
 
     /// See [`run_seed`].
@@ -218,7 +217,7 @@ impl AnyScenario {
     }
 
     pub(crate) fn run_once(&self, seed: u64) -> Result<RunReport, PlanError> {
-        run_schedule(self.schedule(seed)?, seed)
+        run_any_plan(self.checked_plan(seed)?, seed)
     }
 
     /// Like [`run_once`](Self::run_once), with [`AnyWorld::finished_and`].
@@ -243,7 +242,7 @@ impl AnyScenario {
 impl AnyTape {
     /// The run of the tape, before its first event.
     pub(crate) fn world(&self) -> Result<AnyWorld, PlanError> {
-        AnyWorld::taped(self.schedule()?, self.seed, Arc::new(self.decisions.clone()))
+        AnyWorld::taped(self.plan.clone(), self.seed, Arc::new(self.decisions.clone()))
     }
 
     /// See [`run_tape`].
@@ -253,7 +252,7 @@ impl AnyTape {
 
     pub(crate) fn run_once(&self) -> Result<RunReport, PlanError> {
         let decisions = Arc::new(self.decisions.clone());
-        let (world, report) = run_taped(&self.schedule()?, self.seed, &decisions)?;
+        let (world, report) = run_taped(&self.plan, self.seed, &decisions)?;
         if report.failure.is_none() && world.ignores_tape() {
             let problem = "none of the tape's decisions occurs in its run, so it may be for another protocol";
             return Err(PlanError { field: "decisions", problem: problem.to_owned() });

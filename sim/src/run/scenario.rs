@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use super::any_scenario::{AnyScenario, RunSource};
 use crate::base::Choice;
-use crate::plan::{Nemesis, Plan};
-use crate::schedule::{Engine, FaultClass, Moment};
+use crate::plan::Nemesis;
+use crate::schedule::{Engine, FaultClass, Moment, Plan};
 use crate::subject::{AnyPlan, AnySettings, Subject, SubjectInfo};
 
 /// A named kind of run. From each seed it makes one [`Plan`].
@@ -96,7 +96,7 @@ impl<S: Subject> Scenario<S> {
     /// faults. If you draw the plans yourself, a tenth of that length counts as the longest timeout.
     /// [`with_liveness_within`](Self::with_liveness_within) sets another bound.
     ///
-    /// A subject that shows the state of a Raft gets the stricter [recovery phase of a Raft](crate::plan::Heal) instead
+    /// A subject that shows the state of a Raft gets the stricter [recovery phase of a Raft](crate::plan::RecoveryPhase) instead
     /// of the first two steps. Runs under random priorities are not checked for liveness.
     #[must_use]
     pub fn with_liveness(mut self) -> Self {
@@ -232,7 +232,7 @@ impl<S: Subject> Scenario<S> {
     /// The same scenario, in which late messages often arrive at the moments when they are dangerous. Each pair is a
     /// message type, as an index into [`Subject::MESSAGE_KINDS`], and a moment.
     ///
-    /// Plans with [reordering](FaultClass::Reordering) get a [hold](crate::faults::Fault::Hold) for some of the pairs. Nothing
+    /// Plans with [reordering](FaultClass::Reordering) get a [hold](crate::faults::Effect::Hold) for some of the pairs. Nothing
     /// that a seed had in its plan changes.
     ///
     /// ```

@@ -6,8 +6,7 @@ use super::any_world::AnyWorld;
 use crate::base::NodeId;
 use crate::base::logs::SingleRun;
 use crate::findings::Failure;
-use crate::plan::Plan;
-use crate::schedule::{Decisions, PlanError};
+use crate::schedule::{Decisions, Plan, PlanError};
 use crate::subject::{Adapter, AnyPlan, Subject};
 use crate::trace::{History, Record, Totals};
 
@@ -34,7 +33,7 @@ impl<S: Subject> Drop for World<S> {
 impl<S: Subject> World<S> {
     /// Gives nodes to a run that has not begun.
     pub(crate) fn of(any: AnyWorld) -> Self {
-        let plan = any.schedule().clone().into_plan().typed();
+        let plan = any.schedule().clone().typed();
         Self::of_plan(any, plan)
     }
 
@@ -52,7 +51,7 @@ impl<S: Subject> World<S> {
     /// Where the plan makes no sense.
     pub fn new(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
         let _single = SingleRun::begin();
-        Ok(Self::of_plan(AnyWorld::new(AnyPlan::of::<S>(&plan).schedule(&[])?, seed)?, plan))
+        Ok(Self::of_plan(AnyWorld::new(AnyPlan::of::<S>(&plan), seed)?, plan))
     }
 
     /// Like [`new`](Self::new), but the run keeps a record of every event.
@@ -60,7 +59,7 @@ impl<S: Subject> World<S> {
     /// # Errors
     /// Where the plan makes no sense.
     pub fn recording(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
-        let any = AnyWorld::new(AnyPlan::of::<S>(&plan).schedule(&[])?, seed)?;
+        let any = AnyWorld::new(AnyPlan::of::<S>(&plan), seed)?;
         Ok(Self::of_plan(any.recorded_with_log_lines(), plan))
     }
 
@@ -70,7 +69,7 @@ impl<S: Subject> World<S> {
     /// Where the plan makes no sense.
     pub fn taped(plan: Plan<S::Settings>, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
         let _single = SingleRun::begin();
-        Ok(Self::of_plan(AnyWorld::taped(AnyPlan::of::<S>(&plan).schedule(&[])?, seed, decisions)?, plan))
+        Ok(Self::of_plan(AnyWorld::taped(AnyPlan::of::<S>(&plan), seed, decisions)?, plan))
     }
 
     /// Executes events until the plan's end or the first failure.

@@ -5,39 +5,53 @@ use serde::{Deserialize, Serialize};
 use super::{Milestone, Moment};
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId, sort_by_key};
 
-/// What an [`Injection`](super::Injection) does to its hosts. The variants of the public `Fault` explain the details.
-/// Tapes of format 2 have these names.
+/// What a [`Fault`](super::Fault) does to its hosts while it lasts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub(crate) enum Effect {
+#[non_exhaustive]
+pub enum Effect {
     // ---- The network ----
-    /// No message passes between the hosts and `peers`. `None` stands for all other hosts.
+    /// No message passes between the hosts and `peers`.
     Partition {
+        /// `None` stands for all other hosts.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         peers: Option<HostSet>,
     },
-    /// No message passes from the hosts to `to`.
+    /// No message passes from the hosts to `to`. All other messages do.
     OneWayPartition {
+        /// The receivers that the hosts do not reach.
         to: HostSet,
     },
-    /// No message passes on these links. The injection has no hosts of its own.
+    /// No message passes on some links. The fault has no hosts of its own.
     Cut {
+        /// The name of the pattern.
         shape: Shape,
+        /// The links that are cut.
         links: CutLinks,
     },
-    /// No message passes between the hosts and the clients.
+    /// No message passes between the hosts and the clients. The hosts still reach each other.
     ClientPartition,
-    /// Up to `room` messages on each link from the hosts to `to` wait until the end.
+    /// Messages from the hosts to `to` are held back, and arrive together when the fault is over.
     Clog {
+        /// The receivers of those messages.
         to: HostSet,
+        /// The number of messages that each link can hold. Further ones are lost.
         room: u16,
+        /// True if this is one of several clogs that start one after the other and end in another order.
         is_swizzled: bool,
     },
-    /// Messages of one type that would be lost arrive `after_ns` after a moment instead. It has no hosts.
+    /// Messages of one type that a partition or a crash would lose are held instead. They arrive after a moment that may
+    /// have made them obsolete, such as the restart of their receiver. Those still held when the fault ends are lost.
+    /// The fault has no hosts.
     Hold {
+        /// The message type, an index into [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
         kind: u8,
+        /// The number of messages that are held on each link. Further ones are lost.
         room: u16,
+        /// What releases a message. It must happen at the sender or the receiver, while the message can get through. A
+        /// [`Moment::Sent`] must be about a message between these two nodes.
         until: Moment,
+        /// How long after that moment the messages arrive.
         after_ns: u64,
     },
     /// The established connections of `sim::net` between the hosts and all others are reset at both ends.
@@ -46,101 +60,154 @@ pub(crate) enum Effect {
     FailAccepts,
 
     // ---- Processes ----
-    /// The power fails, and comes back at the end.
+    /// The power fails, and comes back when the fault is over.
     Crash,
-    /// The same, but each host stays down for `apart_ns` longer than the one before it in `order`.
+    /// The power fails, and the hosts restart one after the other. The first one restarts when the fault is over.
     CrashTogether {
+        /// The time between one restart and the next.
         apart_ns: u64,
+        /// The order of the restarts.
         order: StartOrder,
     },
-    /// The processes are killed, and the machines keep running.
+    /// The processes are killed, and restart when the fault is over. Their machines keep running, so the next start
+    /// finds writes that were unfinished. A later [`Crash`](Self::Crash) loses those writes, unless the node has written
+    /// them again. For disks that [have no cache](crate::Disk::HAS_CACHE), this is the same as a crash.
     Kill,
-    /// The processes get SIGTERM.
+    /// The processes get SIGTERM, or SIGINT if they handle only that with `sim::signal`. A process that handles neither
+    /// is killed. Any other exits when [`Program::run`](crate::Program::run) returns. It restarts when the fault is
+    /// over, or at once if it exits later. A node that is paused gets no signal.
     Terminate,
-    /// The processes restart with other settings.
+    /// The nodes crash, and restart with other settings ([`Subject::upgraded`](crate::Subject::upgraded)).
     Upgrade,
+    /// The processes are paused.
     Pause,
-    /// A pause of real servers, after which they hear the senders of their input one by one, the last one first.
+    /// Real servers are paused. They then hear those who have sent them something meanwhile one by one, and the last one
+    /// first. Their own packets wait until they have heard all.
     ReorderingPause {
+        /// The time from one sender to the next.
         apart_ns: u64,
     },
-    /// Threads of real servers are held up after some of their system calls.
+    /// Threads of real servers are held up after some of their system calls, while the other threads go on.
     HoldThreads {
+        /// The k-th call of each kind is held with a chance of one in `k * one_in`. At least 1.
         one_in: u32,
+        /// The longest hold.
         longest_ns: u64,
     },
-    /// The thread of a real server that has made the awaited call stands still.
+    /// The thread of a real server that has made the [awaited call](super::CallTrigger) stands still, while its other
+    /// threads go on.
     HoldCaller,
-    /// Tasks on tokio are held up, `times` on each host.
+    /// Tasks of a program on tokio are [held up](crate::program#held-tasks), so that others overtake them. This replaces
+    /// any earlier fault of its kind on these hosts. In a program [on one thread](crate::Options::on_one_thread), all
+    /// tasks wait before a step, and `polls` and `after` have no meaning.
     HoldTasks {
+        /// One bit for each of the first 64 polls of tasks in a step of a node, the lowest first. If the bit is set,
+        /// that task may be stopped.
         polls: u64,
+        /// The number of operations on locks, channels, timers, sockets and files after which it is stopped.
         after: u8,
+        /// How long it is held then.
         each_ns: u64,
+        /// The number of holds on each host, after which the fault is over.
         times: u32,
-        /// `None` is [`HoldPoint::Operation`] in a run whose scripts do not wait for the faults of its first instant.
+        /// Where the task is stopped. `None` is like [`HoldPoint::Operation`], but the scripts of the run do not wait
+        /// for the faults of its first instant.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at: Option<HoldPoint>,
     },
-    /// Some fault points return true in some of their next calls. It has no hosts.
+    /// Some [fault points](crate::buggify) return true in some of their next calls, on any node. The fault has no hosts.
     FaultPoints {
+        /// Their names divide the fault points into 64 groups. Each group that the fault is about has its bit set.
         groups: u64,
+        /// One bit for each of the next 64 calls in a group, the lowest first. If the bit is set, the call returns true.
         calls: u64,
     },
 
     // ---- Disks ----
+    /// No write completes.
     StallDisk,
-    /// Each write takes up to `extra_ns` longer.
+    /// Writes take longer.
     SlowDisk {
+        /// The longest time that is added to a write.
         extra_ns: u64,
     },
-    /// Every write fails. A host that stops because of that stays down for `down_ns` after the end.
+    /// Every write fails. A node that [cannot go on](crate::Subject::write_failed) stops, and restarts after the fault.
     FailWrites {
+        /// The error that the nodes get.
         error: WriteError,
+        /// How long the nodes that have stopped stay down after the end of the fault.
         down_ns: u64,
     },
-    /// The files of `sim::fs` can grow by only `room_bytes`.
+    /// Writes that would make a file of `sim::fs` longer fail (ENOSPC). A program that exits because of that restarts
+    /// when the fault is over.
     FillDisk {
+        /// The number of bytes that each host can still add. The write that needs more is cut short.
         room_bytes: u32,
     },
-    /// One write of `sim::fs` that makes a file longer finds no room, after `after` others on its host. If it
-    /// `is_partial`, it writes half of its bytes, and the next one fails.
+    /// One write of `sim::fs` that makes a file longer finds no room.
     FailAppend {
+        /// The number of such writes on its host that succeed before it.
         after: u32,
+        /// If this is true, it writes half of its bytes, and the next one fails.
         is_partial: bool,
     },
-    /// Some operations of `sim::fs` take `each_ns`, until the faults end.
+    /// Some operations of `sim::fs` take time, while the other tasks of the node go on. A write of an async file then
+    /// returns before it has happened. Also, a sync in `sim::fs::spawn_blocking` stops only its own thread. This lasts
+    /// until all faults end, and replaces any earlier fault of its kind on these hosts.
     DelayFiles {
+        /// One bit for each of the first 64 operations in a step of a node, the lowest first. If the bit is set, the
+        /// operation takes time.
         operations: u64,
+        /// How long it takes then.
         each_ns: u64,
     },
-    /// The disk is destroyed, and an operator asks for a replacement of its host until that is done.
+    /// The disk of one node is destroyed, and the node never restarts under its id. An operator asks the cluster to
+    /// replace it by a node that is not a member yet, and repeats this until it is done.
+    ///
+    /// It strikes only if there is such a node, and if a quorum of the other nodes has everything that is committed.
     Wipe {
+        /// The time from the fault to the operator's first request, and from each request to the next.
         ask_every_ns: u64,
     },
-    /// The disk reports writes as durable that are not. The host crashes at the end.
+    /// The disk of one node reports writes as durable when they are not. At the end of this fault, or earlier because of
+    /// another fault, the node crashes. It never restarts under its id.
+    ///
+    /// Writes are lost only if a quorum of the other nodes has everything that is committed.
     LyingSync,
-    /// The host crashes, and a record on its disk is damaged.
+    /// One node crashes, and a record on its disk is damaged. The node finds the damage when it restarts.
+    ///
+    /// It strikes only if a quorum of the other nodes has everything that is committed.
     BitRot,
-    /// The host crashes, and loses the end of its log.
+    /// One node crashes, and restarts without the end of its log. Its disk had reported those entries as durable.
+    ///
+    /// It strikes only if a quorum of the other nodes has everything that is committed.
     LoseLog,
 
     // ---- Clocks ----
+    /// The clocks are set to another time.
     StepClock {
+        /// The change in nanoseconds. A negative number sets the clocks back.
         by_ns: i64,
     },
+    /// The clocks stop, but the nodes go on.
     FreezeClock,
 
     // ---- No faults ----
-    /// The run has other random numbers from here on.
+    /// Nothing breaks, but the network, the times of writes, restarted nodes and the recovery phase get other random
+    /// numbers from here on.
     Reseed {
+        /// Chooses the new numbers.
         salt: u32,
     },
-    /// The memory and the disk of each node must level off in this run.
+    /// Nothing breaks, but this is a [long run](crate::Scenario::with_long_runs): the memory and the disk of each node
+    /// must level off between its start and its end. The time of its step has no meaning.
     MeasureGrowth,
-    /// Clients begin no new request.
+    /// Nothing breaks, but clients begin no new request.
     Lull,
-    /// The plan skips the rest of its length when the cluster reaches the milestone.
+    /// Nothing breaks. If real servers reach a milestone while this lasts, the plan skips the rest of that time: later
+    /// faults and bursts, and the ends of those in force, come earlier. It replaces any earlier fast-forward.
     FastForward {
+        /// The milestone.
         at: Milestone,
     },
 }
@@ -166,7 +233,8 @@ impl Effect {
     }
 
     /// True if it can be limited to one process of each machine.
-    pub(crate) fn may_have_role(&self) -> bool {
+    #[must_use]
+    pub fn may_have_role(&self) -> bool {
         matches!(self, Self::Kill | Self::Pause)
     }
 
@@ -200,7 +268,8 @@ impl Effect {
 /// Where [`Effect::HoldTasks`] stops a task. Without the feature `hermetic`, all are the same as `TakenLock`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum HoldPoint {
+#[non_exhaustive]
+pub enum HoldPoint {
     /// Before an operation, when the poll has made `after` others.
     Operation,
     /// The same, but the task takes a lock or a permit first.
@@ -240,15 +309,17 @@ pub enum Shape {
 /// The messages of each of `from` to each of `to`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Direction {
-    pub(crate) from: HostSet,
-    pub(crate) to: HostSet,
+pub struct Direction {
+    /// The senders.
+    pub from: HostSet,
+    /// The receivers.
+    pub to: HostSet,
 }
 
-/// The directions of a [`Cut`](Effect::Cut). It is an array, because the public `Fault` must be `Copy`.
+/// The links of a [`Cut`](Effect::Cut): up to seven directions. It converts to and from a `Vec<Direction>`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(into = "Vec<Direction>", try_from = "Vec<Direction>")]
-pub(crate) struct CutLinks([Direction; MAX_NODES]);
+pub struct CutLinks([Direction; MAX_NODES]);
 
 impl CutLinks {
     pub(crate) const NONE: Self = Self([Direction { from: HostSet::NONE, to: HostSet::NONE }; MAX_NODES]);
@@ -290,9 +361,15 @@ impl TryFrom<Vec<Direction>> for CutLinks {
 /// For each host, its turn among those that restart, from 0. Tapes leave out the zeros at the end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(into = "Vec<u8>", try_from = "Vec<u8>")]
-pub(crate) struct StartOrder(pub(crate) [u8; MAX_HOSTS]);
+pub struct StartOrder(pub(crate) [u8; MAX_HOSTS]);
 
 impl StartOrder {
+    /// `turns[k]` is the number of hosts that restart before `NodeId(k)`. Further hosts restart first.
+    #[must_use]
+    pub fn new(turns: &[u8]) -> Self {
+        Self(std::array::from_fn(|host| turns.get(host).copied().unwrap_or(0)))
+    }
+
     pub(crate) fn turn_of(&self, host: NodeId) -> u8 {
         self.0[host.index()]
     }
@@ -309,7 +386,7 @@ impl TryFrom<Vec<u8>> for StartOrder {
 
     fn try_from(turns: Vec<u8>) -> Result<Self, String> {
         match turns.len() {
-            ..=MAX_HOSTS => Ok(Self(std::array::from_fn(|host| turns.get(host).copied().unwrap_or(0)))),
+            ..=MAX_HOSTS => Ok(Self::new(&turns)),
             count => Err(format!("an order has {count} numbers; the limit is {MAX_HOSTS}")),
         }
     }

@@ -1,6 +1,6 @@
 //! Refuses plans that are far larger than any real use. `world/length.rs` limits what shows only in a run.
 
-use super::{Clients, Engine, PlanError, Schedule};
+use super::{Clients, Engine, PlanError, Plan};
 
 pub(crate) const MOST_CLIENTS: u16 = 10_000;
 /// The largest number of faults, and of operations.
@@ -11,9 +11,9 @@ pub(crate) const MOST_EVENTS_BY_PRIORITY: u64 = 8_000_000;
 const SHORTEST_PAUSE_NS: u64 = 5_000;
 const FEW_REQUESTS: u64 = 20_000;
 
-pub(super) fn check<Settings>(schedule: &Schedule<Settings>) -> Result<(), PlanError> {
+pub(super) fn check<Settings>(schedule: &Plan<Settings>) -> Result<(), PlanError> {
     let wrong = |field, problem| Err(PlanError { field, problem });
-    for (field, count) in [("faults", schedule.entry_count()), ("operations", schedule.operations.len())] {
+    for (field, count) in [("steps", schedule.entry_count()), ("operations", schedule.operations.len())] {
         if count > MOST_PLANNED {
             return wrong(field, format!("there are more than {MOST_PLANNED}; make the run shorter"));
         }

@@ -1,20 +1,20 @@
-//! The input of a run, as the simulator, the checkers and the shrinker know it.
-//!
-//! Users build plans, whose types must not change. `compat/` turns each plan into a [`Schedule`], whose types may.
+//! The input of a run, as plain data: the [`Plan`], and the types of its fields.
 //!
 //! | What | Files |
 //! |---|---|
 //! | When faults are injected | `step.rs`, `triggers.rs`, and `short_plan.rs` for faults that take turns |
-//! | What they do, to whom, and for how long | `effect.rs`, `injection.rs`, and `words.rs` for their text |
+//! | What they do, to whom, and for how long | `effect.rs`, `fault.rs`, and `words.rs` for their text |
 //! | What lasts for the whole run | `surroundings.rs`, `latency.rs`, `order.rs` |
 //! | Operators, and the time after the faults | `operation.rs`, `recovery.rs` |
 //! | What a tape adds | `decisions/` |
+//! | The JSON of steps | `json.rs` |
 
 mod classes;
 pub(crate) mod decisions;
 mod effect;
 mod error;
-mod injection;
+mod fault;
+mod json;
 mod latency;
 mod limits;
 mod operation;
@@ -30,26 +30,29 @@ mod words;
 
 use std::ops::Range;
 
+use serde::Serialize;
+
 pub(crate) use self::classes::class_of;
 pub use self::classes::{FaultClass, FaultCounts};
 pub(crate) use self::decisions::{Decision, Decisions, Jitter, Otherwise};
-pub(crate) use self::effect::{CutLinks, Direction, Effect, HoldPoint, StartOrder};
-pub use self::effect::{Shape, WriteError};
+pub use self::effect::{CutLinks, Direction, Effect, HoldPoint, Shape, StartOrder, WriteError};
 pub(crate) use self::error::LONGEST_NS;
 pub use self::error::PlanError;
-pub(crate) use self::injection::Injection;
+pub use self::fault::Fault;
 pub use self::latency::{LatencyShape, LinkLatency};
 #[cfg(feature = "command-line")]
 pub(crate) use self::limits::MOST_EVENTS_BY_PRIORITY;
 pub(crate) use self::limits::{MOST_CLIENTS, MOST_PLANNED};
 pub use self::operation::{Operation, OperationClass, TimedOperation};
 pub use self::order::{Engine, Pct};
-pub(crate) use self::recovery::{AskedStages, OutsideState, RecoveryPhase, is_timely};
-pub(crate) use self::step::{Action, Burst, Entry, Step};
+pub(crate) use self::recovery::is_timely;
+pub use self::recovery::{AskedStages, Outside, RecoveryPhase};
+pub(crate) use self::step::Entry;
+pub use self::step::{Action, Burst, Step};
 pub(crate) use self::surroundings::Background;
 pub use self::surroundings::{Clients, DiskPlan, Network};
-pub use self::triggers::{Aim, Calls, Milestone, Moment};
-pub(crate) use self::triggers::{CallTrigger, MOST_KINDS, MomentTrigger};
+pub use self::triggers::{Aim, CallTrigger, Calls, Milestone, Moment, Trigger};
+pub(crate) use self::triggers::MOST_KINDS;
 pub(crate) use self::words::{ProcessRole, Wording, clocks_in_words};
 
 use crate::base::{MAX_NODES, NodeId, NodeSet, sort_by_key};
@@ -57,45 +60,162 @@ use crate::base::{MAX_NODES, NodeId, NodeSet, sort_by_key};
 /// How many times as long a run is that confirms growth.
 pub(crate) const PROLONGED: u64 = 4;
 
-/// Everything that a run is given, apart from its seed. Times are nanoseconds since the cluster was ready.
+/// Everything that a run is given, apart from its seed. Times are nanoseconds of virtual time since the cluster was
+/// ready.
 ///
-/// The public `Plan` explains the fields that it has too.
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Schedule<Settings> {
-    pub(crate) nodes: u8,
-    pub(crate) members: NodeSet,
-    pub(crate) duration_ns: u64,
-    pub(crate) settings: Settings,
-    pub(crate) network: Network,
-    pub(crate) links: Vec<LinkLatency>,
-    pub(crate) disk: DiskPlan,
-    pub(crate) clock_drift_ppm: Vec<i32>,
-    pub(crate) clients: Clients,
-    pub(crate) bursts: Vec<Burst>,
-    pub(crate) steps: Vec<Step>,
-    pub(crate) operations: Vec<TimedOperation>,
-    /// One bit for each group of [knobs](crate::knob) that is small.
-    pub(crate) small_knobs: u64,
-    /// `None` if the run ends with its faults.
-    pub(crate) recovery: Option<RecoveryPhase>,
-    /// The names that the test [opts out of](without). Those of checkers and stages take effect in the run.
-    pub(crate) without: Vec<&'static str>,
-    pub(crate) engine: Engine,
+/// A [`Scenario`](crate::Scenario) draws plans from seeds. To write one yourself, start from [`Plan::new`]:
+///
+/// ```
+/// use sim::faults::{Effect, Fault, Step};
+/// use sim::{NodeId, Plan};
+///
+/// let crash = Fault::new(NodeId(0), Effect::Crash, 300_000_000);
+/// let plan = Plan { duration_ns: 2_000_000_000, steps: vec![Step::at(500_000_000, crash)], ..Plan::new(3, ()) };
+/// assert_eq!(plan.validate(), Ok(()));
+/// ```
+///
+/// `{:?}` prints every field. `{:#?}` prints a summary in words: proptest shows a failing case in this format.
+// `stored/plans/` implements `Deserialize`.
+#[derive(Clone, PartialEq, Serialize)]
+pub struct Plan<Settings> {
+    /// The number of nodes: 1 to 7 for a Raft, and up to 64 for other protocols.
+    pub nodes: u8,
+    /// The members of the cluster at the start, all of them voters. The other nodes run too, but belong to no cluster
+    /// until an operator adds them. A cluster of more than seven nodes has no operators, and this is its first seven.
+    pub members: NodeSet,
+    /// When the faults end. The run ends then too, unless it has a [recovery phase](Self::recovery).
+    pub duration_ns: u64,
+    /// The configuration of the protocol, the same for all nodes.
+    pub settings: Settings,
+    /// How the network behaves during the whole run.
+    pub network: Network,
+    /// The latency of each link while the faults last, ordered by sender, then receiver. Where the list is empty, all
+    /// links have [`Network::latency_ns`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<LinkLatency>,
+    /// How the disks behave during the whole run.
+    pub disk: DiskPlan,
+    /// For each node, how much its clock gains in microseconds a second. A negative number is a slow clock.
+    pub clock_drift_ppm: Vec<i32>,
+    /// How many clients there are, and how often they send requests.
+    pub clients: Clients,
+    /// The times in which the clients send requests faster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub bursts: Vec<Burst>,
+    /// The faults, and when each of them strikes.
+    pub steps: Vec<Step>,
+    /// What an operator asks the cluster to do, and when.
+    pub operations: Vec<TimedOperation>,
+    /// Which [knobs](crate::knob) are small. Their names divide them into 64 groups, and each group has one bit.
+    #[serde(skip_serializing_if = "json::is_default")]
+    pub small_knobs: u64,
+    /// The phase after the faults, in which the cluster must recover. If it is `None`, the run ends at `duration_ns`.
+    pub recovery: Option<RecoveryPhase>,
+    /// The checkers and stages that the run [opts out of](crate::Scenario::without), besides those that its subject
+    /// names. A tape has them beside its plan.
+    #[serde(skip)]
+    pub without: Vec<&'static str>,
+    /// How the next event is chosen.
+    pub engine: Engine,
 }
 
-impl<Settings> Schedule<Settings> {
+impl<Settings> Plan<Settings> {
+    /// A plan in which nothing goes wrong for one second. All `nodes` are voters, messages and writes take no time,
+    /// and there are no clients.
+    pub fn new(nodes: u8, settings: Settings) -> Self {
+        Self {
+            nodes,
+            members: NodeSet::all(nodes),
+            duration_ns: 1_000_000_000,
+            settings,
+            network: Network::default(),
+            links: Vec::new(),
+            disk: DiskPlan::default(),
+            clock_drift_ppm: vec![0; nodes.into()],
+            clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 },
+            bursts: Vec::new(),
+            steps: Vec::new(),
+            operations: Vec::new(),
+            small_knobs: 0,
+            recovery: None,
+            without: Vec::new(),
+            engine: Engine::Time,
+        }
+    }
+
+    /// A copy of the plan with other settings.
+    #[must_use]
+    pub fn with_settings<T>(&self, settings: T) -> Plan<T> {
+        Plan {
+            nodes: self.nodes,
+            members: self.members,
+            duration_ns: self.duration_ns,
+            settings,
+            network: self.network,
+            links: self.links.clone(),
+            disk: self.disk,
+            clock_drift_ppm: self.clock_drift_ppm.clone(),
+            clients: self.clients,
+            bursts: self.bursts.clone(),
+            steps: self.steps.clone(),
+            operations: self.operations.clone(),
+            small_knobs: self.small_knobs,
+            recovery: self.recovery.clone(),
+            without: self.without.clone(),
+            engine: self.engine,
+        }
+    }
+
+    /// Adds a burst, whose event comes after those of the steps so far if they have the same time.
+    pub fn add_burst(&mut self, at_ns: u64, for_ns: u64, think_ns: u64) {
+        self.bursts.push(Burst { at_ns, for_ns, think_ns, after_steps: self.steps.len() });
+    }
+
+    /// Keeps the steps for which `is_kept` returns true. Each burst stays between the same steps.
+    pub fn retain_steps(&mut self, is_kept: &mut dyn FnMut(&mut Step) -> bool) {
+        let mut removed = Vec::new();
+        for (index, mut step) in std::mem::take(&mut self.steps).into_iter().enumerate() {
+            if is_kept(&mut step) {
+                self.steps.push(step);
+            } else {
+                removed.push(index);
+            }
+        }
+        for burst in &mut self.bursts {
+            burst.after_steps -= removed.partition_point(|index| *index < burst.after_steps);
+        }
+    }
+
+    /// Removes all steps and bursts, and lets all knobs have their usual values.
+    pub fn clear_faults(&mut self) {
+        self.steps.clear();
+        self.bursts.clear();
+        self.small_knobs = 0;
+    }
+
+    /// Shortens the faults that would last beyond `end_ns` if they struck at the time of their step.
+    pub(crate) fn end_faults_by(&mut self, end_ns: u64) {
+        for step in &mut self.steps {
+            let left_ns = end_ns.saturating_sub(step.at_ns);
+            for fault in step.faults_mut() {
+                fault.set_lasts_ns(fault.lasts_ns().min(left_ns));
+            }
+        }
+    }
+
     /// The faults of all steps.
-    pub(crate) fn faults(&self) -> impl Iterator<Item = &Injection> {
+    pub fn faults(&self) -> impl Iterator<Item = &Fault> {
         self.steps.iter().flat_map(Step::faults)
     }
 
-    pub(crate) fn faults_mut(&mut self) -> impl Iterator<Item = &mut Injection> {
+    /// The same, to change them.
+    pub fn faults_mut(&mut self) -> impl Iterator<Item = &mut Fault> {
         self.steps.iter_mut().flat_map(Step::faults_mut)
     }
 
     /// True if a step has such an effect.
     pub(crate) fn has(&self, is_meant: fn(&Effect) -> bool) -> bool {
-        self.steps.iter().any(|step| step.faults().iter().any(|fault| is_meant(&fault.effect)))
+        self.steps.iter().any(|step| step.has(is_meant))
     }
 
     /// The number of faults that break something.

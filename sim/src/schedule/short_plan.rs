@@ -3,7 +3,7 @@
 //! Each fault waits for the one before it, and then for an election or a commit. No fault has a time or names a host,
 //! so such a plan depends little on timing.
 
-use super::{Action, Aim, CutLinks, DiskPlan, Effect, Injection, Moment, MomentTrigger, Network, Shape, Step};
+use super::{Action, Aim, CutLinks, DiskPlan, Effect, Fault, Moment, Trigger, Network, Shape, Step};
 use crate::base::{Choice, HostSet};
 
 /// The numbers of faults in a short plan.
@@ -64,10 +64,10 @@ impl Scale {
     }
 
     /// The trigger and the fault of `outage`.
-    pub(crate) fn parts(&self, &Outage { moment, after_ns, effect, for_ns }: &Outage) -> (MomentTrigger, Injection) {
+    pub(crate) fn parts(&self, &Outage { moment, after_ns, effect, for_ns }: &Outage) -> (Trigger, Fault) {
         // Clients reach a leader that is isolated, or cut off in one direction, so that its log grows.
         let keeps_clients = matches!(effect, Effect::Cut { .. } | Effect::OneWayPartition { .. });
-        let trigger = MomentTrigger {
+        let trigger = Trigger {
             moment,
             nth: 1,
             after_ns,
@@ -77,7 +77,7 @@ impl Scale {
             aims_at_receivers: false,
             longest_wait_ns: Some(WAIT_IN_TIMEOUTS * self.timeout_ns),
         };
-        let mut fault = Injection::new(HostSet::NONE, effect, for_ns);
+        let mut fault = Fault::new(HostSet::NONE, effect, for_ns);
         fault.aim_at(HostSet::all(1), self.all, &trigger);
         (trigger, fault)
     }

@@ -1,45 +1,107 @@
-//! The steps of a schedule, and the numbered entries that a run makes of them.
+//! The steps of a plan, and the numbered entries that a run makes of them.
 
-use super::{CallTrigger, Injection, MomentTrigger};
+use serde::{Deserialize, Serialize};
 
-/// Faults, and when they are injected.
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Step {
-    /// When the faults are injected, or begin to wait for their trigger.
-    pub(crate) at_ns: u64,
-    pub(crate) action: Action,
+use super::json::WrittenStep;
+use super::{CallTrigger, Effect, Fault, Trigger};
+
+/// Faults, and when they strike.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(into = "WrittenStep", try_from = "WrittenStep")]
+#[non_exhaustive]
+pub struct Step {
+    /// When the faults strike, or begin to wait for their trigger.
+    pub at_ns: u64,
+    /// The faults, and what they wait for.
+    pub action: Action,
 }
 
-/// The trigger of a step, and its faults.
+/// The faults of a [`Step`], and what they wait for.
 #[derive(Clone, PartialEq, Debug)]
-pub(crate) enum Action {
-    Now(Injection),
-    OnMoment(MomentTrigger, Injection),
-    /// For subjects without system calls, the faults do not wait.
-    OnCall(CallTrigger, Vec<Injection>),
+#[non_exhaustive]
+pub enum Action {
+    /// The fault strikes at the time of its step.
+    Now(Fault),
+    /// The fault waits for a moment of the run, such as an election.
+    OnMoment(Trigger, Fault),
+    /// The faults wait for a system call of a real server. For other subjects, they do not wait.
+    OnCall(CallTrigger, Vec<Fault>),
 }
 
 impl Step {
-    pub(crate) fn at(at_ns: u64, fault: Injection) -> Self {
+    /// A fault that strikes at a fixed time.
+    #[must_use]
+    pub fn at(at_ns: u64, fault: Fault) -> Self {
         Self { at_ns, action: Action::Now(fault) }
     }
 
-    pub(crate) fn faults(&self) -> &[Injection] {
+    /// A fault that waits for its `trigger` from `at_ns` on. Without one, it strikes at `at_ns`.
+    ///
+    /// If the fault closes one direction of some links, the trigger aims at the side with fewer hosts.
+    #[must_use]
+    pub fn new(at_ns: u64, trigger: Option<Trigger>, fault: Fault) -> Self {
+        let Some(mut trigger) = trigger else { return Self::at(at_ns, fault) };
+        if let Effect::OneWayPartition { to } | Effect::Clog { to, .. } = fault.effect {
+            trigger.aims_at_receivers = fault.hosts.len() > to.len();
+        }
+        Self { at_ns, action: Action::OnMoment(trigger, fault) }
+    }
+
+    /// Faults that wait for a system call from `at_ns` on.
+    #[must_use]
+    pub fn at_call(at_ns: u64, trigger: CallTrigger, faults: Vec<Fault>) -> Self {
+        Self { at_ns, action: Action::OnCall(trigger, faults) }
+    }
+
+    /// Its faults. Only a step that waits for a system call can have none, or several.
+    #[must_use]
+    pub fn faults(&self) -> &[Fault] {
         match &self.action {
             Action::Now(fault) | Action::OnMoment(_, fault) => std::slice::from_ref(fault),
             Action::OnCall(_, faults) => faults,
         }
     }
 
-    pub(crate) fn faults_mut(&mut self) -> &mut [Injection] {
+    /// The same, to change them.
+    pub fn faults_mut(&mut self) -> &mut [Fault] {
         match &mut self.action {
             Action::Now(fault) | Action::OnMoment(_, fault) => std::slice::from_mut(fault),
             Action::OnCall(_, faults) => faults,
         }
     }
 
+    /// True if one of its faults has an effect that `is_meant`.
+    #[must_use]
+    pub fn has(&self, is_meant: fn(&Effect) -> bool) -> bool {
+        self.faults().iter().any(|fault| is_meant(&fault.effect))
+    }
+
+    /// `None` unless it waits for a moment.
+    #[must_use]
+    pub fn trigger(&self) -> Option<Trigger> {
+        if let Action::OnMoment(trigger, _) = self.action { Some(trigger) } else { None }
+    }
+
+    /// The same, to change it.
+    pub fn trigger_mut(&mut self) -> Option<&mut Trigger> {
+        if let Action::OnMoment(trigger, _) = &mut self.action { Some(trigger) } else { None }
+    }
+
+    /// If its fault waits for a moment, lets it strike at the time of the step instead.
+    pub fn remove_trigger(&mut self) {
+        if let Action::OnMoment(_, fault) = self.action {
+            self.action = Action::Now(fault);
+        }
+    }
+
+    /// True if it waits for the fault before it to strike, as the steps of a short plan do.
+    #[must_use]
+    pub fn takes_turns(&self) -> bool {
+        self.trigger().is_some_and(|trigger| trigger.longest_wait_ns.is_some())
+    }
+
     /// Removes the faults for which `keep` returns false. Returns false if nothing is left of the step.
-    pub(crate) fn retain_faults(&mut self, keep: &mut dyn FnMut(&mut Injection) -> bool) -> bool {
+    pub(crate) fn retain_faults(&mut self, keep: &mut dyn FnMut(&mut Fault) -> bool) -> bool {
         match &mut self.action {
             Action::Now(fault) | Action::OnMoment(_, fault) => keep(fault),
             Action::OnCall(_, faults) => {
@@ -55,33 +117,38 @@ impl Step {
 }
 
 /// A time in which [closed](super::Clients::Closed) clients pause less between their requests.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Burst {
-    pub(crate) at_ns: u64,
-    pub(crate) for_ns: u64,
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Burst {
+    /// When it begins.
+    pub at_ns: u64,
+    /// How long it lasts.
+    pub for_ns: u64,
     /// The longest pause.
-    pub(crate) think_ns: u64,
-    /// The number of steps whose [entries](Entry) come before its own. It changes only the hash of the trace.
+    pub think_ns: u64,
+    /// The number of steps whose events come before its own, if they have the same time.
+    #[serde(default)]
     pub(crate) after_steps: usize,
 }
 
 /// What has a number in a run: each fault, each wait for a call, and each burst. Each begins with an event of its own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Entry {
-    Now(Injection),
-    OnMoment(MomentTrigger, Injection),
+    Now(Fault),
+    OnMoment(Trigger, Fault),
     /// A wait for a call, and the number of its faults. Their entries follow.
     Wait(CallTrigger, usize),
-    OnCall(Injection),
+    OnCall(Fault),
     Burst(Burst),
 }
 
 impl Entry {
-    pub(crate) fn fault(&self) -> Option<&Injection> {
+    pub(crate) fn fault(&self) -> Option<&Fault> {
         if let Self::Now(fault) | Self::OnMoment(_, fault) | Self::OnCall(fault) = self { Some(fault) } else { None }
     }
 
-    pub(crate) fn fault_mut(&mut self) -> Option<&mut Injection> {
+    pub(crate) fn fault_mut(&mut self) -> Option<&mut Fault> {
         if let Self::Now(fault) | Self::OnMoment(_, fault) | Self::OnCall(fault) = self { Some(fault) } else { None }
     }
 }

@@ -2,37 +2,71 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::json::is_default;
 use crate::base::HostSet;
 
-/// Waits for a moment, and then chooses the hosts of a fault.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct MomentTrigger {
-    pub(crate) moment: Moment,
-    /// It fires when the moment has come this often. At least 1.
-    pub(crate) nth: u32,
+/// Waits for a moment, and then chooses the hosts of a fault. Use it to strike at a moment that is seldom hit by chance,
+/// such as between the start of a write and its end.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trigger {
+    /// What must happen.
+    pub moment: Moment,
+    /// It fires when that has happened for the `nth` time since it began to wait. At least 1.
+    #[serde(default = "first")]
+    pub nth: u32,
     /// The time from then to the fault.
-    pub(crate) after_ns: u64,
-    pub(crate) aim: Aim,
-    /// Of all writes, only [compound](crate::Disk::is_compound) ones count.
-    pub(crate) needs_compound_write: bool,
+    #[serde(default)]
+    pub after_ns: u64,
+    /// Which hosts the fault strikes.
+    pub aim: Aim,
+    /// If the moment is the start of a write, only [compound](crate::Disk::is_compound) writes count.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub needs_compound_write: bool,
     /// The hosts that the aim never chooses.
-    pub(crate) spared: HostSet,
-    /// In a fault of one direction, the aim chooses the receivers instead of the senders.
-    pub(crate) aims_at_receivers: bool,
-    /// Faults with this time take turns: each begins to wait when the one before it has struck. If its moment does not
-    /// come within this time, it fires as if the leader had caused it. With 0, it fires with the one before it.
-    pub(crate) longest_wait_ns: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spared: HostSet,
+    /// If the fault closes one direction of some links, the aim chooses the receivers instead of the senders.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub aims_at_receivers: bool,
+    /// Faults that have this field take turns: each begins to wait when the one before it has struck. If its moment does
+    /// not come within this time, it fires as if the leader had caused it. With 0, it fires with the one before it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub longest_wait_ns: Option<u64>,
 }
 
-/// Waits for a system call. Unless the first fault of the step hits the caller anyway, the caller trades places with
-/// the first victim of that fault.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct CallTrigger {
-    pub(crate) calls: Calls,
+fn first() -> u32 {
+    1
+}
+
+impl Trigger {
+    /// Fires as soon as `moment` comes for the first time.
+    #[must_use]
+    pub fn new(moment: Moment, aim: Aim) -> Self {
+        Self {
+            moment,
+            nth: 1,
+            after_ns: 0,
+            aim,
+            needs_compound_write: false,
+            spared: HostSet::NONE,
+            aims_at_receivers: false,
+            longest_wait_ns: None,
+        }
+    }
+}
+
+/// Waits for a system call of a real server. The faults of its step strike just after that call. Unless the first of
+/// them hits the caller anyway, the caller trades places with its first victim.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CallTrigger {
+    /// The calls that count.
+    pub calls: Calls,
     /// Each machine counts for itself. The first that reaches this number is the caller. At least 1.
-    pub(crate) nth: u32,
+    pub nth: u32,
     /// After this time, or when the next such step begins, it fires without a call.
-    pub(crate) for_ns: u64,
+    pub for_ns: u64,
 }
 
 /// A moment that a fault can wait for.
@@ -90,7 +124,7 @@ pub enum Aim {
     Followers,
 }
 
-/// The system calls that [`Fault::AtCall`](crate::faults::Fault::AtCall) counts. All are about files, sockets or lines
+/// The system calls that a [`CallTrigger`] counts. All are about files, sockets or lines
 /// of output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -119,13 +153,13 @@ pub enum Calls {
     Wins,
 }
 
-/// What ends a [fast-forward](crate::faults::Fault::fast_forward) of real servers. Only what happens after its
+/// What ends a [fast-forward](super::Effect::FastForward) of real servers. Only what happens after its
 /// beginning counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Milestone {
-    /// The call for which a [`Fault::AtCall`](crate::faults::Fault::AtCall) waits.
+    /// The call for which a [`CallTrigger`] waits.
     Call,
     /// A server begins a sync. In a cluster without a leader, that is mostly the start of an election.
     Sync,

@@ -1,14 +1,17 @@
-//! Whether a schedule makes sense.
+//! Whether a plan makes sense.
 
 use super::{
-    Action, CallTrigger, Clients, Effect, Engine, Injection, LONGEST_NS, MOST_KINDS, Moment, MomentTrigger, Network,
-    Pct, PlanError, RecoveryPhase, Schedule, Step, TimedOperation, limits,
+    Action, CallTrigger, Clients, Effect, Engine, Fault, LONGEST_NS, MOST_KINDS, Moment, Trigger, Network,
+    Pct, PlanError, RecoveryPhase, Plan, Step, TimedOperation, limits,
 };
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeSet};
 
-impl<Settings> Schedule<Settings> {
-    /// Checks everything that the types do not guarantee. An error names the field as plans do.
-    pub(crate) fn validate(&self) -> Result<(), PlanError> {
+impl<Settings> Plan<Settings> {
+    /// Checks everything that the types do not guarantee.
+    ///
+    /// # Errors
+    /// The first field with a value that makes no sense.
+    pub fn validate(&self) -> Result<(), PlanError> {
         let wrong = |field, problem: String| Err(PlanError { field, problem });
         if let Engine::Pct(pct) = self.engine
             && (pct.depth == 0 || pct.events == 0 || pct.depth > Pct::DEEPEST)
@@ -90,9 +93,12 @@ impl<Settings> Schedule<Settings> {
         if self.network.keeps_order && self.has(|effect| matches!(effect, Effect::Hold { .. })) {
             return wrong("network.keeps_order", "later messages overtake one that the fault 'hold' keeps".into());
         }
-        let problem = self.steps.iter().try_for_each(|step| step.validate(self.nodes));
-        let problem = problem.and_then(|()| self.bursts.iter().try_for_each(|it| check_times([it.at_ns, it.think_ns])));
-        problem.map_err(|problem| PlanError { field: "faults", problem })?;
+        for step in &self.steps {
+            step.validate(self.nodes).map_err(|problem| PlanError { field: "steps", problem })?;
+        }
+        for burst in &self.bursts {
+            check_times([burst.at_ns, burst.think_ns]).map_err(|problem| PlanError { field: "bursts", problem })?;
+        }
         if !self.links.is_empty() && self.links.len() != usize::from(self.nodes).pow(2) {
             return wrong(
                 "links",
@@ -109,7 +115,7 @@ impl<Settings> Schedule<Settings> {
             && (shortest == 0 || shortest > longest || longest > LONGEST_NS / 64)
         {
             return wrong(
-                "heal.election_timeout_ns",
+                "recovery.election_timeout_ns",
                 format!("{shortest} to {longest} is no range of timeouts; they are between 1 and {}", LONGEST_NS / 64),
             );
         }
@@ -121,10 +127,10 @@ impl Step {
     fn validate(&self, nodes: u8) -> Result<(), String> {
         check_times([self.at_ns])?;
         match self.action {
-            Action::OnMoment(MomentTrigger { nth: 0, .. }, _) | Action::OnCall(CallTrigger { nth: 0, .. }, _) => {
+            Action::OnMoment(Trigger { nth: 0, .. }, _) | Action::OnCall(CallTrigger { nth: 0, .. }, _) => {
                 return Err("nth is 0, and must be at least 1".to_owned());
             }
-            Action::OnMoment(MomentTrigger { moment: Moment::Sent { kind }, .. }, _) if kind >= MOST_KINDS => {
+            Action::OnMoment(Trigger { moment: Moment::Sent { kind }, .. }, _) if kind >= MOST_KINDS => {
                 return Err(format!("a trigger can wait for message types 0 to {}, not for {kind}", MOST_KINDS - 1));
             }
             Action::OnMoment(trigger, _) => check_times([trigger.after_ns, trigger.longest_wait_ns.unwrap_or(0)])?,
@@ -134,17 +140,20 @@ impl Step {
     }
 }
 
-impl Injection {
+impl Fault {
     fn validate(&self, nodes: u8) -> Result<(), String> {
         let wrong = |problem: &str| Err(problem.to_owned());
         if self.role.is_some() && !self.effect.may_have_role() {
             return wrong("only a kill or a pause can have a role");
         }
+        if let Some(host) = self.named().difference(HostSet::all(nodes)).first() {
+            return Err(format!("there is no {host}: the hosts of a step count from 0"));
+        }
         if self.effect.loses_durable_data() {
             if usize::from(nodes) > MAX_NODES {
                 return Err(format!("only a cluster of up to {MAX_NODES} nodes can lose what was durable"));
             }
-            if self.hosts.len() != 1 || !self.hosts.is_within(HostSet::all(nodes)) {
+            if self.hosts.len() != 1 {
                 return Err(format!("a fault that loses durable data needs one host, and this has {:?}", self.hosts));
             }
         }

@@ -1,7 +1,7 @@
 //! Describes faults, their triggers and the surroundings of a run in words, for timelines and explanations.
 
 use super::{
-    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, Injection, Milestone, Moment, MomentTrigger,
+    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, Fault, Milestone, Moment, Trigger,
     Network, WriteError, class_of,
 };
 use crate::base::{HostSet, NodeId, in_ms};
@@ -26,7 +26,7 @@ impl<'a> Wording<'a> {
     }
 }
 
-impl Injection {
+impl Fault {
     /// The fault in a few words, with times in milliseconds.
     pub(crate) fn in_words(&self, wording: Wording<'_>) -> String {
         self.parts_in_words(wording, None).concat()
@@ -39,7 +39,7 @@ impl Injection {
     }
 
     /// The title and the rest. With a `trigger`, the hosts are those that it has yet to choose.
-    fn parts_in_words(&self, wording: Wording<'_>, trigger: Option<&MomentTrigger>) -> [String; 2] {
+    fn parts_in_words(&self, wording: Wording<'_>, trigger: Option<&Trigger>) -> [String; 2] {
         let chosen = trigger.and_then(|trigger| match trigger.aim {
             _ if matches!(self.effect, Effect::CrashTogether { .. }) => None,
             Aim::Named => None,
@@ -302,7 +302,7 @@ impl Moment {
     }
 }
 
-impl MomentTrigger {
+impl Trigger {
     /// What the fault waits for, and which nodes it then strikes. `kinds` are the subject's
     /// [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     pub(crate) fn in_words(&self, kinds: &[&str]) -> String {
@@ -341,9 +341,9 @@ mod tests {
         numbers.iter().copied().map(NodeId).collect()
     }
 
-    fn trigger(moment: Moment, aim: Aim) -> MomentTrigger {
+    fn trigger(moment: Moment, aim: Aim) -> Trigger {
         let (needs_compound_write, spared, aims_at_receivers, longest_wait_ns) = Default::default();
-        MomentTrigger {
+        Trigger {
             moment,
             nth: 1,
             after_ns: 0,
@@ -359,21 +359,21 @@ mod tests {
     fn a_cut_names_the_links_that_it_cuts_and_no_others() {
         let links = [Direction::default(), Direction { from: hosts(&[1]), to: hosts(&[0, 2]) }];
         let cut = Effect::Cut { shape: Shape::Scattered, links: CutLinks::new(&mut links.into_iter()) };
-        let words = Injection::new(HostSet::NONE, cut, 1_500_000).in_words(PLAIN);
+        let words = Fault::new(HostSet::NONE, cut, 1_500_000).in_words(PLAIN);
         assert_eq!(words, "scattered cuts for 1.500 ms: n2 unheard by {n1 n3}");
     }
 
     #[test]
     fn a_fault_that_waits_for_its_node_names_no_other() {
-        let words = |fault: Injection, aim, aims_at_receivers| {
-            let trigger = MomentTrigger { aims_at_receivers, ..trigger(Moment::Restarted, aim) };
+        let words = |fault: Fault, aim, aims_at_receivers| {
+            let trigger = Trigger { aims_at_receivers, ..trigger(Moment::Restarted, aim) };
             fault.parts_in_words(PLAIN, Some(&trigger)).concat()
         };
-        let pause = Injection::new(HostSet::all(4), Effect::Pause, 3_000_000);
+        let pause = Fault::new(HostSet::all(4), Effect::Pause, 3_000_000);
         assert_eq!(words(pause, Aim::Leader, false), "pause of that node for 3.000 ms");
         assert_eq!(words(pause, Aim::Followers, false), "pause of those nodes for 3.000 ms");
         assert_eq!(words(pause, Aim::Named, false), pause.in_words(PLAIN));
-        let cut = Injection::new(hosts(&[0]), Effect::OneWayPartition { to: hosts(&[1, 2]) }, 1_000_000);
+        let cut = Fault::new(hosts(&[0]), Effect::OneWayPartition { to: hosts(&[1, 2]) }, 1_000_000);
         assert_eq!(words(cut, Aim::There, false), "messages from that node to the others cut off for 1.000 ms");
         assert_eq!(words(cut, Aim::There, true), "messages from the others to that node cut off for 1.000 ms");
     }
@@ -381,7 +381,7 @@ mod tests {
     #[test]
     fn nodes_that_crash_together_are_named_in_the_order_in_which_they_start() {
         let order = StartOrder::try_from(vec![2, 0, 1]).expect("a short order");
-        let fault = Injection::new(hosts(&[0, 2]), Effect::CrashTogether { apart_ns: 2_000_000, order }, 1_000_000);
+        let fault = Fault::new(hosts(&[0, 2]), Effect::CrashTogether { apart_ns: 2_000_000, order }, 1_000_000);
         assert_eq!(fault.in_words(PLAIN), "crash of {n1 n3}, down for 1.000 ms, then start n3 n1, 2.000 ms apart");
     }
 
@@ -389,7 +389,7 @@ mod tests {
     fn a_role_is_named_only_for_the_machines_that_have_it() {
         let roles = [("db".to_owned(), vec![NodeId(0)])];
         let title = |numbers| {
-            Injection { role: Some(0), ..Injection::new(hosts(numbers), Effect::Kill, 1) }
+            Fault { role: Some(0), ..Fault::new(hosts(numbers), Effect::Kill, 1) }
                 .title(Wording { roles: &roles, ..PLAIN })
         };
         assert_eq!(title(&[0]), "crash of the process db of {n1}");
@@ -399,7 +399,7 @@ mod tests {
 
     #[test]
     fn a_trigger_says_when_and_against_whom() {
-        let sent = MomentTrigger { nth: 2, after_ns: 3_000_000, ..trigger(Moment::Sent { kind: 1 }, Aim::Peer) };
+        let sent = Trigger { nth: 2, after_ns: 3_000_000, ..trigger(Moment::Sent { kind: 1 }, Aim::Peer) };
         assert_eq!(sent.in_words(PLAIN.kinds), "3.000 ms after Append is sent (time 2 of that), against its receiver");
         let elected = trigger(Moment::LeaderElected, Aim::Leader);
         assert_eq!(elected.in_words(&[]), "when a node becomes leader, against the leader");

@@ -17,7 +17,7 @@ use crate::findings::Failure;
 use crate::report::page::heading_of;
 use crate::run::AnyScenario;
 use crate::subject::{AnySettings, SubjectInfo};
-use crate::tape::{AnyTape, split_label};
+use crate::tape::AnyTape;
 
 /// What tells the files of one failure from those of all others.
 pub(crate) struct Claim<'a> {
@@ -47,7 +47,7 @@ impl<'a> Claim<'a> {
 
     /// For the failure that `tape` expects.
     pub(crate) fn of_tape(tape: &'a AnyTape) -> Self {
-        let (subject, scenario, cluster) = (tape.subject(), tape.scenario_name(), cluster_in(&tape.plan.settings));
+        let (subject, scenario, cluster) = (tape.subject(), tape.scenario.as_str(), cluster_in(&tape.plan.settings));
         Self { subject, scenario, cluster, signature: &tape.expects, failure: None, run: None, in_use: &[] }
     }
 
@@ -121,7 +121,7 @@ impl<'a> Claim<'a> {
         };
         Reason::OtherFailure.unless(
             stored["subject"] == self.subject.name
-                && split_label(scenario).0 == split_label(self.scenario).0
+                && scenario == self.scenario
                 && (signature == self.signature || self.failure.is_some_and(|it| it.has_signature(signature))),
         )
     }
@@ -168,12 +168,12 @@ pub(crate) fn keep_shorter(folder: &Path, shrunk: &mut AnyShrunk) -> Option<Stri
     let tape = AnyTape::from_json(subject, &text_of(TAPE)?).ok()?;
     let (steps, tries) = (report["steps"].as_u64()? as usize, report["tries"].as_u64()?);
     let counts_steps = subject.platform.shrinks_steps && !shrunk.failure.code.is_failure_to_recover();
-    let faults = |tape: &AnyTape| tape.schedule().ok().filter(|_| !counts_steps).map(|it| it.fault_count());
+    let faults = |tape: &AnyTape| (!counts_steps).then(|| tape.plan.fault_count());
     // A tape contains its cluster file, and would hide a later edit of that.
     let modified = |file: &Path| fs::metadata(file).and_then(|found| found.modified()).ok();
     let is_outdated = cluster_in(&tape.plan.settings).is_some_and(|it| modified(&it) > modified(&folder.join(REPORT)));
     let is_shorter = (faults(&tape), steps) < (faults(&shrunk.tape), shrunk.steps.1);
-    if !is_shorter || is_outdated || tape.scenario != shrunk.tape.scenario {
+    if !is_shorter || is_outdated || tape.label() != shrunk.tape.label() {
         return None;
     }
     let failure = tape.run_once().ok()?.failure.filter(|failure| failure.signature == shrunk.failure.signature)?;

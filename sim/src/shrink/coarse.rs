@@ -5,14 +5,14 @@ use std::mem::{Discriminant, discriminant};
 use super::rounds;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::findings::FailureKind;
-use crate::schedule::{Background, Effect, Injection, Schedule};
-use crate::subject::AnySchedule;
+use crate::schedule::{Background, Effect, Fault, Plan};
+use crate::subject::AnyPlan;
 
 /// Faults with the same effect, whatever their hosts and numbers are.
 pub(super) type Class = Discriminant<Effect>;
 
 /// The classes of `faults`, in the order in which they first occur.
-pub(super) fn classes(faults: &mut dyn Iterator<Item = &Injection>) -> Vec<Class> {
+pub(super) fn classes(faults: &mut dyn Iterator<Item = &Fault>) -> Vec<Class> {
     let mut classes = Vec::new();
     for fault in faults.filter(|fault| fault.effect.is_fault()) {
         classes.extend(Some(discriminant(&fault.effect)).filter(|class| !classes.contains(class)));
@@ -22,7 +22,7 @@ pub(super) fn classes(faults: &mut dyn Iterator<Item = &Injection>) -> Vec<Class
 
 /// The plan without what comes after the violation, which may be long before a history is checked. `None` if the run
 /// has gone wrong after its faults.
-pub(super) fn until_violation(failing: &FailingRun) -> Option<AnySchedule> {
+pub(super) fn until_violation(failing: &FailingRun) -> Option<AnyPlan> {
     let mut duration_ns = failing.recording.plan_ns_after(failing.failure.virtual_ms);
     let subject = failing.schedule.subject();
     // The wrong reply is still on its way, and the timeline should end with it.
@@ -37,7 +37,7 @@ pub(super) fn until_violation(failing: &FailingRun) -> Option<AnySchedule> {
         let mut borders = rounds::borders(&failing.schedule).into_iter();
         duration_ns = borders.find(|at_ns| *at_ns >= duration_ns).unwrap_or(duration_ns);
     }
-    let mut schedule = Schedule { duration_ns, recovery: None, ..failing.schedule.clone() };
+    let mut schedule = Plan { duration_ns, recovery: None, ..failing.schedule.clone() };
     schedule.retain_times(&|at_ns| at_ns < duration_ns);
     Some(schedule)
 }

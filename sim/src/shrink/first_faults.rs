@@ -5,8 +5,8 @@
 
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::HostSet;
-use crate::schedule::{Action, Effect, Injection, Step};
-use crate::subject::AnySchedule;
+use crate::schedule::{Action, Effect, Fault, Step};
+use crate::subject::AnyPlan;
 
 /// At most so many faults are kept.
 const MOST_FAULTS: usize = 5;
@@ -51,12 +51,12 @@ fn with_long_last_fault(failing: &FailingRun, struck: &[(usize, u64)]) -> Vec<Ca
     let has_many = struck.len() > MOST_FAULTS && failing.failure.code.is_failure_to_recover();
     let Some(recovery) = whole.recovery.as_ref().filter(|_| has_many) else { return candidates };
     let timeout_ns = recovery.election_timeout_ns.1;
-    let lull = Injection::new(HostSet::NONE, Effect::Lull, LULL_IN_TIMEOUTS * timeout_ns);
+    let lull = Fault::new(HostSet::NONE, Effect::Lull, LULL_IN_TIMEOUTS * timeout_ns);
     for count in 1..=MOST_FAULTS {
         let (last, struck_ns) = struck[count - 1];
         for lull_ns in (1..=LULLS).map(|halves| struck_ns + halves * timeout_ns / 2) {
             let (duration_ns, mut places) = (lull_ns + lull.for_ns, 0..);
-            let mut schedule = AnySchedule { duration_ns, ..whole.clone() };
+            let mut schedule = AnyPlan { duration_ns, ..whole.clone() };
             schedule.steps[last].faults_mut().iter_mut().for_each(|fault| fault.set_lasts_ns(duration_ns - struck_ns));
             schedule
                 .steps

@@ -9,10 +9,9 @@ use serde::Serialize;
 use super::Shrunk;
 use super::claim::{checksum, checksum_of_tree};
 use super::test_source::test_source;
-use crate::base::outputs::{Checksums, head_of, replace, write};
 use crate::base::{NodeId, WIDTH, wrapped};
+use crate::base::outputs::{Checksums, head_of, replace, write};
 use crate::findings::Failure;
-use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::adapter_hints::hints_at;
 use crate::report::nearby::{Search, is_weaker};
@@ -20,7 +19,7 @@ use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
-use crate::schedule::{Otherwise, PlanError};
+use crate::schedule::{Otherwise, Plan, PlanError};
 use crate::shrink::AnyShrunk;
 use crate::subject::{AnyAdapter, Subject};
 use crate::tape::{AnyTape, Evidence, Tape, Variations};
@@ -176,7 +175,7 @@ pub(crate) fn write_run(
     let (world, report) = shrunk.tape.record().map_err(problem)?;
     let (is_long, _names) = (world.records().len() > MOST_RECORDS, shrunk.tape.plan.settings.names().enter());
     let title = Title {
-        title: &title_of(&world, &shrunk.tape.scenario, original.seed),
+        title: &title_of(&world, &shrunk.tape.label(), original.seed),
         note: &summary_of(shrunk),
         replay: replay_tape.unwrap_or_default(),
         original: if original.page.is_some() { ORIGINAL_PAGE } else { "" },
@@ -315,7 +314,7 @@ fn recovery_summary(plan: Plan<()>, tries: u64, shows_time: bool) -> String {
     let lasting: String =
         Part::all_of(&plan).iter().filter(is_lasting).map(|part| format!("; {}", part.words(&plan, &[]))).collect();
     let time = if shows_time { format!(" within {} ms", plan.duration_ns / 1_000_000) } else { String::new() };
-    let faults = plan.lower(0).fault_count();
+    let faults = plan.fault_count();
     let start = match tries {
         0 => "not shrunk:".to_owned(),
         1 => "shrunk in 1 try to".to_owned(),
@@ -363,7 +362,7 @@ pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failure) -> String {
 fn report_json(shrunk: &AnyShrunk, report: &RunReport, original: &Original<'_>) -> String {
     let document = Report {
         subject: shrunk.tape.subject().name,
-        scenario: shrunk.tape.scenario_name(),
+        scenario: &shrunk.tape.scenario,
         seed: format!("{:#x}", original.seed),
         failure: &shrunk.failure,
         nodes: shrunk.tape.plan.nodes,

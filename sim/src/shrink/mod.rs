@@ -40,13 +40,12 @@ pub(crate) use self::tries::Sizes;
 use self::tries::{FailingRun, Tries};
 use crate::base::Choices;
 use crate::findings::{Code, Failure, FailureKind};
-use crate::plan::Plan;
-use crate::run;
 use crate::run::{AnyScenario, AnyWorld, Scenario};
-use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
-use crate::subject::{AnySchedule, Subject, SubjectInfo};
+use crate::schedule::{Engine, Otherwise, Plan, PlanError};
+use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 use crate::world::Recording;
+use crate::run;
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
 
@@ -167,11 +166,8 @@ pub(crate) fn shrink_any_seed(
     seed: u64,
     how: &Effort<'_>,
 ) -> Result<Option<AnyShrunk>, PlanError> {
-    let off = scenario.off()?;
-    let tape_of = |seed: u64| {
-        let (name, plan, decisions) = (scenario.name.to_owned(), scenario.plan(seed), Decisions::default());
-        Tape { scenario: name, seed, expects: String::new(), plan, decisions }.without(off)
-    };
+    scenario.off()?;
+    let tape_of = |seed: u64| Tape { expects: String::new(), ..scenario.tape(seed, scenario.plan(seed)) };
     // A rare failure is most likely to happen again with the same plan, so half of the other runs have that plan.
     let plan = scenario.plan(seed);
     let rerolled =
@@ -223,7 +219,7 @@ fn shrink_any(
         && failure.kind != FailureKind::Divergence
         && failure.code != Code::Grows
         && tape.subject().platform.has_further_runs;
-    let plan = coarse::until_violation(&original).unwrap_or_else(|| original.schedule.clone()).into_plan();
+    let plan = coarse::until_violation(&original).unwrap_or_else(|| original.schedule.clone());
     let scope = Scope { sizes, others: has_others.then_some(others) };
     let mut work = Work { events_left: how.budget, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
@@ -285,7 +281,7 @@ struct Work {
 
 /// Runs `tape` and records it. Returns `None` if the run does not fail.
 fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
-    let (schedule, decisions) = (tape.schedule()?, tape.decisions.clone());
+    let (schedule, decisions) = (tape.plan.clone(), tape.decisions.clone());
     let (mut world, report) = run::run_taped(&schedule, tape.seed, &Arc::new(decisions.clone()))?;
     let (seed, recording) = (tape.seed, world.take_recording());
     Ok(report.failure.map(|failure| FailingRun { seed, schedule, decisions, recording, failure }))
@@ -322,7 +318,7 @@ fn shrink_one(tape: &AnyTape, failing: FailingRun, scope: Scope<'_>, how: &Effor
             scenario: tape.scenario.clone(),
             seed: failing.seed,
             expects: failing.failure.signature.clone(),
-            plan: failing.schedule.into_plan(),
+            plan: failing.schedule,
             decisions: failing.decisions,
         },
         failure: failing.failure,
@@ -340,7 +336,7 @@ pub fn spell_out<S: Subject>(tape: &Tape<S::Settings>) -> Result<Tape<S::Setting
 
 fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
     let decisions = Arc::new(tape.decisions.clone());
-    let mut schedule = tape.schedule()?;
+    let mut schedule = tape.plan.clone();
     let (mut world, report) = run::run_taped(&schedule, tape.seed, &decisions)?;
     // Under random priorities, a run ends after a number of events instead of a time, and has no recovery phase.
     if schedule.engine != Engine::Time {
@@ -352,7 +348,7 @@ fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
 /// `tape` with all decisions of a run of `schedule`.
 pub(crate) fn spelled_out(
     tape: &AnyTape,
-    schedule: &AnySchedule,
+    schedule: &AnyPlan,
     run: &Recording,
     failure: Option<&Failure>,
 ) -> AnyTape {
@@ -361,7 +357,7 @@ pub(crate) fn spelled_out(
     Tape {
         expects: failure.map_or(CLEAN, |failure| &failure.signature).to_owned(),
         decisions: recording.decisions(&schedule),
-        plan: schedule.into_plan(),
+        plan: schedule,
         ..tape.clone()
     }
 }

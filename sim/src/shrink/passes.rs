@@ -6,8 +6,8 @@ use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::Turn;
 use super::{Others, coarse, first_faults, plans, rounds, search, short_plans, streams, times};
 use crate::findings::{Code, FailureKind};
-use crate::schedule::{Background, Decision, Effect, Jitter, Otherwise, Schedule};
-use crate::subject::AnySchedule;
+use crate::schedule::{Background, Decision, Effect, Jitter, Otherwise, Plan};
+use crate::subject::AnyPlan;
 use crate::world::{Recording, Undelivered};
 
 /// A run of more steps is hard to read. It is worth a second attempt.
@@ -189,26 +189,26 @@ fn end_at_failure(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     if failing.recording.until_healed.is_some() || failing.failure.kind == FailureKind::Liveness {
         return failing;
     }
-    let schedule = Schedule { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
+    let schedule = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
     tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing)
 }
 
 /// Replays the recording alone, without the seed. Returns `None` if that run does not fail in the same way.
 fn replay_recording_alone(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<FailingRun> {
     let mut candidates = Vec::new();
-    let whole = |schedule: &AnySchedule, jitter: Jitter| {
+    let whole = |schedule: &AnyPlan, jitter: Jitter| {
         let (schedule, recording) = failing.recording.keep(schedule, |_| true);
         Candidate::of(&schedule, &Recording { jitter, ..recording })
     };
     if failing.failure.kind != FailureKind::Liveness {
-        let schedule = Schedule { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
+        let schedule = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
         candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&schedule, jitter)));
     }
     candidates.push(whole(&failing.schedule, failing.decisions.jitter));
     // If disks do not show their logs, durability is checked only in plans with crashes or lost writes. The recording
     // lacks the crashes that were planned for after the failure, so lost writes must keep the check on.
     if failing.failure.code == Code::LostInCrash && !failing.schedule.disk.loses {
-        let mut schedule = Schedule { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
+        let mut schedule = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
         schedule.disk.loses = true;
         candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&schedule, jitter)));
     }

@@ -7,8 +7,8 @@
 use super::tries::{Candidate, FailingRun, Tries};
 use super::{starts, steps};
 use crate::base::{HostSet, MAX_NODES, NodeId};
-use crate::schedule::{Background, Clients, Effect, Injection, Step};
-use crate::subject::AnySchedule;
+use crate::schedule::{Background, Clients, Effect, Fault, Step};
+use crate::subject::AnyPlan;
 
 const MS: u64 = 1_000_000;
 /// Hosts and bits are removed in parts of these sizes.
@@ -32,7 +32,7 @@ pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingR
 }
 
 /// Returns the run of the changed plan if it fails in the same way, and `failing` otherwise.
-fn try_change(tries: &mut Tries<'_>, failing: FailingRun, change: &dyn Fn(&mut AnySchedule)) -> FailingRun {
+fn try_change(tries: &mut Tries<'_>, failing: FailingRun, change: &dyn Fn(&mut AnyPlan)) -> FailingRun {
     let mut schedule = failing.schedule.clone();
     change(&mut schedule);
     if schedule == failing.schedule {
@@ -73,7 +73,7 @@ fn simplify(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     failing
 }
 
-fn keep_clients(schedule: &mut AnySchedule, most: u16) {
+fn keep_clients(schedule: &mut AnyPlan, most: u16) {
     if let Clients::Closed { count, .. } = &mut schedule.clients {
         *count = most.min(*count);
     }
@@ -120,7 +120,7 @@ fn try_fault(
     tries: &mut Tries<'_>,
     failing: FailingRun,
     place: usize,
-    change: &dyn Fn(&mut Injection) -> bool,
+    change: &dyn Fn(&mut Fault) -> bool,
 ) -> FailingRun {
     let Some(mut changed) = failing.schedule.faults().nth(place).copied() else { return failing };
     if !change(&mut changed) {
@@ -131,7 +131,7 @@ fn try_fault(
 
 /// Lets the faults begin earlier and end earlier, as far as the failure allows.
 fn shorten(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let last_end_ns = |schedule: &AnySchedule| {
+    let last_end_ns = |schedule: &AnyPlan| {
         let ends = schedule.spans_ns().into_iter().map(|(_, ends_ns)| ends_ns);
         ends.max().unwrap_or(0).saturating_add(1).min(schedule.duration_ns)
     };
@@ -152,7 +152,7 @@ fn shorten(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
 }
 
 /// Removes the time from `from_ns` on, for `piece_ns`. Everything later happens earlier.
-fn cut_out(schedule: &mut AnySchedule, from_ns: u64, piece_ns: u64) {
+fn cut_out(schedule: &mut AnyPlan, from_ns: u64, piece_ns: u64) {
     schedule.retime(&|at_ns| at_ns - at_ns.saturating_sub(from_ns).min(piece_ns), false);
     schedule.duration_ns = schedule.duration_ns.max(MS);
 }
@@ -173,7 +173,7 @@ pub(super) fn narrow_fault_points(tries: &mut Tries<'_>, mut failing: FailingRun
             failing = try_change(tries, failing, &|schedule| schedule.small_knobs &= !part);
         }
     }
-    let has_points = |(_, fault): &(usize, &Injection)| matches!(fault.effect, Effect::FaultPoints { .. });
+    let has_points = |(_, fault): &(usize, &Fault)| matches!(fault.effect, Effect::FaultPoints { .. });
     let places: Vec<usize> = failing.schedule.faults().enumerate().filter(has_points).map(|(place, _)| place).collect();
     for place in places {
         for part in parts_of_bits(u128::BITS) {

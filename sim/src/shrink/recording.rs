@@ -6,8 +6,8 @@ use litemap::LiteMap;
 
 use crate::base::{MAX_HOSTS, NodeId};
 use crate::schedule::decisions::{Message, Request};
-use crate::schedule::{Decision, Decisions, Effect, Engine, LONGEST_NS, Otherwise, Schedule, TimedOperation};
-use crate::subject::AnySchedule;
+use crate::schedule::{Decision, Decisions, Effect, Engine, LONGEST_NS, Otherwise, Plan, TimedOperation};
+use crate::subject::AnyPlan;
 use crate::world::tape::recording::Step;
 use crate::world::{Cause, Recording};
 
@@ -17,7 +17,7 @@ const APART_NS: u64 = 1_000;
 impl Recording {
     /// Keeps only the steps for which `is_kept` is true, and removes all steps that were caused by the others. Returns
     /// the plan with the faults and operations that are left, and the new recording.
-    pub(crate) fn keep(&self, schedule: &AnySchedule, is_kept: impl Fn(usize) -> bool) -> (AnySchedule, Self) {
+    pub(crate) fn keep(&self, schedule: &AnyPlan, is_kept: impl Fn(usize) -> bool) -> (AnyPlan, Self) {
         let mut place = vec![None; self.steps.len()];
         let mut steps: Vec<Step> = Vec::new();
         let healed_from = self.until_healed.filter(|_| schedule.recovery.is_some()).unwrap_or(self.steps.len());
@@ -56,7 +56,7 @@ impl Recording {
 
     /// `schedule` with the faults and operations of this recording, at the times when they happened. Events are then
     /// executed in the order of time, whatever the engine was, because the recording says when everything happens.
-    fn planned(&self, schedule: &AnySchedule) -> AnySchedule {
+    fn planned(&self, schedule: &AnyPlan) -> AnyPlan {
         let faults = self.steps.iter().filter_map(|step| {
             let Cause::Fault(fault) = &step.cause else { return None };
             let mut fault = **fault;
@@ -70,7 +70,7 @@ impl Recording {
             Cause::Operation(operation) => Some(TimedOperation { at_ns: step.at_ns, operation }),
             _ => None,
         });
-        Schedule {
+        Plan {
             steps: faults.collect(),
             bursts: Vec::new(),
             operations: operations.collect(),
@@ -82,7 +82,7 @@ impl Recording {
     }
 
     /// Removes the node `gone`, and renumbers those after it. Returns `None` if no node would be left.
-    pub(crate) fn without_node(&self, schedule: &AnySchedule, gone: NodeId) -> Option<(AnySchedule, Self)> {
+    pub(crate) fn without_node(&self, schedule: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)> {
         let place = |node: NodeId| node.renumbered_without(gone);
         let (mut schedule, mut recording) = self.keep(schedule, |number| {
             let step = &self.steps[number];
@@ -133,7 +133,7 @@ impl Recording {
     }
 
     /// The same steps at other times. `moved` returns the new time for an old one, and must not change the order.
-    pub(crate) fn retimed(&self, schedule: &AnySchedule, moved: impl Fn(u64) -> u64) -> (AnySchedule, Self) {
+    pub(crate) fn retimed(&self, schedule: &AnyPlan, moved: impl Fn(u64) -> u64) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         for step in &mut recording.steps {
             // A write takes as long as the time between its moved start and its moved end.
@@ -155,7 +155,7 @@ impl Recording {
 
     /// Gives each step a time of its own. Steps at the same time keep their order, and each comes a nanosecond after
     /// the one before it. All later steps are delayed by as much.
-    pub(crate) fn in_order(&self, schedule: &AnySchedule) -> (AnySchedule, Self) {
+    pub(crate) fn in_order(&self, schedule: &AnyPlan) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         let (mut put_off_ns, mut now_ns) = (0, None);
         let mut moved: Vec<(u64, u64)> = Vec::with_capacity(recording.steps.len());
@@ -189,11 +189,11 @@ impl Recording {
         let until = recording.until_healed.unwrap_or(recording.steps.len());
         let healed_put_off_ns = moved[..until].last().map_or(0, |(from_ns, to_ns)| to_ns - from_ns);
         let duration_ns = schedule.duration_ns + healed_put_off_ns;
-        (Schedule { duration_ns, ..recording.planned(schedule) }, recording)
+        (Plan { duration_ns, ..recording.planned(schedule) }, recording)
     }
 
     /// The decisions that repeat this recording.
-    pub(crate) fn decisions(&self, schedule: &AnySchedule) -> Decisions {
+    pub(crate) fn decisions(&self, schedule: &AnyPlan) -> Decisions {
         let mut values = BTreeMap::new();
         let (mut timers, mut crashes, mut damages) = ([0; MAX_HOSTS], [0; MAX_HOSTS], [0; MAX_HOSTS]);
         let (mut writes, mut written_ns) = ([0; MAX_HOSTS], [0; MAX_HOSTS]);

@@ -9,8 +9,8 @@ use super::turn::{is_progress, work_for_each_step};
 use super::{Others, coarse};
 use crate::base::{Choice, Choices, NodeId};
 use crate::findings::FailureKind;
-use crate::schedule::{Clients, Schedule, Step};
-use crate::subject::AnySchedule;
+use crate::schedule::{Clients, Plan, Step};
+use crate::subject::AnyPlan;
 
 /// A try has the time of its model, halved up to so many times.
 const MOST_HALVINGS: u64 = 4;
@@ -60,7 +60,7 @@ fn try_one(tries: &mut Tries<'_>, model: &FailingRun, others: Others<'_>) -> Opt
     let kept_ns = choice.within((most_ns / 2, most_ns)).max(1);
     // Other plans may show the bug more often.
     let other = (choice.below(4) == 0).then(|| others(number));
-    let (mut schedule, decisions, seed) = match other.and_then(|tape| Some((tape.schedule().ok()?, tape))) {
+    let (mut schedule, decisions, seed) = match other.map(|tape| (tape.plan.clone(), tape)) {
         Some((schedule, tape)) => (schedule, tape.decisions, tape.seed),
         None => {
             // With the same seed, the run stays the same up to the first change.
@@ -72,13 +72,13 @@ fn try_one(tries: &mut Tries<'_>, model: &FailingRun, others: Others<'_>) -> Opt
     let duration_ns = kept_ns + kept_ns / 4;
     schedule.retain_times(&|at_ns| at_ns < duration_ns);
     let recovery = schedule.recovery.take().filter(|_| !counts_all_steps(model));
-    let candidate = Candidate::new(Schedule { duration_ns, recovery, ..schedule }, decisions);
+    let candidate = Candidate::new(Plan { duration_ns, recovery, ..schedule }, decisions);
     let found = tries.first(vec![candidate.with_seed(seed).within(model.failure.event + 1)])?;
     Some(coarse::end_at_violation(tries, found))
 }
 
 /// The plan of `model` with only `kept_ns` of its time. Sometimes it also has another load, or fewer servers.
-fn smaller_plan(tries: &Tries<'_>, model: &FailingRun, kept_ns: u64, choice: &mut Choice) -> AnySchedule {
+fn smaller_plan(tries: &Tries<'_>, model: &FailingRun, kept_ns: u64, choice: &mut Choice) -> AnyPlan {
     let mut schedule = model.schedule.clone();
     // Triggers adapt to another run. Without them, the faults keep their order and their hosts.
     if choice.below(2) == 0 {
@@ -101,7 +101,7 @@ fn smaller_plan(tries: &Tries<'_>, model: &FailingRun, kept_ns: u64, choice: &mu
 }
 
 /// Removes the time from `from_ns` on, for `gone_ns`, with the faults that begin and end in it.
-fn cut_out(schedule: &mut AnySchedule, from_ns: u64, gone_ns: u64) {
+fn cut_out(schedule: &mut AnyPlan, from_ns: u64, gone_ns: u64) {
     let outlasts = |step: &Step| {
         step.faults().iter().any(|fault| step.at_ns.saturating_add(fault.lasts_ns()) >= from_ns + gone_ns)
     };

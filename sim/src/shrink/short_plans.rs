@@ -8,8 +8,8 @@ use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::{Choice, Choices, HostSet};
 use crate::findings::FailureKind;
 use crate::schedule::short_plan::{FAULTS, ISOLATION, Outage, Scale};
-use crate::schedule::{Background, Clients, Effect, Injection, Moment, Schedule};
-use crate::subject::AnySchedule;
+use crate::schedule::{Background, Clients, Effect, Fault, Moment, Plan};
+use crate::subject::AnyPlan;
 use crate::world::Reign;
 
 /// The search for a plan gets this part of the budget, and at most so many tries.
@@ -25,7 +25,7 @@ const MOST_CHANGES: u64 = 256;
 /// A short plan, and the rest of its schedule.
 #[derive(Clone, PartialEq)]
 struct ShortPlan {
-    rest: AnySchedule,
+    rest: AnyPlan,
     outages: Vec<Outage>,
 }
 
@@ -46,7 +46,7 @@ struct Source {
 }
 
 /// The effect by which a short plan does the same. `None` if `fault` cannot depose a leader.
-fn as_outage(fault: &Injection) -> Option<Effect> {
+fn as_outage(fault: &Fault) -> Option<Effect> {
     match fault.effect {
         Effect::Partition { .. } => Some(Effect::Partition { peers: None }),
         Effect::OneWayPartition { .. } => Some(Effect::OneWayPartition { to: HostSet::NONE }),
@@ -70,7 +70,7 @@ impl Source {
         // The next leader could be a host that the test spares, though not its links.
         let mut roles = schedule.settings.layout().into_iter().flat_map(|layout| &layout.roles);
         let spares = roles.any(|role| role.hosts.is_within(scale.servers) && role.most_struck < role.hosts.len());
-        let may_repeat = |fault: &Injection| as_outage(fault).is_some() && (!spares || fault.effect.closes_links());
+        let may_repeat = |fault: &Fault| as_outage(fault).is_some() && (!spares || fault.effect.closes_links());
         let faults: Vec<_> =
             recording.faults().filter(|(at_ns, fault)| *at_ns < ends_ns && may_repeat(fault)).collect();
         let mut effects = Vec::new();
@@ -84,7 +84,7 @@ impl Source {
         let usual = *effects.iter().find(|effect| **effect == ISOLATION).or(effects.first())?;
         let outage = |pair: &[Reign]| {
             let (Reign { leader, elected_ns, commits_ns }, next_ns) = (pair[0], pair[1].elected_ns);
-            let hits = |(at_ns, fault): &&(u64, &Injection)| {
+            let hits = |(at_ns, fault): &&(u64, &Fault)| {
                 (elected_ns..next_ns).contains(at_ns) && fault.victims(scale.all).contains(leader)
             };
             let hit = faults.iter().rfind(hits);
@@ -150,7 +150,7 @@ impl Source {
         let steps = [first].iter().chain(&outages[1..]).map(|outage| self.scale.step(self.at_ns, outage)).collect();
         let longest_ns = outages.iter().map(|outage| outage.for_ns).max().unwrap_or(0);
         let duration_ns = self.at_ns + longest_ns + (2 * outages.len() as u64 + 3) * timeout_ns;
-        Candidate::new(Schedule { steps, duration_ns, ..rest.clone() }, failing.decisions.clone()).with_seed(seed)
+        Candidate::new(Plan { steps, duration_ns, ..rest.clone() }, failing.decisions.clone()).with_seed(seed)
     }
 }
 
@@ -165,7 +165,7 @@ pub(super) fn find(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<Found>
         return None;
     }
     let source = Source::of(failing, tries.heal()?.election_timeout_ns.1)?;
-    let mut rest = AnySchedule { steps: Vec::new(), bursts: Vec::new(), ..failing.schedule.clone() };
+    let mut rest = AnyPlan { steps: Vec::new(), bursts: Vec::new(), ..failing.schedule.clone() };
     // Without their bursts, the clients of a dense run would be nearly idle.
     if let (Clients::Closed { count, think_ns, .. }, [_, ..]) = (&mut rest.clients, &failing.schedule.bursts[..]) {
         *think_ns = (0, u64::from(*count) * source.scale.timeout_ns / 8);

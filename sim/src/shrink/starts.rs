@@ -5,7 +5,7 @@ use super::turn::Turn;
 use super::{Effort, Others, Work};
 use crate::base::sort_by_key;
 use crate::findings::{Failure, FailureKind};
-use crate::schedule::{PlanError, Schedule};
+use crate::schedule::{PlanError, Plan};
 use crate::tape::AnyTape;
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.
@@ -99,7 +99,7 @@ pub(super) fn end_faults_earlier(tries: &mut Tries<'_>, failing: FailingRun) -> 
     let ends_ns = failing.ends_ns().min(failing.schedule.duration_ns);
     let candidates = [64, 32, 16, 12, 8, 6, 4, 3, 2].into_iter().map(|part| {
         let schedule =
-            Schedule { duration_ns: (ends_ns / part).max(1), recovery: Some(heal.clone()), ..failing.schedule.clone() };
+            Plan { duration_ns: (ends_ns / part).max(1), recovery: Some(heal.clone()), ..failing.schedule.clone() };
         Candidate::new(schedule, failing.decisions.clone())
     });
     tries.first(candidates.collect()).unwrap_or(failing)

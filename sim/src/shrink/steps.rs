@@ -6,8 +6,8 @@ use super::coarse::classes;
 use super::starts::SHORT;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::NodeId;
-use crate::schedule::Injection;
-use crate::subject::AnySchedule;
+use crate::schedule::Fault;
+use crate::subject::AnyPlan;
 use crate::world::tape::recording::Step;
 use crate::world::{Cause, Recording, Undelivered};
 
@@ -128,7 +128,7 @@ pub(super) fn remove_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> F
 }
 
 fn candidate_without(
-    schedule: &AnySchedule,
+    schedule: &AnyPlan,
     recording: &Recording,
     effects: Effects,
     is_gone: impl Fn(usize) -> bool,
@@ -150,7 +150,7 @@ fn is_shorter(new: &FailingRun, old: &FailingRun) -> bool {
     (new.before_heal(), written(new)) < (old.before_heal(), written(old))
 }
 
-pub(super) fn faults_of(recording: &Recording) -> impl Iterator<Item = &Injection> {
+pub(super) fn faults_of(recording: &Recording) -> impl Iterator<Item = &Fault> {
     recording.steps.iter().filter_map(|step| if let Cause::Fault(fault) = &step.cause { Some(&**fault) } else { None })
 }
 
@@ -158,7 +158,7 @@ type Group = Box<dyn Fn(&Step) -> bool>;
 
 /// Steps that may all be useless together: everything on one node; all faults, or those of one class; all operations or
 /// requests; everything of one client; the messages or the deadlines of one node.
-fn groups(recording: &Recording, schedule: &AnySchedule) -> Vec<Group> {
+fn groups(recording: &Recording, schedule: &AnyPlan) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     let nodes = || NodeId::all(schedule.nodes);
     for node in nodes() {

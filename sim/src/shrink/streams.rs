@@ -9,8 +9,8 @@ use std::mem::discriminant;
 use super::coarse::classes;
 use super::steps::faults_of;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::schedule::{Clients, Schedule};
-use crate::subject::AnySchedule;
+use crate::schedule::{Clients, Plan};
+use crate::subject::AnyPlan;
 use crate::world::{Cause, Recording};
 
 /// Returns a run with as few requests and faults as possible. It has no recovery phase, unless it is `failing`.
@@ -70,7 +70,7 @@ fn steps_of(recording: &Recording, is_meant: &dyn Fn(&Cause) -> bool) -> Vec<usi
 
 /// The same run in a plan that ends with its last step. Faults end when the recovery phase began, and probes are
 /// ordinary requests.
-fn without_healed_phase(failing: &FailingRun) -> (AnySchedule, Recording) {
+fn without_healed_phase(failing: &FailingRun) -> (AnyPlan, Recording) {
     let (mut recording, mut count) = (Recording { until_healed: None, ..failing.recording.clone() }, 0);
     let heals_ns = if failing.recording.until_healed.is_some() { failing.schedule.duration_ns } else { u64::MAX };
     for step in &mut recording.steps {
@@ -92,5 +92,5 @@ fn without_healed_phase(failing: &FailingRun) -> (AnySchedule, Recording) {
     } else {
         failing.schedule.duration_ns.max(failing.ends_ns())
     };
-    (Schedule { duration_ns, recovery: None, clients, ..failing.schedule.clone() }, recording)
+    (Plan { duration_ns, recovery: None, clients, ..failing.schedule.clone() }, recording)
 }

@@ -61,7 +61,7 @@ fn test_name(scenario: &str, seed: u64) -> String {
 
 /// The source of a test that fails as long as the bug exists. `seed` is that of the original run.
 pub(super) fn test_source(tape: &AnyTape, seed: u64) -> String {
-    let name = test_name(tape.scenario_name(), seed);
+    let name = test_name(&tape.scenario, seed);
     let (advice, body) = match tape.plan.settings.layout() {
         Some(_) => (String::new(), OF_A_TEST.to_owned()),
         None => advice_and_body(&public_path((tape.subject().type_name)()), &name),

@@ -1,7 +1,7 @@
 //! Makes the times in a recording shorter and rounder.
 
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::schedule::Schedule;
+use crate::schedule::Plan;
 
 const MS: u64 = 1_000_000;
 
@@ -71,6 +71,6 @@ fn try_times(tries: &mut Tries<'_>, failing: &FailingRun, from: &[u64], to: &[u6
         failing.recording.steps.last().filter(|_| failing.schedule.recovery.is_none()).map_or(0, |step| step.at_ns + 1);
     let duration_ns = moved(failing.schedule.duration_ns.max(last_ns));
     let shorter =
-        tries.first(vec![Candidate::of(&Schedule { duration_ns: duration_ns.max(1), ..schedule }, &recording)])?;
+        tries.first(vec![Candidate::of(&Plan { duration_ns: duration_ns.max(1), ..schedule }, &recording)])?;
     (shorter.before_heal() <= failing.before_heal()).then_some(shorter)
 }

@@ -10,7 +10,7 @@ use crate::base::{Caller, Interest};
 use crate::findings::{Failure, FailureKind};
 use crate::run::{AnyScenario, AnyWorld, RunReport, run_by_timetable};
 use crate::schedule::{Decisions, PlanError, RecoveryPhase};
-use crate::subject::AnySchedule;
+use crate::subject::AnyPlan;
 use crate::world::{Recording, Timetable, Undelivered};
 
 /// How often `may_go_on` is called while real servers run.
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_millis(250);
 #[derive(Clone, Debug)]
 pub(super) struct FailingRun {
     pub(super) seed: u64,
-    pub(super) schedule: AnySchedule,
+    pub(super) schedule: AnyPlan,
     pub(super) decisions: Decisions,
     pub(super) recording: Recording,
     pub(super) failure: Failure,
@@ -59,7 +59,7 @@ impl FailingRun {
 /// A run that may still fail in the same way.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
-    schedule: AnySchedule,
+    schedule: AnyPlan,
     decisions: Decisions,
     /// Replaces what `decisions` say about messages and writes.
     timetable: Option<Timetable>,
@@ -70,7 +70,7 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    pub(super) fn new(mut schedule: AnySchedule, decisions: Decisions) -> Self {
+    pub(super) fn new(mut schedule: AnyPlan, decisions: Decisions) -> Self {
         schedule.order_bursts();
         Self { schedule, decisions, timetable: None, seed: None, most_events: None }
     }
@@ -85,7 +85,7 @@ impl Candidate {
         Self { most_events: Some(events), ..self }
     }
 
-    pub(super) fn of(schedule: &AnySchedule, recording: &Recording) -> Self {
+    pub(super) fn of(schedule: &AnyPlan, recording: &Recording) -> Self {
         let (schedule, recording) = recording.in_order(schedule);
         let decisions = recording.decisions(&schedule);
         Self::new(schedule, decisions)
@@ -93,7 +93,7 @@ impl Candidate {
 
     /// The steps of `recording` for which `is_kept` is true. A delivery stays even if its cause does not.
     pub(super) fn by_timetable(
-        schedule: &AnySchedule,
+        schedule: &AnyPlan,
         recording: &Recording,
         undelivered: Undelivered,
         is_kept: impl Fn(usize) -> bool,
@@ -105,7 +105,7 @@ impl Candidate {
     }
 
     /// The steps of `recording` for which `is_kept` is true, and all deliveries and deadlines that follow from them.
-    pub(super) fn lenient(schedule: &AnySchedule, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
+    pub(super) fn lenient(schedule: &AnyPlan, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
         // Otherwise a fault would come before the step that has triggered it.
         let (schedule, recording) = recording.in_order(schedule);
         let timetable = Some(Timetable::lenient(&recording));
@@ -277,7 +277,7 @@ struct Attempt {
 
 /// Runs to the end, or for `most_events`.
 fn run_within(
-    schedule: &AnySchedule,
+    schedule: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,

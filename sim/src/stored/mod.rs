@@ -2,4 +2,7 @@
 //! for a version.
 
 mod failures;
+pub(crate) mod plans;
 pub(crate) mod signatures;
+#[cfg(test)]
+mod tests;

@@ -13,9 +13,9 @@ use crate::plan::Nemesis;
 use crate::report::ledger::run_warnings;
 use crate::report::unchecked::unexplained_copy;
 use crate::run::{AnyScenario, AnyWorld, RunReport};
-use crate::schedule::{Clients, Decisions, DiskPlan, Effect, Injection, Network, Schedule, Step};
+use crate::schedule::{Clients, Decisions, DiskPlan, Effect, Fault, Network, Plan, Step};
 use crate::shrink::folder::timeline_of;
-use crate::subject::AnySchedule;
+use crate::subject::AnyPlan;
 use crate::trace::{brief_events, decisive_events};
 
 /// The seed of every story. So a script has the same effect whichever seed goes on after it.
@@ -46,10 +46,10 @@ impl Story {
     }
 
     /// The plan of `seed`, with all that a script relies on. Without a seed, it has no faults.
-    fn schedule(&self, scenario: &AnyScenario, seed: Option<u64>) -> Result<AnySchedule, String> {
-        let drawn = scenario.schedule(seed.unwrap_or(SEED)).map_err(|problem| problem.to_string())?;
+    fn schedule(&self, scenario: &AnyScenario, seed: Option<u64>) -> Result<AnyPlan, String> {
+        let drawn = scenario.checked_plan(seed.unwrap_or(SEED)).map_err(|problem| problem.to_string())?;
         let (shortest_ns, longest_ns) = self.rules.election_timeout_ns;
-        let mut schedule = Schedule {
+        let mut schedule = Plan {
             members: NodeSet::all(self.voters.unwrap_or(self.servers)),
             network: Network { keeps_order: false, ..drawn.network },
             disk: DiskPlan { loses: true, tears: false, overtakes: false, ..drawn.disk },
@@ -64,7 +64,7 @@ impl Story {
         match seed {
             Some(seed) => {
                 let reseed = Effect::Reseed { salt: (seed ^ seed >> 32) as u32 };
-                schedule.steps.insert(0, Step::at(0, Injection::new(HostSet::NONE, reseed, 0)));
+                schedule.steps.insert(0, Step::at(0, Fault::new(HostSet::NONE, reseed, 0)));
             }
             None => (schedule.steps, schedule.operations, schedule.bursts, schedule.recovery) = Default::default(),
         }

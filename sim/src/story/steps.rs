@@ -8,7 +8,7 @@ use super::{Request, Script};
 use crate::base::{HostSet, NodeId, NodeSet};
 use crate::linearizability::{Access, Verb};
 use crate::raft::{Feature, nanos};
-use crate::schedule::{Effect, Injection, LONGEST_NS, Operation, WriteError};
+use crate::schedule::{Effect, Fault, LONGEST_NS, Operation, WriteError};
 use crate::subject::{RequestId, Role};
 use crate::world::by_hand::HandMove;
 
@@ -246,10 +246,10 @@ impl Script<'_> {
     }
 
     fn inject(&mut self, hosts: HostSet, effect: Effect) {
-        self.make(HandMove::Inject(Injection::new(hosts, effect, LONGEST_NS)));
+        self.make(HandMove::Inject(Fault::new(hosts, effect, LONGEST_NS)));
     }
 
-    fn undo(&mut self, is_meant: &dyn Fn(&Injection) -> bool) {
+    fn undo(&mut self, is_meant: &dyn Fn(&Fault) -> bool) {
         while let Some(&(number, ..)) = self.hand.faults.iter().find(|(_, fault, _)| is_meant(fault)) {
             self.make(HandMove::Undo(number));
         }

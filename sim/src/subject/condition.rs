@@ -14,7 +14,7 @@ pub type Condition<S> = fn(&ClusterState<'_, S, <S as Subject>::Settings, <S as 
 #[non_exhaustive]
 pub struct ClusterState<'a, Node, Settings, Disk> {
     /// All nodes, by id. `None` for a node that does not recover: a fault has destroyed its disk, or it is outside the
-    /// [healthy quorum](crate::plan::Heal) of a Raft.
+    /// [healthy quorum](crate::plan::RecoveryPhase) of a Raft.
     pub nodes: &'a [Option<&'a Node>],
     /// The disks of all nodes, by id.
     pub disks: &'a [Disk],

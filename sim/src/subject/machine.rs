@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use super::Subject;
 use crate::base::{NodeId, RequestId};
-use crate::compat::Fault;
 use crate::context::{RemarkKind, RunContext};
 use crate::findings::Failure;
 use crate::raft_facts::Patterns;
-use crate::schedule::{CallTrigger, Injection};
+use crate::schedule::{CallTrigger, Fault};
 use crate::workload::Workload;
 
 /// The value of [`Subject::MACHINE`].
@@ -89,7 +88,7 @@ impl<S: Subject> Machine<S> {
         Self { locate, ..self }
     }
 
-    /// For machines that count calls when they are told of a [`Fault::AtCall`]. `awaited_call` is called after each step. If the
+    /// For machines that count calls when they are told of a [`CallTrigger`]. `awaited_call` is called after each step. If the
     /// step has ended with the call that the fault waits for, it returns a number for the kind of that call, and what the machine
     /// did, such as `syncs /data/log`.
     #[must_use]
@@ -117,7 +116,7 @@ pub struct Deployment {
     pub has_watches: bool,
     /// True if machines are to be told [`MachineEvent::Recovered`].
     pub has_checks: bool,
-    /// The processes that a kill or a pause can hit [one by one](Fault::on_role): the name of each, and its machines.
+    /// The processes that a kill or a pause can hit [one by one](Fault::role): the name of each, and its machines.
     pub roles: Vec<(String, Vec<NodeId>)>,
     /// The name of the file that describes the cluster, for the titles and the folders of reports.
     pub file: Option<String>,
@@ -145,51 +144,18 @@ pub struct Deployment {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum MachineEvent {
-    /// A fault strikes the machine.
+    /// A fault strikes the machine. If it has a [role](Fault::role), it hits only that process.
     Begins(Fault),
     /// A fault is over. The machine may have started after it began.
     Ends(Fault),
+    /// A step begins to wait for a system call.
+    CountCalls(CallTrigger),
     /// All faults are over.
     Healed,
     /// The cluster has done all that it must after the faults. [`Subject::EVENTUALLY`] must become true once more.
     Recovered,
-    /// Like [`Begins`](Self::Begins), for the process with this index among the [roles](Deployment::roles). A machine
-    /// without that process applies the fault to all of its own.
-    BeginsOnRole(Fault, u8),
-    /// The end of such a fault.
-    EndsOnRole(Fault, u8),
     /// All faults are over, but the machine must send no request until it is told [`Healed`](Self::Healed).
     Quiet,
-}
-
-/// A [`MachineEvent`] in the types of the simulator.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ToMachine {
-    Inject(Injection),
-    Undo(Injection),
-    CountCalls(CallTrigger),
-    Quiet,
-    Healed,
-    Recovered,
-}
-
-impl ToMachine {
-    pub(super) fn event(self) -> MachineEvent {
-        match self {
-            Self::Inject(fault @ Injection { role: Some(role), .. }) => {
-                MachineEvent::BeginsOnRole(Fault::of_first_nodes(fault), role)
-            }
-            Self::Undo(fault @ Injection { role: Some(role), .. }) => {
-                MachineEvent::EndsOnRole(Fault::of_first_nodes(fault), role)
-            }
-            Self::Inject(fault) => MachineEvent::Begins(Fault::of_first_nodes(fault)),
-            Self::Undo(fault) => MachineEvent::Ends(Fault::of_first_nodes(fault)),
-            Self::CountCalls(trigger) => MachineEvent::Begins(Fault::of_wait(trigger)),
-            Self::Quiet => MachineEvent::Quiet,
-            Self::Healed => MachineEvent::Healed,
-            Self::Recovered => MachineEvent::Recovered,
-        }
-    }
 }
 
 /// Like [`sometimes`](crate::sometimes), with a name that need not be among the features.
@@ -204,7 +170,7 @@ pub fn count_exit(cause: &str) {
 
 /// Tells reports which server a client machine asks for the request that has just arrived.
 pub fn note_asked_server(name: &dyn Fn() -> String) {
-    if let Some(server) = RunContext::is_recorded().then(name).as_deref().and_then(crate::compat::host_named) {
+    if let Some(server) = RunContext::is_recorded().then(name).as_deref().and_then(crate::base::host_named) {
         RunContext::remark(RemarkKind::AskedServer(server), &String::new);
     }
 }

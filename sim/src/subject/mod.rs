@@ -23,7 +23,7 @@ mod within;
 
 // What the files of this layer and of higher ones import.
 pub(crate) use self::adapter::{
-    Adapter, AnyAdapter, AnyDisk, AnyInput, AnyNode, AnyPlan, AnySchedule, AnySettings, Command, ConditionKind,
+    Adapter, AnyAdapter, AnyDisk, AnyInput, AnyNode, AnyPlan, AnySettings, Command, ConditionKind,
     DiskChange, DiskState, Driver, ElectionRules, Handle, Invariant, Leadership, Searched, SearchedAdapter,
     SearchedSubject, Shown, SubjectInfo,
 };
@@ -49,7 +49,6 @@ pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
 pub(crate) use machine::TapePaths;
 #[doc(hidden)]
-pub(crate) use machine::ToMachine;
 pub use machine::{Deployment, Machine, MachineEvent, count_exit, note_asked_server, note_on_request, sometimes_named};
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
@@ -78,7 +77,7 @@ pub(crate) fn digest_of<Command: Debug, Answer>(workload: Option<Workload<Comman
 pub use self::replayed::Replayed;
 pub use self::synchronous::Synchronous;
 pub use crate::base::blocks::Blocks;
-pub use crate::base::hosts::MAX_HOSTS;
+pub use crate::base::hosts::{HostSet, MAX_HOSTS};
 pub use crate::base::membership::Membership;
 pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 
@@ -124,7 +123,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 ///
 /// | Function | What is checked |
 /// |---|---|
-/// | [`observe`](Self::observe) and [`log_entry`](Self::log_entry) | every property of Figure 3 of the Raft paper, and that clients are told the truth (`acknowledged`). A plan may have a [recovery phase](crate::plan::Heal) (`liveness`) |
+/// | [`observe`](Self::observe) and [`log_entry`](Self::log_entry) | every property of Figure 3 of the Raft paper, and that clients are told the truth (`acknowledged`). A plan may have a [recovery phase](crate::plan::RecoveryPhase) (`liveness`) |
 /// | [`Observation::membership`], [`log_membership`](Self::log_membership), [`coming_memberships`](Self::coming_memberships) | quorums are those of the configuration in force, and configurations change by Raft's rules (`membership`) |
 /// | [`Observation::snapshot_index`], [`snapshot_term`](Self::snapshot_term), [`Observation::applied`] | a snapshot stands for what is committed (`snapshots`, `applied`) |
 /// | [`state_digest`](Self::state_digest) | state machines are deterministic, and a snapshot holds all of their state (`same_state`) |

@@ -127,7 +127,7 @@ impl Options {
         Self { allows_held_tasks: false, ..self }
     }
 
-    /// For a server that survives a graceful shutdown, but no crash. It then [gets SIGTERM](crate::faults::Fault::Terminate) although its
+    /// For a server that survives a graceful shutdown, but no crash. It then [gets SIGTERM](crate::faults::Effect::Terminate) although its
     /// scenario has no crashes. With crashes, it does so anyway.
     #[must_use]
     pub const fn with_shutdowns(self) -> Self {
@@ -145,7 +145,7 @@ impl Options {
 
     /// For a Raft in which a new voter is elected even if it needs the vote of a server that has missed the change of
     /// members, and campaigns more often. In plain Raft that server can stay a term ahead for ever, so without this
-    /// option no [recovery phase](crate::plan::Heal) depends on such a vote.
+    /// option no [recovery phase](crate::plan::RecoveryPhase) depends on such a vote.
     #[must_use]
     pub const fn outpaces_stale_voters(self) -> Self {
         Self { outpaces_stale_voters: true, ..self }

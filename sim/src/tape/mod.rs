@@ -6,8 +6,6 @@
 //! as they are.
 
 mod origin;
-#[cfg(test)]
-mod tests;
 mod unknown_keys;
 mod variations;
 
@@ -22,26 +20,15 @@ pub(crate) use self::origin::Origin;
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub use self::variations::Variations;
 pub(crate) use self::variations::{Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
-use crate::base::{Choices, MAX_HOSTS, NodeId, WITHOUT, node_names, one_line, parse_seed, path_of, without_mark};
+use crate::base::{Choices, MAX_HOSTS, NodeId, label_of, node_names, one_line, parse_seed, path_of, static_name, without_mark};
 use crate::checkers::to_switch_off;
-pub(crate) use crate::compat::split_label;
-use crate::compat::static_name;
-use crate::plan::Plan;
+use crate::schedule::{LONGEST_NS, Plan, PlanError};
+use crate::stored::plans::{StoredPlan, count_roles};
+use crate::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
 pub use crate::schedule::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
-use crate::schedule::{LONGEST_NS, PlanError};
-use crate::subject::{AnyPlan, AnySchedule, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
 
-/// The version of a tape that needs nothing of a later one. Every release reads it.
-pub const VERSION: u32 = 1;
-
-/// The version of a tape with a [`Fault::Step`](crate::faults::Fault::Step), small knobs or [`Variations`].
-const WITH_STEPS: u32 = 2;
-
-/// The version of a tape with a [`TestPlan`].
-const WITH_TEST: u32 = 3;
-
-/// The version of a tape with an [`Origin`].
-const NEWEST_VERSION: u32 = 4;
+/// The format of the tapes that this version writes. It reads all earlier ones too.
+pub const VERSION: u32 = 5;
 
 /// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
 const OS_MODEL: u32 = 2;
@@ -59,8 +46,7 @@ const MOST_REQUESTS: u64 = 5_000_000;
 /// A run as data.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Tape<Settings> {
-    /// The name of the scenario that the run comes from, and the checkers that were switched off, as on the command
-    /// line: `swarm`, or `swarm --without one_vote`.
+    /// The name of the scenario that the run comes from.
     pub scenario: String,
     /// The seed, for everything that the tape does not name.
     pub seed: u64,
@@ -75,10 +61,10 @@ pub struct Tape<Settings> {
 /// A tape for any subject. Its settings say for which.
 pub(crate) type AnyTape = Tape<AnySettings>;
 
-/// The JSON form of a tape.
+/// The JSON form of a tape. `P` and `T` are the types of its plan and of that of its test.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written<Settings> {
+struct Written<P, T> {
     version: u32,
     /// The [`OS_MODEL`] that the tape was made with. `None` if its subject uses no such model, and in early tapes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,8 +77,8 @@ struct Written<Settings> {
     origin: Option<Origin>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     variations: Option<Variations>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    test: Option<TestPlan>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    test: Option<TestPlan<T>>,
     otherwise: Otherwise,
     #[serde(default)]
     jitter: Option<Jitter>,
@@ -100,7 +86,41 @@ struct Written<Settings> {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     without: Vec<String>,
     decisions: InOrder,
-    plan: Plan<Settings>,
+    plan: P,
+}
+
+/// A tape as it is read, in any format.
+type Stored<Settings> = Written<StoredPlan<Settings>, StoredPlan<Option<()>>>;
+
+/// The same with today's plans.
+type Current<Settings> = Written<Plan<Settings>, Plan<Option<()>>>;
+
+impl<'a> Current<RawSettings<'a>> {
+    fn parse(json: &'a str) -> Result<Self, TapeError> {
+        let stored: Stored<RawSettings<'a>> = parse(json)?;
+        let roles = stored.plan.settings.0.map_or(0, |settings| count_roles(&stored.subject, settings.get()));
+        let plan = stored.plan.into_plan(roles).map_err(|problem| TapeError::of_plan(&problem))?;
+        let test = stored.test.map(|TestPlan { repeats, plan }| {
+            let plan = plan.map(|plan| plan.into_plan(roles)).transpose();
+            plan.map(|plan| TestPlan { repeats, plan }).map_err(|problem| TapeError(format!("test: {problem}")))
+        });
+        Ok(Written {
+            version: stored.version,
+            os_model: stored.os_model,
+            subject: stored.subject,
+            scenario: stored.scenario,
+            seed: stored.seed,
+            expects: stored.expects,
+            origin: stored.origin,
+            variations: stored.variations,
+            test: test.transpose()?,
+            otherwise: stored.otherwise,
+            jitter: stored.jitter,
+            without: stored.without,
+            decisions: stored.decisions,
+            plan,
+        })
+    }
 }
 
 /// The names and values of the decisions, in the order in which they are written.
@@ -189,9 +209,9 @@ pub fn label(json: &str) -> Result<Label, TapeError> {
         return Err(TapeError(format!("it has {} bytes; the limit is {} MiB", json.len(), MOST_BYTES >> 20)));
     }
     let Head { version, subject } = parse(json)?;
-    if !(VERSION..=NEWEST_VERSION).contains(&version) {
+    if !(1..=VERSION).contains(&version) {
         return Err(TapeError(format!(
-            "version: it is {version}, but this program reads only {VERSION} to {NEWEST_VERSION}"
+            "version: it is {version}, but this program reads only 1 to {VERSION}"
         )));
     }
     Ok(Label { subject })
@@ -201,14 +221,13 @@ impl<Settings> Tape<Settings> {
     /// The same run, with these [checkers and stages](crate::Scenario::without) switched off. Its faults stay.
     #[must_use]
     pub fn without(mut self, checkers: &[&str]) -> Self {
-        self.scenario.extend(checkers.iter().flat_map(|checker| [WITHOUT, checker]));
+        self.plan.without.extend(checkers.iter().map(|checker| static_name(checker)));
         self
     }
 
-    /// The name of the scenario, without the checkers that are switched off.
-    #[must_use]
-    pub fn scenario_name(&self) -> &str {
-        split_label(&self.scenario).0
+    /// The scenario and what the run opts out of, as on the command line: `swarm --without one_vote`.
+    pub(crate) fn label(&self) -> String {
+        label_of(&self.scenario, &self.plan.without)
     }
 
     /// Reads a tape for the subject `S`.
@@ -265,16 +284,6 @@ impl AnyTape {
         !self.expects.is_empty() && self.expects != CLEAN
     }
 
-    /// The checkers that are switched off.
-    pub(crate) fn off(&self) -> Result<Vec<&'static str>, PlanError> {
-        to_switch_off(self.subject(), &split_label(&self.scenario).1)
-    }
-
-    /// The schedule of its run, with the checkers that are switched off.
-    pub(crate) fn schedule(&self) -> Result<AnySchedule, PlanError> {
-        self.plan.clone().schedule(&self.off()?)
-    }
-
     /// See [`Tape::read`].
     pub(crate) fn from_json(subject: &SubjectInfo, json: &str) -> Result<Self, TapeError> {
         Self::from_json_at(subject, json, TapePaths::default())
@@ -286,7 +295,7 @@ impl AnyTape {
         if label.subject != subject.name {
             return Err(TapeError(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name)));
         }
-        let written: Written<RawSettings<'_>> = parse(json)?;
+        let written = Current::parse(json)?;
         written.evidence()?;
         let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
@@ -296,7 +305,7 @@ impl AnyTape {
     /// Reads a remembered tape. It gets the settings that its test has `drawn`, unless its own ones `are_simplified`.
     /// The test decides what is only advice.
     pub(crate) fn for_test(json: &str, drawn: AnySettings, are_simplified: bool) -> Result<Self, TapeError> {
-        let (written, subject) = (parse::<Written<RawSettings<'_>>>(json)?, Arc::clone(&drawn.subject));
+        let (written, subject) = (Current::parse(json)?, Arc::clone(&drawn.subject));
         let mut settings = match are_simplified {
             true => read_settings(&subject, without_mark(json), written.plan.settings.0)?,
             false => drawn,
@@ -307,7 +316,7 @@ impl AnyTape {
 
     fn of_written(
         subject: &SubjectInfo,
-        written: Written<RawSettings<'_>>,
+        written: Current<RawSettings<'_>>,
         settings: AnySettings,
     ) -> Result<Self, TapeError> {
         let wrong = |text| Err(TapeError(text));
@@ -325,12 +334,12 @@ impl AnyTape {
         if let Err(problem) = crate::world::nodes::machines::try_start(&settings, setup, seed) {
             return wrong(format!("plan.settings: no node starts with them: {}", problem.replace('\n', " ")));
         }
-        let is_scripted = written.otherwise == Otherwise::Nothing && written.plan.heal.is_none();
+        let is_scripted = written.otherwise == Otherwise::Nothing && written.plan.recovery.is_none();
         // Tapes of early releases have no such field.
         let jitter = written.jitter.unwrap_or(if is_scripted { Jitter::Least } else { Jitter::Seed });
-        if jitter == Jitter::Least && written.plan.heal.is_some() {
+        if jitter == Jitter::Least && written.plan.recovery.is_some() {
             return wrong(
-                "jitter: \"least\" is for runs without a recovery phase, and plan.heal says there is one".to_owned(),
+                "jitter: \"least\" is for runs without a recovery phase, but the plan has one".to_owned(),
             );
         }
         let mut values = BTreeMap::new();
@@ -351,16 +360,15 @@ impl AnyTape {
         if requests > MOST_REQUESTS {
             return wrong(format!("decisions: the clients count {requests} requests; the limit is {MOST_REQUESTS}"));
         }
-        let off: Vec<&str> = written.without.iter().map(String::as_str).collect();
-        to_switch_off(subject, &off).map_err(|problem| TapeError::of_plan(&problem))?;
-        let tape = Self {
+        let without = to_switch_off(subject, &Vec::from_iter(written.without.iter().map(String::as_str)));
+        let without = without.map_err(|problem| TapeError::of_plan(&problem))?;
+        Ok(Self {
             scenario: written.scenario,
             seed,
             expects: written.expects,
-            plan: written.plan.with_settings(settings),
+            plan: Plan { without, ..written.plan.with_settings(settings) },
             decisions: Decisions { otherwise: written.otherwise, jitter, values },
-        };
-        Ok(tape.without(&off))
+        })
     }
 
     /// See [`Tape::write`].
@@ -388,24 +396,15 @@ impl AnyTape {
         &self,
         origin: Option<&Origin>,
         evidence: Option<&Evidence>,
-    ) -> serde_json::Result<Written<Box<RawValue>>> {
+    ) -> serde_json::Result<Current<Box<RawValue>>> {
         let (subject, decisions) = (self.subject(), self.decisions.values.iter());
-        let (scenario, off) = split_label(&self.scenario);
         let (variations, test) = (evidence.map(|it| it.counts), evidence.and_then(|it| it.test.clone()));
-        let has_steps = variations.is_some() || self.plan.faults.iter().any(|timed| timed.fault.needs_format_2());
-        let of_test = test.iter().flat_map(|test| &test.plan).flat_map(|plan| &plan.faults);
-        let has_turns = self.plan.faults.iter().chain(of_test).any(|timed| timed.fault.needs_format_4());
         Ok(Written {
-            version: match (&test, has_steps) {
-                _ if origin.is_some() || has_turns => NEWEST_VERSION,
-                (Some(_), _) => WITH_TEST,
-                (None, true) => WITH_STEPS,
-                (None, false) => VERSION,
-            },
+            version: VERSION,
             os_model: os_model_of(subject),
             subject: subject.name.to_owned(),
-            scenario: scenario.to_owned(),
-            without: off.into_iter().filter(|checker| !checker.is_empty()).map(str::to_owned).collect(),
+            scenario: self.scenario.clone(),
+            without: self.plan.without.iter().map(|name| (*name).to_owned()).collect(),
             seed: format!("{:#x}", self.seed),
             expects: self.expects.clone(),
             origin: origin.cloned(),
@@ -428,7 +427,7 @@ fn os_model_of(subject: &SubjectInfo) -> Option<u32> {
 /// Why the tape `json` may give another run than its author meant: it has other models, settings that the subject
 /// ignores, or faults on nodes that do not exist. Earlier versions may have played such a tape, so it is no error.
 pub(crate) fn warnings(subject: &SubjectInfo, json: &str) -> Vec<String> {
-    let Ok(written) = parse::<Written<RawSettings<'_>>>(json) else { return Vec::new() };
+    let Ok(written) = parse::<Stored<RawSettings<'_>>>(json) else { return Vec::new() };
     let model = os_model_of(subject).filter(|model| written.os_model != Some(*model)).map(|model| {
         format!(
             "the tape was made by a version with other models of sockets and files, so its run may differ here. If it \

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::Value;
 
-use super::{TapeError, Written, label, parse};
+use super::{Stored, TapeError, Written, label, parse};
 use crate::base::parse_seed;
 
 /// The run of a test that has failed. The tape may be shrunk from it, or from the run of one of the next seeds.
@@ -24,7 +24,7 @@ impl Origin {
     /// Reads the origin of a tape, and the settings of its plan.
     pub(crate) fn read(json: &str) -> Result<(Self, Value), TapeError> {
         label(json)?;
-        let Written { origin, plan, .. } = parse::<Written<Value>>(json)?;
+        let Written { origin, plan, .. } = parse::<Stored<Value>>(json)?;
         Ok((origin.ok_or_else(|| TapeError("missing field `origin`".to_owned()))?, plan.settings))
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{RawSettings, TapeError, Written, label, parse};
+use super::{Current, TapeError, label};
 use crate::plan::Plan;
 
 /// The most variations that a tape may record, and that one search tries.
@@ -30,12 +30,12 @@ pub struct Variations {
 /// What variations are drawn from, in place of the plan and the decisions of their tape.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TestPlan {
+pub(crate) struct TestPlan<P = Plan<Option<()>>> {
     /// How often the faults and the load of the plan come in a row.
     pub(crate) repeats: u32,
     /// `None` for the plan of the tape. The settings are always those of the tape.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) plan: Option<Plan<Option<()>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) plan: Option<P>,
 }
 
 /// What a tape records of its variations.
@@ -49,11 +49,11 @@ impl Evidence {
     /// Like [`Variations::read`].
     pub(crate) fn read(json: &str) -> Result<Option<Self>, TapeError> {
         label(json)?;
-        parse::<Written<RawSettings<'_>>>(json)?.evidence()
+        Current::parse(json)?.evidence()
     }
 }
 
-impl<Settings> Written<Settings> {
+impl<Settings> Current<Settings> {
     pub(super) fn evidence(&self) -> Result<Option<Evidence>, TapeError> {
         if let Some(TestPlan { repeats, plan }) = &self.test {
             if !(1..=MOST_REPEATS).contains(repeats) {

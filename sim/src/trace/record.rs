@@ -9,7 +9,7 @@ use crate::base::logs::Lines;
 use crate::base::{HostSet, Names, NodeId};
 use crate::findings::Finding;
 use crate::raft_facts::Quote;
-use crate::schedule::Injection;
+use crate::schedule::Fault;
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
 
 /// The record of one event. In JSON Lines, one line.
@@ -119,7 +119,7 @@ impl PartialEq for Found {
 /// A fault with the hosts that it has hit.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ShownFault {
-    pub(crate) fault: Injection,
+    pub(crate) fault: Fault,
     /// Its description without times.
     pub(crate) title: String,
 }

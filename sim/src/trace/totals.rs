@@ -21,7 +21,7 @@ pub struct Totals {
     pub elections: u64,
     /// Commands of clients that were committed.
     pub commits: u64,
-    /// Runs with a [recovery phase](crate::plan::Heal) in which the cluster recovered.
+    /// Runs with a [recovery phase](crate::plan::RecoveryPhase) in which the cluster recovered.
     pub recoveries: u64,
     /// Operations of clients, on keys or for the subject's own model. They are checked together at the end of each run.
     pub operations: u64,

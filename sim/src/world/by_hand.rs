@@ -5,7 +5,7 @@
 
 use crate::base::{Kind, NodeId};
 use crate::linearizability::Access;
-use crate::schedule::{Entry, Injection, Operation};
+use crate::schedule::{Entry, Fault, Operation};
 use crate::subject::{AnyAdapter, RequestId};
 use crate::trace::{ShownFault, Source, What};
 use crate::world::{Checked, ClientRequest, Event, HeldMessage, NEVER, Observer, Owner, Simulator};
@@ -23,7 +23,7 @@ pub(crate) struct Hand {
     /// The unfinished writes and the answers to clients, the oldest first.
     others: Vec<Event>,
     /// The faults that are in force, each with its number and the time at which it began.
-    pub(crate) faults: Vec<(usize, Injection, u64)>,
+    pub(crate) faults: Vec<(usize, Fault, u64)>,
     /// A remark for the timeline, at the next event.
     pub(crate) caption: Option<String>,
 }
@@ -50,7 +50,7 @@ pub(crate) enum HandMove {
     Finish(Event),
     Ask(NodeId, ClientRequest),
     Operate(NodeId, Operation),
-    Inject(Injection),
+    Inject(Fault),
     /// Ends the fault with this number.
     Undo(usize),
 }
@@ -150,7 +150,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// A fault of the story gets its length when its end is known.
-    fn set_length(&mut self, (number, mut fault, began_ns): (usize, Injection, u64), ends_ns: u64) {
+    fn set_length(&mut self, (number, mut fault, began_ns): (usize, Fault, u64), ends_ns: u64) {
         let before = fault;
         fault.set_lasts_ns(ends_ns - began_ns);
         if fault.effect.closes_links() {

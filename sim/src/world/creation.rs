@@ -6,7 +6,7 @@ use super::script::Script;
 use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
 use crate::context::RunContext;
 use crate::schedule::{Clients, Effect, Engine, FaultClass, FaultCounts, LONGEST_NS, PlanError};
-use crate::subject::AnySchedule;
+use crate::subject::AnyPlan;
 use crate::trace::History;
 use crate::trace::{FeatureCounts, Trace};
 use crate::world::{
@@ -19,13 +19,13 @@ impl<O: Observer> Simulator<O> {
     ///
     /// # Errors
     /// Where the plan makes no sense.
-    pub(crate) fn new(schedule: AnySchedule, seed: u64, observer: O) -> Result<Self, PlanError> {
+    pub(crate) fn new(schedule: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
         Self::with_choices(schedule, Choices::new(seed), None, observer)
     }
 
     /// Like [`new`](Self::new), but with these random numbers, and with a tape if `taped` is given.
     pub(super) fn with_choices(
-        mut schedule: AnySchedule,
+        mut schedule: AnyPlan,
         choices: Choices,
         taped: Option<Box<TapedRun>>,
         observer: O,
@@ -166,7 +166,7 @@ impl<O: Observer> Simulator<O> {
 }
 
 /// Refuses a plan in which something may happen that the subject does not allow.
-fn check_against_subject(schedule: &AnySchedule) -> Result<(), PlanError> {
+fn check_against_subject(schedule: &AnyPlan) -> Result<(), PlanError> {
     if schedule.settings.trusts_clocks() && schedule.has(Effect::breaks_clocks) {
         let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
         return Err(PlanError { field: "faults", problem });
@@ -218,7 +218,7 @@ fn check_against_subject(schedule: &AnySchedule) -> Result<(), PlanError> {
 
 /// The cluster at the start of a run: no node is started. `early_ns` is how much earlier than
 /// its deadline a node may be woken.
-fn new_cluster(schedule: AnySchedule, early_ns: u64) -> Cluster {
+fn new_cluster(schedule: AnyPlan, early_ns: u64) -> Cluster {
     let drift_ppm = |node: NodeId| schedule.clock_drift_ppm.get(node.index()).copied().unwrap_or_default();
     Cluster {
         now_ns: 0,

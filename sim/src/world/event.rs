@@ -40,7 +40,7 @@ pub(crate) enum Event {
     FaultStrikes { fault: usize },
     /// A fault is over.
     FaultEnds { fault: usize },
-    /// A node restarts that went down with others, in a [`CrashTogether`](crate::faults::Fault::CrashTogether).
+    /// A node restarts that went down with others, in a [`CrashTogether`](crate::faults::Effect::CrashTogether).
     NodeRestarts { fault: usize, node: NodeId },
     /// An operator asks for an operation of the plan.
     OperatorAsks { operation: usize },

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::base::{HostSet, NodeId, catch_panic};
 use crate::context::{LinkSetting, Order, ProcessFaults, RunContext, Signal};
 use crate::findings::Finding;
-use crate::schedule::{Effect, Injection, WriteError};
+use crate::schedule::{Effect, Fault, WriteError};
 use crate::subject::{AnyAdapter, AnyInput, AnyNode, Layout};
 use crate::trace::{Source, What};
 use crate::world::{Checked, FOR_GOOD, Observer, Owner, Simulator};
@@ -81,7 +81,7 @@ impl Script {
     }
 
     /// Notes that a script injects `fault`, or undoes it.
-    fn note_order(&mut self, fault: &Injection, is_injected: bool) {
+    fn note_order(&mut self, fault: &Fault, is_injected: bool) {
         let change =
             |hosts: HostSet| if is_injected { hosts.union(fault.hosts) } else { hosts.difference(fault.hosts) };
         match fault.effect {
@@ -266,7 +266,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Injects `faults`, or undoes them, in an event of their own.
-    fn carry_out(&mut self, adapter: &mut dyn AnyAdapter, faults: &[Injection], is_injected: bool, says: &str) {
+    fn carry_out(&mut self, adapter: &mut dyn AnyAdapter, faults: &[Fault], is_injected: bool, says: &str) {
         let Some(script) = self.script.as_deref_mut() else { return };
         faults.iter().for_each(|fault| script.note_order(fault, is_injected));
         let number = script.next_number;

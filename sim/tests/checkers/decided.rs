@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::run::Failure;
 use sim::{
     Choice, Clients, Disk, DiskPlan, Engine, Input, Network, NodeId, NodeSet, Outputs, Plan, RequestId, Response,
@@ -123,24 +123,10 @@ impl Subject for Decider {
 fn play(script: &[(NodeId, Act)]) -> Option<Failure> {
     const CLIENT_NS: u64 = ACT_NS / 20;
     let crash = |(act, (node, _)): (usize, &(NodeId, Act))| {
-        let fault = Fault::Crash { nodes: NodeSet::default().with(*node), down_ns: ACT_NS / 2 };
-        TimedFault::at((act as u64 + 1) * ACT_NS, fault)
+        let fault = Fault::new(NodeSet::default().with(*node), Effect::Crash, ACT_NS / 2);
+        Step::at((act as u64 + 1) * ACT_NS, fault)
     };
-    let plan = Plan {
-        nodes: 3,
-        members: NodeSet::all(3),
-        duration_ns: (script.len() as u64 + 2) * ACT_NS,
-        settings: (),
-        network: Network { latency_ns: (1, 1), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan::default(),
-        clock_drift_ppm: vec![0; 3],
-        clients: Clients::Closed { count: 1, think_ns: (1, 1), timeout_ns: CLIENT_NS },
-        faults: script.iter().enumerate().filter(|(_, (_, act))| matches!(act, Crashes)).map(crash).collect(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    };
+    let plan = Plan { duration_ns: (script.len() as u64 + 2) * ACT_NS, network: Network { latency_ns: (1, 1), ..Network::default() }, clients: Clients::Closed { count: 1, think_ns: (1, 1), timeout_ns: CLIENT_NS }, steps: script.iter().enumerate().filter(|(_, (_, act))| matches!(act, Crashes)).map(crash).collect(), ..Plan::new(3, ()) };
     SCRIPT.set(script.to_vec());
     // The first seed of which the first request goes to n1.
     let mut runs = (0..100).map(|seed| run_plan::<Decider>(&plan, seed).expect("the plan makes sense"));

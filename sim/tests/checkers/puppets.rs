@@ -2,9 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 
+use sim::faults::{Effect, Fault, Step};
 use sim::campaign::MarkCounts;
 use sim::checkers::{About, HUNG_DISKS, LEADER_DUTIES, STRANDED_REQUESTS};
-use sim::faults::{Fault, TimedFault};
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::plan::{Operation, TimedOperation};
 use sim::run::Failure;
@@ -279,13 +279,13 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
     let strikes = |(act, (node, what)): (usize, &(NodeId, Act))| {
         let fault = match what {
             Act::Crashes | Act::WakesWith(..) => {
-                Fault::Crash { nodes: NodeSet::default().with(*node), down_ns: ACT_NS / 2 }
+                Fault::new(NodeSet::default().with(*node), Effect::Crash, ACT_NS / 2)
             }
-            Act::LosesLog => Fault::LoseLog { node: *node, down_ns: ACT_NS / 2 },
-            Act::IsWiped => Fault::Wipe { node: *node, ask_every_ns: ACT_NS },
+            Act::LosesLog => Fault::new(*node, Effect::LoseLog, ACT_NS / 2),
+            Act::IsWiped => Fault::new(*node, Effect::Wipe { ask_every_ns: ACT_NS }, 0),
             _ => return None,
         };
-        Some(TimedFault::at(time_ns(act), fault))
+        Some(Step::at(time_ns(act), fault))
     };
     let operates = |(act, (to, what)): (usize, &(NodeId, Act))| {
         let operation = Operation::TransferLeadership { to: *to };
@@ -293,28 +293,14 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
     };
     let end_ns = time_ns(script.len());
     let asked = script.iter().position(|(_, act)| matches!(act, Act::IsAsked));
-    let plan = Plan {
-        nodes: 3,
-        members: NodeSet::all(3),
-        duration_ns: end_ns,
-        settings: (),
-        network: Network {
+    let plan = Plan { duration_ns: end_ns, network: Network {
             latency_ns: (1, 1),
             loss_ppm: 0,
             duplication_ppm: 0,
             reordering_ppm: 0,
             reordering_ns: 0,
             ..Network::default()
-        },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (0, 0), loses: true, tears: false, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; 3],
-        clients: Clients::Open { every_ns: asked.map_or(end_ns, time_ns) },
-        faults: script.iter().enumerate().filter_map(strikes).collect(),
-        operations: script.iter().enumerate().filter_map(operates).collect(),
-        heal: None,
-        engine: sim::Engine::Time,
-    };
+        }, disk: DiskPlan { write_ns: (0, 0), loses: true, tears: false, ..DiskPlan::default() }, clients: Clients::Open { every_ns: asked.map_or(end_ns, time_ns) }, steps: script.iter().enumerate().filter_map(strikes).collect(), operations: script.iter().enumerate().filter_map(operates).collect(), ..Plan::new(3, ()) };
     SCRIPT.set(script);
     let scenario =
         Scenario::<Puppet<LEARNS_COMMITS, HAS_DUTIES>>::new("script", "servers that act", &[], move |_| plan.clone());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::raft::{Entry, Input, Log, Meaning, Membership, Node, NodeSet, Outputs, Raft, Role, Rules, Start};
 use sim::run::World;
 use sim::subject::Synchronous;
@@ -78,13 +78,9 @@ impl Raft for Lone {
 #[test]
 fn a_server_may_restart_with_the_commit_of_such_a_step_and_compact_it() {
     let mut plan = plan(2, (), &[]);
-    (plan.members, plan.heal, plan.duration_ns) = (NodeSet::all(1), None, 200 * MS);
+    (plan.members, plan.recovery, plan.duration_ns) = (NodeSet::all(1), None, 200 * MS);
     (plan.disk.write_ns, plan.disk.loses) = ((20 * MS, 20 * MS), false);
-    plan.faults.push(TimedFault {
-        at_ns: 15 * MS,
-        trigger: None,
-        fault: Fault::Crash { nodes: NodeSet::all(1), down_ns: 50 * MS },
-    });
+    plan.steps.push(Step::at(15 * MS, Fault::new(NodeSet::all(1), Effect::Crash, 50 * MS)));
     let mut world = World::<Synchronous<Node<Lone>>>::recording(plan, 0).expect("a plan");
     sim::run::finish(&mut world);
     let changes = Vec::from_iter(world.records().iter().map(Record::changes_in_words)).join("\n");

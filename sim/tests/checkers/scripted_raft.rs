@@ -70,7 +70,7 @@ pub(crate) fn verdict_on<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> String
 /// It is valid on this thread, until the next call.
 pub(crate) fn scenario_of<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> Scenario<S> {
     let (script, mut plan) = (parts.concat(), plan(3, (), &[]));
-    (plan.duration_ns, plan.heal) = ((script.len() as u64 + 3) * STEP_NS, None);
+    (plan.duration_ns, plan.recovery) = ((script.len() as u64 + 3) * STEP_NS, None);
     (plan.disk.write_ns, plan.clients) = ((WRITE_NS, WRITE_NS), Clients::Open { every_ns: 2 * plan.duration_ns });
     plan.network = Network { latency_ns: (1, 1), ..Network::default() };
     SCRIPT.set(script);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::raft::{Input, Log, Meaning, Node, NodeId, NodeSet, Outputs, Raft, Role, Rules, Start};
 use sim::run::World;
 use sim::subject::Synchronous;
@@ -95,7 +95,7 @@ impl<const REPORTS_TICKS: bool> Raft for Campaigner<REPORTS_TICKS> {
 
 fn verdict<S: Subject<Settings = Habits>>(timeout: u32, (sleeps, counts): (u32, u32), write_ms: (u64, u64)) -> String {
     let mut plan = plan(3, Habits { timeout, sleeps, counts, skips_term: false }, &[]);
-    (plan.heal, plan.disk.write_ns) = (None, (write_ms.0 * MS, write_ms.1 * MS));
+    (plan.recovery, plan.disk.write_ns) = (None, (write_ms.0 * MS, write_ms.1 * MS));
     checker(run_plan::<S>(&plan, 0).expect("a plan").failure)
 }
 
@@ -113,8 +113,8 @@ fn a_server_that_reports_ticks_may_lose_some_or_catch_up_but_must_count_right() 
 fn ticks_are_judged_whatever_a_fault_does_to_the_clock() {
     let verdict = |timeout| {
         let mut plan = plan(3, Habits { timeout, sleeps: 1, counts: 1, skips_term: false }, &[]);
-        let fault = Fault::StepClock { nodes: NodeSet::all(3), by_ns: 500_000_000 };
-        (plan.heal, plan.faults) = (None, vec![TimedFault { at_ns: 5 * MS, trigger: None, fault }]);
+        let fault = Fault::new(NodeSet::all(3), Effect::StepClock { by_ns: 500_000_000 }, 0);
+        (plan.recovery, plan.steps) = (None, vec![Step::at(5 * MS, fault)]);
         checker(run_plan::<Node<Campaigner<true>>>(&plan, 0).expect("a plan").failure)
     };
     assert_eq!([9, 10].map(verdict), ["election_timeout", "nobody"]);
@@ -132,7 +132,7 @@ fn the_time_in_which_a_server_waits_for_its_disk_neither_shortens_nor_lengthens_
 #[test]
 fn a_server_may_write_as_it_starts() {
     let mut plan = plan(3, Habits { timeout: 10, sleeps: 1, counts: 1, skips_term: true }, &[]);
-    (plan.heal, plan.duration_ns) = (None, 50 * MS);
+    (plan.recovery, plan.duration_ns) = (None, 50 * MS);
     let mut world = World::<Synchronous<Node<Campaigner<false>>>>::recording(plan, 0).expect("a plan");
     sim::run::finish(&mut world);
     let is_written = |record: &&Record| record.what != What::Begins && record.changes_in_words().contains("in t1");

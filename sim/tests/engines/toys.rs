@@ -139,19 +139,5 @@ impl Explorable for Toy {
 }
 
 pub(crate) fn plan(game: Game, nodes: u8) -> Plan<u8> {
-    Plan {
-        nodes,
-        members: NodeSet::all(nodes),
-        duration_ns: 1_000_000_000,
-        settings: game as u8,
-        network: Network { latency_ns: (1, 1), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; usize::from(nodes)],
-        clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    }
+    Plan { duration_ns: 1_000_000_000, network: Network { latency_ns: (1, 1), ..Network::default() }, disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() }, clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, ..Plan::new(nodes, game as u8) }
 }

@@ -22,7 +22,7 @@ fn failure_without<const IS_STRICT: bool, const DECLARES_ALL: bool>(
     names: &[&str],
 ) -> String {
     let mut plan = plan(3, bug as usize, &[Outside::Down]);
-    plan.heal.iter_mut().for_each(|heal| (heal.election_timeout_ns, heal.then) = (ELECTION, then));
+    plan.recovery.iter_mut().for_each(|heal| (heal.election_timeout_ns, heal.then) = (ELECTION, then));
     let scenario = Scenario::<Node<Raft<Kv<IS_STRICT, DECLARES_ALL>>>>::new("plan", "", &[], move |_| plan.clone());
     let report = run_seed(&scenario.without(names), 0).expect("a plan");
     report.failure.map_or(String::new(), |failure| failure.signature)
@@ -61,7 +61,7 @@ fn a_transfer_a_change_and_a_relayed_read_must_succeed_unless_the_test_opts_out(
 #[test]
 fn a_sticky_leader_must_also_accept_a_new_voter() {
     let scenario = scenario::<Node<Raft<Kv<false, true>>>>(Nemesis::raft(), Bug::RefusesNewVoters as usize);
-    let has_change = |seed: &u64| scenario.plan(*seed).heal.is_some_and(|heal| heal.then.is_some());
+    let has_change = |seed: &u64| scenario.plan(*seed).recovery.is_some_and(|heal| heal.then.is_some());
     let failure = (0..500).filter(has_change).find_map(|seed| run_seed(&scenario, seed).expect("a plan").failure);
     assert_eq!(failure.expect("a failure").signature, "liveness: ChangeNeverSucceeds");
 }

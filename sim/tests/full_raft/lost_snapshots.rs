@@ -11,8 +11,7 @@ use super::bug::Bug;
 /// Those of the first 100 seeds that make all knobs small. Apart from long runs, only the plans for a lost snapshot do.
 fn aimed_seeds(scenario: Scenario<Server>) -> Vec<u64> {
     let scenario = scenario.with_long_runs(0);
-    let small = Fault::SmallKnobs { groups: u64::MAX };
-    (0..100).filter(|seed| scenario.plan(*seed).faults.iter().any(|timed| timed.fault == small)).collect()
+    (0..100).filter(|seed| scenario.plan(*seed).small_knobs == u64::MAX).collect()
 }
 
 #[test]

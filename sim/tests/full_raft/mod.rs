@@ -82,7 +82,7 @@ fn a_follower_must_catch_up_while_nobody_writes() {
 fn a_follower_catches_up_on_thousands_of_entries() {
     let scenario = scenario::<Server>(Nemesis::raft(), Bug::None as usize);
     let is_long_absence =
-        |seed: &u64| scenario.plan(*seed).faults.len() == 2 && scenario.plan(*seed).operations.is_empty();
+        |seed: &u64| scenario.plan(*seed).steps.len() == 2 && scenario.plan(*seed).operations.is_empty();
     let reports = (0..2_000).filter(is_long_absence).map(|seed| run_seed(&scenario, seed).expect("a plan"));
     let mut reports = reports.inspect(|report| assert_eq!(report.failure, None));
     assert!(reports.any(|report| report.totals.commits > 1_000 && report.totals.recoveries == 1));
@@ -92,7 +92,7 @@ fn a_follower_catches_up_on_thousands_of_entries() {
 fn a_change_from_the_time_of_the_faults_may_leave_no_working_quorum() {
     let is_excused = |seed: &u64| {
         let mut plan = plan(5, Bug::None as usize, &[Outside::Down]);
-        plan.heal.iter_mut().for_each(|heal| heal.election_timeout_ns = raft::ELECTION);
+        plan.recovery.iter_mut().for_each(|heal| heal.election_timeout_ns = raft::ELECTION);
         let operation = Operation::ChangeMembership { voters: NodeSet(0b1), learners: NodeSet(0) };
         plan.operations.push(TimedOperation { at_ns: FAULTS_END_NS - MS, operation });
         let (world, _) = healed::<Server>(plan, *seed);
@@ -125,7 +125,7 @@ fn a_follower_need_not_name_a_leader_but_may_not_keep_naming_a_wrong_one() {
 fn a_lone_voter_may_report_a_change_as_done_only_after_the_write() {
     let failure = |changes: bool| {
         let mut plan = plan(2, Bug::LoneVoterCommitsEarly as usize, &[]);
-        (plan.members, plan.heal, plan.disk.write_ns) = (NodeSet(0b1), None, (100 * MS, 100 * MS));
+        (plan.members, plan.recovery, plan.disk.write_ns) = (NodeSet(0b1), None, (100 * MS, 100 * MS));
         (plan.clients, plan.network.loss_ppm) = (Clients::Open { every_ns: 2 * FAULTS_END_NS }, 1_000_000);
         let operation = Operation::ChangeMembership { voters: NodeSet(0b1), learners: NodeSet(0b10) };
         plan.operations.extend(changes.then_some(TimedOperation { at_ns: 1_000 * MS, operation }));

@@ -1,6 +1,6 @@
 //! The same Raft, if it waits for its writes. It gets the same verdicts.
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::plan::{Operation, Outside, Plan, TimedOperation};
 use sim::raft::{Connected, scenario};
 use sim::run::run_seed;
@@ -53,11 +53,11 @@ fn a_classic_finds_the_read_that_an_old_reply_confirms() {
 #[test]
 fn a_configuration_that_is_still_being_written_when_the_faults_end_causes_no_false_alarm() {
     let mut plan = Plan { members: NodeSet::all(3), ..plan(4, WAITS, &[Outside::Down]) };
-    plan.heal.iter_mut().for_each(|heal| heal.election_timeout_ns = ELECTION);
+    plan.recovery.iter_mut().for_each(|heal| heal.election_timeout_ns = ELECTION);
     plan.clients = Clients::Closed { count: 0, think_ns: (MS, MS), timeout_ns: MS };
-    let stall = Fault::StallDisk { nodes: NodeSet::all(4), for_ns: 30 * MS };
+    let stall = Fault::new(NodeSet::all(4), Effect::StallDisk, 30 * MS);
     // The leader has written the second change by then, and its followers have not.
-    plan.faults.push(TimedFault::at(FAULTS_END_NS - 8 * MS, stall));
+    plan.steps.push(Step::at(FAULTS_END_NS - 8 * MS, stall));
     // n4 becomes a learner, and then a voter.
     for (at_ns, voters) in [(FAULTS_END_NS / 2, NodeSet::all(3)), (FAULTS_END_NS - 10 * MS, NodeSet::all(4))] {
         let operation = Operation::ChangeMembership { voters, learners: NodeSet::all(4).difference(voters) };

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use sim::faults::{Fault, TimedFault, WriteError};
+use sim::faults::{Effect, Fault, Step, WriteError};
 use sim::run::World;
 use sim::subject::Observation;
 use sim::trace::What;
@@ -90,23 +90,23 @@ impl Subject for Writer {
     }
 }
 
-fn writers(shortest_ns: u64, fault: TimedFault) -> Plan<u64> {
+fn writers(shortest_ns: u64, fault: Step) -> Plan<u64> {
     let disk = DiskPlan { write_ns: (WRITE_NS, WRITE_NS), ..DiskPlan::default() };
-    Plan { disk, faults: vec![fault], ..plan(3, shortest_ns, &[]) }
+    Plan { disk, steps: vec![fault], ..plan(3, shortest_ns, &[]) }
 }
 
 #[test]
 fn a_write_takes_its_time_although_earlier_ones_have_failed() {
     let nodes = NodeSet::all(3);
-    let fails = Fault::FailWrites { nodes, error: WriteError::Io, for_ns: MS, down_ns: MS };
-    let plan = Plan { heal: None, ..writers(WRITE_NS, TimedFault::at(100 * MS, fails)) };
+    let fails = Fault::new(nodes, Effect::FailWrites { error: WriteError::Io, down_ns: MS }, MS);
+    let plan = Plan { recovery: None, ..writers(WRITE_NS, Step::at(100 * MS, fails)) };
     assert_eq!(run_plan::<Writer>(&plan, 1).expect("a plan that makes sense").failure, None);
 }
 
 #[test]
 fn a_repaired_disk_does_not_wait_for_the_end_of_its_stall() {
-    let stall = Fault::StallDisk { nodes: NodeSet::all(3), for_ns: 60_000 * MS };
-    let (world, _): (World<Writer>, _) = healed(writers(0, TimedFault::at(FAULTS_END_NS - 10 * MS, stall)), 1);
+    let stall = Fault::new(NodeSet::all(3), Effect::StallDisk, 60_000 * MS);
+    let (world, _): (World<Writer>, _) = healed(writers(0, Step::at(FAULTS_END_NS - 10 * MS, stall)), 1);
     let written = since_healed(&world).filter(|record| record.what == What::Written).count();
     assert!(written > 1_000, "{written} writes in 4 s of three nodes");
 }

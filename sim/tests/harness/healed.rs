@@ -1,6 +1,6 @@
 //! Runs that end with a healed core, of any subject.
 
-use sim::plan::{Heal, Outside};
+use sim::plan::{RecoveryPhase, Outside};
 use sim::run::World;
 use sim::trace::{Record, What};
 use sim::{Clients, DiskPlan, Network, NodeSet, Plan, Subject};
@@ -13,34 +13,20 @@ pub(crate) const TIMEOUTS_MS: (u64, u64) = (100, 200);
 /// The longest election timeout.
 pub(crate) const TEMPO_NS: u64 = TIMEOUTS_MS.1 * MS;
 
-pub(crate) fn heal(outside: &[Outside]) -> Heal {
-    Heal { election_timeout_ns: (TIMEOUTS_MS.0 * MS, TEMPO_NS), catch_up_ns: 0, outside: outside.to_vec(), then: None }
+pub(crate) fn heal(outside: &[Outside]) -> RecoveryPhase {
+    RecoveryPhase { outside: outside.to_vec(), ..RecoveryPhase::new((TIMEOUTS_MS.0 * MS, TEMPO_NS)) }
 }
 
 /// `nodes` servers on a fair network, with a client, and then a healed core.
 pub(crate) fn plan<T>(nodes: u8, settings: T, outside: &[Outside]) -> Plan<T> {
-    Plan {
-        nodes,
-        members: NodeSet::all(nodes),
-        duration_ns: FAULTS_END_NS,
-        settings,
-        network: Network {
+    Plan { duration_ns: FAULTS_END_NS, network: Network {
             latency_ns: (MS, 5 * MS),
             loss_ppm: 100_000,
             duplication_ppm: 10_000,
             reordering_ppm: 10_000,
             reordering_ns: 50 * MS,
             ..Network::default()
-        },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; usize::from(nodes)],
-        clients: Clients::Closed { count: 1, think_ns: (20 * MS, 40 * MS), timeout_ns: 300 * MS },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: Some(heal(outside)),
-        engine: sim::Engine::Time,
-    }
+        }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() }, clients: Clients::Closed { count: 1, think_ns: (20 * MS, 40 * MS), timeout_ns: 300 * MS }, recovery: Some(heal(outside)), ..Plan::new(nodes, settings) }
 }
 
 /// The events from the heal on.

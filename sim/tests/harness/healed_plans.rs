@@ -31,12 +31,12 @@ fn drawn(nemesis: &Nemesis, timeouts_ms: (u64, u64)) -> Vec<Plan<()>> {
 
 #[test]
 fn as_many_plans_are_healed_as_the_scenario_says_and_each_fate_is_allowed_in_some() {
-    let count = |heal_ppm| drawn(&nemesis(heal_ppm), (100, 300)).iter().filter(|plan| plan.heal.is_some()).count();
+    let count = |heal_ppm| drawn(&nemesis(heal_ppm), (100, 300)).iter().filter(|plan| plan.recovery.is_some()).count();
     assert_eq!((count(0), count(1_000_000)), (0, 200));
     assert!((130..170).contains(&count(750_000)));
     let fates = |fate| {
         let plans = drawn(&nemesis(1_000_000), (100, 300));
-        plans.into_iter().filter_map(|plan| plan.heal).filter(|heal| heal.outside.contains(&fate)).count()
+        plans.into_iter().filter_map(|plan| plan.recovery).filter(|heal| heal.outside.contains(&fate)).count()
     };
     assert!((70..130).contains(&fates(Outside::Down)) && (70..130).contains(&fates(Outside::Mute)));
     assert_eq!(fates(Outside::Deaf), 0);
@@ -45,5 +45,5 @@ fn as_many_plans_are_healed_as_the_scenario_says_and_each_fate_is_allowed_in_som
 /// Raft promises progress only where messages and writes take much less time than elections (§5.6).
 #[test]
 fn timeouts_that_cannot_elect_anyone_are_not_held_to_it() {
-    assert!(drawn(&nemesis(1_000_000), (300, 300)).iter().all(|plan| plan.heal.is_none()));
+    assert!(drawn(&nemesis(1_000_000), (300, 300)).iter().all(|plan| plan.recovery.is_none()));
 }

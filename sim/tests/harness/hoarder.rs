@@ -1,11 +1,11 @@
 //! Growth, a subject's own checkers, and crashes in compound writes.
 
 use serde::{Deserialize, Serialize};
+use sim::faults::{Effect, Fault};
+use sim::subject::{HostSet, Observation, RequestId};
 use sim::checkers::{About, STRANDED_REQUESTS};
-use sim::faults::Fault;
 use sim::run::{record_seed, run_seed};
 use sim::shrink::{Shrinking, shrink_seed};
-use sim::subject::{Observation, RequestId};
 use sim::{Choice, Disk, FaultClass, Input, Nemesis, Outputs, Response, Scenario, Setup, Subject, replay_tape};
 
 const MS: u64 = 1_000_000;
@@ -180,7 +180,7 @@ fn files_that_crashes_leave_are_named_and_their_tape_replays() {
 fn growth_that_needs_no_crash_is_shrunk_to_a_run_without_any() {
     let long = scenario(Flaw::KeepsRequests, &[]).with_long_runs(1);
     let shrunk = shrink_seed(&long, 0, &Shrinking::usual()).expect("a plan").expect("it fails");
-    assert!(matches!(shrunk.tape.plan.faults[..], [sim::faults::TimedFault { fault: Fault::MeasureGrowth {}, .. }]));
+    assert_eq!(Vec::from_iter(shrunk.tape.plan.faults().map(|fault| fault.effect)), [Effect::MeasureGrowth]);
 }
 
 #[test]
@@ -214,13 +214,13 @@ fn a_follower_that_takes_a_request_needs_a_timer() {
 fn crashes_are_aimed_at_compound_writes() {
     use FaultClass::{Crash, LostWrite, SlowDisk, TornWrite};
     let aimed = scenario(Flaw::NeedsWholeCompaction, &[Crash, LostWrite, TornWrite, SlowDisk]);
-    let is_aimed = |timed: &sim::faults::TimedFault| matches!(timed.fault, Fault::CrashInCompoundWrite { .. });
+    let is_aimed = |timed: &sim::faults::Step| timed.trigger().is_some_and(|trigger| trigger.needs_compound_write);
     let (mut with, mut without) = (0, 0);
     for seed in 0..100 {
         let mut plan = aimed.plan(seed);
         let fails = |plan: &_| u32::from(sim::run_plan::<Hoarder>(plan, seed).expect("a plan").failure.is_some());
         with += fails(&plan);
-        plan.faults.retain(|timed| !is_aimed(timed));
+        plan.steps.retain(|timed| !is_aimed(timed));
         without += fails(&plan);
     }
     assert!(with >= 10 && with >= 3 * without, "{with} with aimed crashes, {without} without");

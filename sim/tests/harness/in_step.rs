@@ -1,6 +1,6 @@
 //! `Synchronous`: a Raft of one server that writes inside its steps, as it is judged by the checkers of every Raft.
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::subject::{Observation, Role, TermAndVote};
 use sim::{
     Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Outputs, Plan,
@@ -165,22 +165,8 @@ impl Subject for Journal {
 /// A busy server on a slow disk, so that several requests wait for one write. It crashes twice, and loses what is not
 /// durable.
 fn run(habit: u8, seed: u64) -> RunReport {
-    let crash = |at_ms| TimedFault::at(at_ms * MS, Fault::Crash { nodes: NodeSet::all(1), down_ns: 10 * MS });
-    let plan = Plan {
-        nodes: 1,
-        members: NodeSet::all(1),
-        duration_ns: 1_000 * MS,
-        settings: habit,
-        network: Network { latency_ns: (MS, 2 * MS), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (MS, 10 * MS), loses: true, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0],
-        clients: Clients::Closed { count: 6, think_ns: (MS, 3 * MS), timeout_ns: 100 * MS },
-        faults: vec![crash(300), crash(600)],
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    };
+    let crash = |at_ms| Step::at(at_ms * MS, Fault::new(NodeSet::all(1), Effect::Crash, 10 * MS));
+    let plan = Plan { duration_ns: 1_000 * MS, network: Network { latency_ns: (MS, 2 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 10 * MS), loses: true, ..DiskPlan::default() }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 6, think_ns: (MS, 3 * MS), timeout_ns: 100 * MS }, steps: vec![crash(300), crash(600)], ..Plan::new(1, habit) };
     run_plan::<Synchronous<Journal>>(&plan, seed).expect("a plan that makes sense")
 }
 

@@ -1,7 +1,7 @@
 //! Plans far beyond real use are refused, and large ones that users bring are not.
 
+use sim::faults::{Effect, Fault, Step};
 use sim::engine::Pct;
-use sim::faults::{Fault, TimedFault};
 use sim::tape::{Decision, Decisions, Otherwise, Request, Tape};
 use sim::{Clients, Engine, Nemesis, NodeSet, Plan, Scenario, run_plan, run_seed};
 
@@ -18,8 +18,8 @@ fn clients(count: u16) -> Clients {
     Clients::Closed { count, think_ns: (10 * MS, 20 * MS), timeout_ns: 50 * MS }
 }
 
-fn faults(count: u64) -> Vec<TimedFault> {
-    (0..count).map(|number| TimedFault::at(number * MS, Fault::Partition { side: NodeSet(1), for_ns: 1 })).collect()
+fn faults(count: u64) -> Vec<Step> {
+    (0..count).map(|number| Step::at(number * MS, Fault::new(NodeSet(1), Effect::Partition { peers: None }, 1))).collect()
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn huge_plans_are_refused_with_their_field() {
     for (plan, field) in [
         (changed(|plan| plan.clients = clients(u16::MAX)), "clients.count"),
         (changed(|plan| plan.clients = Clients::Open { every_ns: 1 }), "clients.every_ns"),
-        (changed(|plan| plan.faults = faults(100_001)), "faults"),
+        (changed(|plan| plan.steps = faults(100_001)), "faults"),
         (changed(|plan| plan.engine = Engine::Pct(Pct { depth: 3, events: u64::MAX })), "engine"),
         (changed(|plan| plan.clock_drift_ppm[0] = i32::MIN), "clock_drift_ppm"),
         (changed(|plan| plan.duration_ns = 1_000_000_000_000_000), "length"),
@@ -39,7 +39,7 @@ fn huge_plans_are_refused_with_their_field() {
 #[test]
 fn many_faults_or_clients_are_no_runaway() {
     for plan in [
-        changed(|plan| (plan.faults, plan.duration_ns) = (faults(15_000), 15_000 * MS)),
+        changed(|plan| (plan.steps, plan.duration_ns) = (faults(15_000), 15_000 * MS)),
         changed(|plan| (plan.clients, plan.duration_ns) = (clients(5_000), 100 * MS)),
     ] {
         assert_eq!(run_plan::<Toy>(&plan, 1).expect("a plan").failure, None);
@@ -48,16 +48,20 @@ fn many_faults_or_clients_are_no_runaway() {
 
 #[test]
 fn the_requests_of_a_burst_are_no_runaway() {
-    let run = |faults: Vec<TimedFault>| {
-        let plan = changed(|plan| {
+    let run = |has_burst: bool| {
+        let mut plan = changed(|plan| {
+ plan.clear_faults();
             plan.clients = Clients::Closed { count: 20, think_ns: (100 * MS, 200 * MS), timeout_ns: 1_000 * MS };
             (plan.network.latency_ns, plan.network.loss_ppm, plan.duration_ns) = ((1_000, 2_000), 0, 60 * MS);
         });
-        run_plan::<Toy>(&Plan { faults, settings: Habit::Answers.settings(), ..plan }, 1).expect("a plan")
+        if has_burst {
+            plan.add_burst(10 * MS, 40 * MS, 10_000);
+        }
+        run_plan::<Toy>(&Plan { settings: Habit::Answers.settings(), ..plan }, 1).expect("a plan")
     };
-    let busy = run(vec![TimedFault::at(10 * MS, Fault::Burst { think_ns: 10_000, for_ns: 40 * MS })]);
+    let busy = run(true);
     assert_eq!(busy.failure, None);
-    assert!(busy.totals.events > 50_000 && run(Vec::new()).totals.events < 1_000, "{}", busy.totals.events);
+    assert!(busy.totals.events > 50_000 && run(false).totals.events < 1_000, "{}", busy.totals.events);
 }
 
 #[test]
@@ -119,7 +123,7 @@ impl sim::Subject for Ticker {
 #[test]
 fn deadlines_that_all_fall_on_the_instants_of_requests_are_no_stuck_timer() {
     let mut plan = crate::harness::healed::plan(1, (), &[]);
-    (plan.heal, plan.network) = (None, sim::Network { latency_ns: (1_000_000, 1_000_000), ..sim::Network::default() });
+    (plan.recovery, plan.network) = (None, sim::Network { latency_ns: (1_000_000, 1_000_000), ..sim::Network::default() });
     plan.clients = Clients::Stream { every_ns: 1_000_000, timeout_ns: 10_000_000 };
     assert_eq!(run_plan::<Ticker>(&plan, 1).expect("a plan").failure, None);
 }

@@ -52,6 +52,6 @@ impl Subject for Hasty {
 
 #[test]
 fn a_later_state_of_the_same_step_hides_no_violation() {
-    let failure = run_plan::<Hasty>(&Plan { heal: None, ..plan(1, (), &[]) }, 0).expect("a plan").failure;
+    let failure = run_plan::<Hasty>(&Plan { recovery: None, ..plan(1, (), &[]) }, 0).expect("a plan").failure;
     assert_eq!(failure.map(|failure| (failure.checker, failure.event)), Some(("membership".to_owned(), 1)));
 }

@@ -38,40 +38,26 @@ mod toy;
 mod traces;
 mod verdicts;
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::{Campaign, Clients, DiskPlan, FailureKind, Network, NodeSet, Plan, Scenario, run_plan, run_seed};
 use toy::{Habit, Toy};
 
 const MS: u64 = 1_000_000;
 
 fn plan(habit: Habit) -> Plan<u8> {
-    Plan {
-        nodes: 3,
-        members: NodeSet::all(3),
-        duration_ns: 500 * MS,
-        settings: habit.settings(),
-        network: Network {
+    Plan { duration_ns: 500 * MS, network: Network {
             latency_ns: (MS, 5 * MS),
             loss_ppm: 10_000,
             duplication_ppm: 0,
             reordering_ppm: 0,
             reordering_ns: 0,
             ..Network::default()
-        },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; 3],
-        // Clients ask any node: the toy has no leader.
-        clients: Clients::Closed { count: 2, think_ns: (10 * MS, 20 * MS), timeout_ns: 50 * MS },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: None,
-        engine: sim::Engine::Time,
-    }
+        }, disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() }, // Clients ask any node: the toy has no leader.
+        clients: Clients::Closed { count: 2, think_ns: (10 * MS, 20 * MS), timeout_ns: 50 * MS }, ..Plan::new(3, habit.settings()) }
 }
 
-fn slow_disk(at_ns: u64, extra_ns: u64) -> TimedFault {
-    TimedFault::at(at_ns, Fault::SlowDisk { nodes: NodeSet(1), extra_ns, for_ns: 1 })
+fn slow_disk(at_ns: u64, extra_ns: u64) -> Step {
+    Step::at(at_ns, Fault::new(NodeSet(1), Effect::SlowDisk { extra_ns }, 1))
 }
 
 fn scenario(habit: Habit) -> Scenario<Toy> {
@@ -281,6 +267,6 @@ fn a_plan_that_makes_no_sense_is_refused_with_the_field() {
         refused(|plan| plan.clients = Clients::Closed { count: 1, think_ns: (0, 1), timeout_ns: u64::MAX }),
         "clients.timeout_ns"
     );
-    assert_eq!(refused(|plan| plan.faults = vec![slow_disk(0, u64::MAX)]), "faults");
-    assert_eq!(refused(|plan| plan.faults = vec![slow_disk(u64::MAX, 0)]), "faults");
+    assert_eq!(refused(|plan| plan.steps = vec![slow_disk(0, u64::MAX)]), "faults");
+    assert_eq!(refused(|plan| plan.steps = vec![slow_disk(u64::MAX, 0)]), "faults");
 }

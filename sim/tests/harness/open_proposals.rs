@@ -53,7 +53,7 @@ impl<const RETRIES: bool> Subject for Deposed<RETRIES> {
 /// The failure of a run that is long enough for one timeout of the client.
 fn signature<const RETRIES: bool>() -> Option<String> {
     let network = Network { latency_ns: (1, 1), ..Network::default() };
-    let plan = Plan { duration_ns: 500_000_000, network, heal: None, ..plan(1, (), &[]) };
+    let plan = Plan { duration_ns: 500_000_000, network, recovery: None, ..plan(1, (), &[]) };
     run_plan::<Deposed<RETRIES>>(&plan, 0).expect("a plan").failure.map(|failure| failure.signature)
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::{Clients, Network, NodeSet, Scenario};
 
 use super::pings::{Bug, Pings, is_set};
@@ -15,13 +15,13 @@ fn scenario(bug: Bug) -> Scenario<Pings> {
     let has_crashes = !is_set("NO_CRASHES");
     let down_ns = if is_set("SHORT_CRASHES") { MS / 1_000 } else { MS };
     Scenario::new("rare", "", &[], move |choice| {
-        let crash = TimedFault::at(20 * MS, Fault::Crash { nodes: NodeSet(1), down_ns });
+        let crash = Step::at(20 * MS, Fault::new(NodeSet(1), Effect::Crash, down_ns));
         let faults = Vec::from_iter((choice.below(100) == 0 && has_crashes).then_some(crash));
         let clients = Clients::Closed { count: 0, think_ns: (MS, MS), timeout_ns: MS };
         // After the edit, the runs of the seeds end before the first message.
         let duration_ns = if is_set("EDITED") { 30 * MS } else { 100 * MS };
         let network = Network { keeps_order: true, ..plan(bug).network };
-        sim::Plan { faults, clients, duration_ns, network, ..plan(bug) }
+        sim::Plan { steps: faults, clients, duration_ns, network, ..plan(bug) }
     })
 }
 
@@ -29,21 +29,7 @@ pub(super) fn plan(settings: Bug) -> sim::Plan<Bug> {
     let sim::Plan { nodes, members, duration_ns, network, links, disk, clock_drift_ppm, clients, engine, .. } =
         super::plan(Habit::Chats);
     let (faults, operations, heal) = (Vec::new(), Vec::new(), None);
-    sim::Plan {
-        nodes,
-        members,
-        duration_ns,
-        settings,
-        network,
-        links,
-        disk,
-        clock_drift_ppm,
-        clients,
-        faults,
-        operations,
-        heal,
-        engine,
-    }
+    sim::Plan { members, duration_ns, network, links, disk, clock_drift_ppm, clients, steps: faults, operations, recovery: heal, engine, ..Plan::new(nodes, settings) }
 }
 
 #[test]

@@ -70,21 +70,7 @@ impl Subject for Moody {
 }
 
 fn tape(seed: u64) -> Tape<()> {
-    let plan = Plan {
-        nodes: 1,
-        members: NodeSet::all(1),
-        duration_ns: 10_000 * MS,
-        settings: (),
-        network: Network { latency_ns: (MS, 5 * MS), loss_ppm: 300_000, ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan::default(),
-        clock_drift_ppm: vec![0],
-        clients: Clients::Closed { count: 2, think_ns: (20 * MS, 40 * MS), timeout_ns: 100 * MS },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    };
+    let plan = Plan { duration_ns: 10_000 * MS, network: Network { latency_ns: (MS, 5 * MS), loss_ppm: 300_000, ..Network::default() }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 2, think_ns: (20 * MS, 40 * MS), timeout_ns: 100 * MS }, ..Plan::new(1, ()) };
     Tape { scenario: "repeats".into(), seed, expects: CLEAN.into(), plan, decisions: Decisions::default() }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 
-use sim::faults::{Fault, TimedFault, WriteError};
+use sim::faults::{Effect, Fault, Step, WriteError};
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::run::{Failure, World};
 use sim::shrink::{Shrinking, shrink_tape};
@@ -136,22 +136,8 @@ impl Subject for Shelves {
 
 /// A busy server that crashes four times, on a disk that loses what is not done.
 fn plan(habit: u8, overtakes: bool) -> Plan<u8> {
-    let crash = |at_ms| TimedFault::at(at_ms * MS, Fault::Crash { nodes: NodeSet::all(1), down_ns: 10 * MS });
-    Plan {
-        nodes: 1,
-        members: NodeSet::all(1),
-        duration_ns: 2_000 * MS,
-        settings: habit,
-        network: Network { latency_ns: (MS, 2 * MS), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (MS, 20 * MS), loses: true, tears: false, overtakes },
-        clock_drift_ppm: vec![0],
-        clients: Clients::Closed { count: 6, think_ns: (MS, 10 * MS), timeout_ns: 100 * MS },
-        faults: (1..=4).map(|number| crash(number * 400)).collect(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    }
+    let crash = |at_ms| Step::at(at_ms * MS, Fault::new(NodeSet::all(1), Effect::Crash, 10 * MS));
+    Plan { duration_ns: 2_000 * MS, network: Network { latency_ns: (MS, 2 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 20 * MS), loses: true, tears: false, overtakes }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 6, think_ns: (MS, 10 * MS), timeout_ns: 100 * MS }, steps: (1..=4).map(|number| crash(number * 400)).collect(), ..Plan::new(1, habit) }
 }
 
 fn run<S: Subject<Settings = u8>>(plan: &Plan<u8>, seed: u64) -> RunReport {
@@ -190,10 +176,10 @@ fn a_server_that_takes_whatever_is_durable_for_the_oldest_write_loses_what_it_ac
 fn a_stalled_disk_goes_on_with_the_write_that_was_due_first() {
     let mut plan = plan(SOUND, true);
     let nodes = NodeSet::all(1);
-    plan.faults.push(TimedFault::at(100 * MS, Fault::StallDisk { nodes, for_ns: 100 * MS }));
-    plan.faults.push(TimedFault::at(
+    plan.steps.push(Step::at(100 * MS, Fault::new(nodes, Effect::StallDisk, 100 * MS)));
+    plan.steps.push(Step::at(
         900 * MS,
-        Fault::FailWrites { nodes, error: WriteError::Io, for_ns: 50 * MS, down_ns: 10 * MS },
+        Fault::new(nodes, Effect::FailWrites { error: WriteError::Io, down_ns: 10 * MS }, 50 * MS),
     ));
     for seed in 0..20 {
         let report = run::<Shelves>(&plan, seed);
@@ -237,7 +223,7 @@ fn a_core_that_waits_for_its_write_does_nothing_else() {
         report.totals.operations
     };
     let mut calm = plan(GOES_ON, false);
-    calm.faults.clear();
+    calm.clear_faults();
     let (naked, waiting) = (done(run::<Shelves>(&calm, 1)), done(run::<Synchronous<Shelves>>(&calm, 1)));
     assert!(2 * waiting < naked, "{waiting} and {naked}");
 }
@@ -245,7 +231,7 @@ fn a_core_that_waits_for_its_write_does_nothing_else() {
 /// One seed alone says nothing about the scenario.
 #[test]
 fn a_silent_server_fails_its_test_unless_one_seed_is_replayed() {
-    let plan = Plan { heal: Some(heal(&[])), ..plan(SILENT, false) };
+    let plan = Plan { recovery: Some(heal(&[])), ..plan(SILENT, false) };
     let scenario = Scenario::<Shelves>::new("silence", "", &[FaultClass::Crash], move |_| plan.clone());
     let checked = catch_unwind(AssertUnwindSafe(|| sim::check(&scenario, 20)));
     assert_eq!(checked.is_ok(), std::env::var_os("RAFT_SIM_SEED").is_some());

@@ -1,6 +1,6 @@
 //! A client that asks at a fixed rate, whatever becomes of its requests: which node it asks, and when.
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::run::World;
 use sim::trace::What;
 use sim::{Choice, Clients, DiskPlan, Input, Network, NodeId, NodeSet, Outputs, Plan, Response, Setup, Subject};
@@ -63,22 +63,8 @@ impl Subject for Guide {
 
 /// The client's requests: time and node.
 fn asked(loss_ppm: u32, seed: u64) -> Vec<(u64, NodeId)> {
-    let stops = Fault::Pause { nodes: NodeSet::default().with(LEADERS[0]), for_ns: u64::MAX };
-    let plan = Plan {
-        nodes: 5,
-        members: NodeSet::all(5),
-        duration_ns: 2 * STOPS_NS,
-        settings: (),
-        network: Network { latency_ns: (MS, 2 * MS), loss_ppm, ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan::default(),
-        clock_drift_ppm: vec![0; 5],
-        clients: Clients::Stream { every_ns: EVERY_NS, timeout_ns: TIMEOUT_NS },
-        faults: vec![TimedFault::at(STOPS_NS, stops)],
-        operations: Vec::new(),
-        heal: None,
-        engine: sim::Engine::Time,
-    };
+    let stops = Fault::new(NodeSet::default().with(LEADERS[0]), Effect::Pause, u64::MAX);
+    let plan = Plan { duration_ns: 2 * STOPS_NS, network: Network { latency_ns: (MS, 2 * MS), loss_ppm, ..Network::default() }, clients: Clients::Stream { every_ns: EVERY_NS, timeout_ns: TIMEOUT_NS }, steps: vec![Step::at(STOPS_NS, stops)], ..Plan::new(5, ()) };
     let mut world = World::<Guide>::recording(plan, seed).expect("a plan that makes sense");
     sim::run::finish(&mut world);
     assert_eq!(world.failure(), None);

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use sim::subject::HostSet;
+use sim::faults::{Effect, Fault, Step};
 use sim::explain::{Part, explain};
-use sim::faults::{Fault, TimedFault};
 use sim::run::{Failure, World};
 use sim::tape::Decisions;
 use sim::trace::{Difference, Length, MOST_ON_A_PAGE, Record, SHIVIZ_PARSER, Slice, What, mermaid, shiviz, timeline};
@@ -82,19 +83,19 @@ impl Subject for Grudge {
     }
 }
 
-const CRASH: Fault = Fault::Crash { nodes: NodeSet(1), down_ns: 20 * MS };
+const CRASH: Fault = Fault { hosts: HostSet::all(1), role: None, effect: Effect::Crash, for_ns: 20 * MS };
 
 /// Several faults, of which only one matters.
 fn troubled() -> Plan<u8> {
-    let split = Fault::Partition { side: NodeSet(0b100), for_ns: 10 * MS };
-    let pause = Fault::Pause { nodes: NodeSet(0b010), for_ns: 5 * MS };
+    let split = Fault::new(NodeSet(0b100), Effect::Partition { peers: None }, 10 * MS);
+    let pause = Fault::new(NodeSet(0b010), Effect::Pause, 5 * MS);
     let mut plan = plan(Habit::Chats);
     plan.clock_drift_ppm = vec![100, 0, -100];
-    plan.faults = vec![
-        TimedFault::at(30 * MS, split),
-        TimedFault::at(60 * MS, pause),
-        TimedFault::at(100 * MS, CRASH),
-        TimedFault::at(200 * MS, split),
+    plan.steps = vec![
+        Step::at(30 * MS, split),
+        Step::at(60 * MS, pause),
+        Step::at(100 * MS, CRASH),
+        Step::at(200 * MS, split),
     ];
     plan
 }
@@ -183,7 +184,7 @@ fn a_page_has_every_event_of_a_short_run_and_the_slice_of_a_long_one() {
 fn a_write_on_a_stalled_disk_waits_and_its_node_does_not() {
     let mut plan = plan(Habit::Chats);
     plan.disk.write_ns = (5 * MS, 5 * MS);
-    plan.faults = vec![TimedFault::at(11 * MS, Fault::StallDisk { nodes: NodeSet::all(3), for_ns: 50 * MS })];
+    plan.steps = vec![Step::at(11 * MS, Fault::new(NodeSet::all(3), Effect::StallDisk, 50 * MS))];
     let mut world = World::<Grudge>::recording(plan, 1).expect("a plan");
     sim::run::finish(&mut world);
     let waits: Vec<String> = world
@@ -258,7 +259,7 @@ fn an_explanation_names_the_one_fault_that_it_takes() {
     let (_, failure) = failing();
     let explanation = explain::<Grudge>(&troubled(), 1, &Decisions::default(), &failure).expect("a plan");
     let parts: Vec<&Part> = explanation.necessary.iter().map(|necessity| &necessity.part).collect();
-    assert_eq!(parts, [&Part::Fault(TimedFault::at(100 * MS, CRASH))]);
+    assert_eq!(parts, [&Part::Step(Step::at(100 * MS, CRASH))]);
     assert_eq!(explanation.necessary[0].without.failing, 0);
     assert_eq!(explanation.needless, 5);
     // A crash on time, and a letter that is sent again until it arrives: nothing of it is chance.

@@ -1,6 +1,6 @@
 //! What a machine and the simulator tell each other during a run.
 
-use sim::faults::{Fault, TimedFault, WriteError};
+use sim::faults::{Effect, Fault, Step, WriteError};
 use sim::run::record_seed;
 use sim::subject::MachineEvent::{Begins, Ends, Healed};
 use sim::{FaultClass, NodeId, NodeSet, Plan, run_seed};
@@ -10,18 +10,18 @@ use super::{FAULTS_END_NS, MS, SEED, failure, machine, ordinary, plan, plan_with
 
 /// The fault begins at 20 ms.
 fn plan_with(fault: Fault) -> Plan<Settings> {
-    Plan { faults: vec![TimedFault::at(20 * MS, fault)], ..plan(Behaviour::Works) }
+    Plan { steps: vec![Step::at(20 * MS, fault)], ..plan(Behaviour::Works) }
 }
 
 #[test]
 fn a_machine_stays_up_and_is_told_when_a_fault_of_its_processes_begins_and_ends() {
     let (nodes, for_ns, down_ns) = (NodeSet::all(1), 10 * MS, 10 * MS);
     for (fault, class) in [
-        (Fault::ProcessCrash { nodes, down_ns }, FaultClass::ProcessCrash),
-        (Fault::Pause { nodes, for_ns }, FaultClass::Pause),
-        (Fault::Upgrade { nodes, down_ns }, FaultClass::RollingUpgrade),
-        (Fault::FailWrites { nodes, error: WriteError::Io, for_ns, down_ns: 0 }, FaultClass::IoError),
-        (Fault::FailWrites { nodes, error: WriteError::Full, for_ns, down_ns: 0 }, FaultClass::DiskFull),
+        (Fault::new(nodes, Effect::Kill, down_ns), FaultClass::ProcessCrash),
+        (Fault::new(nodes, Effect::Pause, for_ns), FaultClass::Pause),
+        (Fault::new(nodes, Effect::Upgrade, down_ns), FaultClass::RollingUpgrade),
+        (Fault::new(nodes, Effect::FailWrites { error: WriteError::Io, down_ns: 0 }, for_ns), FaultClass::IoError),
+        (Fault::new(nodes, Effect::FailWrites { error: WriteError::Full, down_ns: 0 }, for_ns), FaultClass::DiskFull),
     ] {
         let (world, report) = record_seed(&machine(&plan_with(fault)), SEED).unwrap();
         let events = &world.node(NodeId(0)).unwrap().events;
@@ -36,7 +36,7 @@ fn a_machine_stays_up_and_is_told_when_a_fault_of_its_processes_begins_and_ends(
 #[test]
 fn a_machine_sets_its_clock_itself() {
     for (by_ns, class) in [(5_000_000, FaultClass::ClockForward), (-5_000_000, FaultClass::ClockBackward)] {
-        let fault = Fault::StepClock { nodes: NodeSet::all(1), by_ns };
+        let fault = Fault::new(NodeSet::all(1), Effect::StepClock { by_ns }, 0);
         let (world, report) = record_seed(&machine(&plan_with(fault)), SEED).unwrap();
         let events = &world.node(NodeId(0)).unwrap().events;
         assert!(matches!(events[..], [(20, Begins(begun)), (100, Healed)] if begun == fault), "{events:?}");
@@ -46,7 +46,7 @@ fn a_machine_sets_its_clock_itself() {
 
 #[test]
 fn a_crash_of_its_process_restarts_an_ordinary_node() {
-    let plan = plan_with(Fault::ProcessCrash { nodes: NodeSet::all(1), down_ns: 10 * MS });
+    let plan = plan_with(Fault::new(NodeSet::all(1), Effect::Kill, 10 * MS));
     let (world, _) = record_seed(&ordinary(&plan), SEED).unwrap();
     assert!(world.node(NodeId(0)).unwrap().has_restarted);
 }

@@ -11,7 +11,7 @@ mod shrinking;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::run::Failure;
 use sim::{Clients, DiskPlan, Engine, Network, NodeSet, Plan, Scenario, run_seed};
 
@@ -25,27 +25,13 @@ const SEED: u64 = 1;
 
 /// One node, one client and no faults.
 fn plan(behaviour: Behaviour) -> Plan<Settings> {
-    Plan {
-        nodes: 1,
-        members: NodeSet::all(1),
-        duration_ns: FAULTS_END_NS,
-        settings: Settings::new(behaviour),
-        network: Network { latency_ns: (MS / 10, MS / 5), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan::default(),
-        clock_drift_ppm: vec![0],
-        clients: Clients::Closed { count: 1, think_ns: (4 * MS, 5 * MS), timeout_ns: 20 * MS },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    }
+    Plan { duration_ns: FAULTS_END_NS, network: Network { latency_ns: (MS / 10, MS / 5), ..Network::default() }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 1, think_ns: (4 * MS, 5 * MS), timeout_ns: 20 * MS }, ..Plan::new(1, Settings::new(behaviour)) }
 }
 
 /// Like [`plan`], but the node loses power once. The simulator carries out that fault, also for a machine.
 fn plan_with_crash(behaviour: Behaviour) -> Plan<Settings> {
-    let crash = Fault::Crash { nodes: NodeSet::all(1), down_ns: 10 * MS };
-    Plan { faults: vec![TimedFault::at(CRASH_AT_NS, crash)], ..plan(behaviour) }
+    let crash = Fault::new(NodeSet::all(1), Effect::Crash, 10 * MS);
+    Plan { steps: vec![Step::at(CRASH_AT_NS, crash)], ..plan(behaviour) }
 }
 
 /// Every seed has `plan`. The bound for recovery is short, so that a stalled run has few events.

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
+use sim::faults::{Effect, Fault, Step};
 use sim::choices::Choices;
-use sim::faults::{Fault, TimedFault};
 use sim::shrink::{Shrinking, Shrunk, shrink_seed, write_folder};
 use sim::tape::Otherwise;
 use sim::{NodeSet, Plan, Scenario};
@@ -42,7 +42,7 @@ fn single_steps_are_removed_only_for_an_ordinary_subject() {
 #[test]
 fn the_shrunk_plan_of_a_machine_ends_at_the_failure_and_has_no_needless_fault() {
     let plan = shrunk(&machine(&plan_with_crash(Behaviour::StopsAtRequest(1)))).tape.plan;
-    assert!(plan.faults.is_empty() && plan.heal.is_none() && plan.duration_ns < CRASH_AT_NS, "{plan:#?}");
+    assert!(plan.steps.is_empty() && plan.recovery.is_none() && plan.duration_ns < CRASH_AT_NS, "{plan:#?}");
 }
 
 #[test]
@@ -56,15 +56,11 @@ fn a_change_that_leaves_the_plan_as_it_is_costs_no_run() {
 #[test]
 fn a_slow_candidate_ends_when_the_time_for_shrinking_is_over() {
     let plan = plan_with_crash(Behaviour::StopsOrCrawls);
-    let plan = Plan {
-        faults: vec![TimedFault::at(CRASH_AT_NS, Fault::Crash { nodes: NodeSet::all(1), down_ns: 90 * MS })],
-        duration_ns: 200 * MS,
-        ..plan
-    };
+    let plan = Plan { steps: vec![Step::at(CRASH_AT_NS, Fault::new(NodeSet::all(1), Effect::Crash, 90 * MS))], duration_ns: 200 * MS, ..plan };
     let crawls = || plan.settings.crawls.load(Ordering::Relaxed);
     let how = Shrinking { may_go_on: &|| crawls() == 0, ..Shrinking::usual() };
     let shrunk = shrink_seed(&machine(&plan), SEED, &how).expect("a plan").expect("a failure");
-    assert_eq!((shrunk.is_done, shrunk.tape.plan.faults.len()), (false, 1));
+    assert_eq!((shrunk.is_done, shrunk.tape.plan.steps.len()), (false, 1));
     // The whole candidate has more than 15.
     assert!((1..10).contains(&crawls()), "{}", crawls());
 }
@@ -78,8 +74,8 @@ fn other_seeds_are_shrunk_only_for_an_ordinary_subject() {
 #[test]
 fn only_a_machine_keeps_the_time_before_its_first_fault() {
     let plan = plan_with_crash(Behaviour::StallsAfterRestart);
-    assert_eq!(shrunk(&machine(&plan)).tape.plan.faults[0].at_ns, CRASH_AT_NS);
-    assert!(shrunk(&ordinary(&plan)).tape.plan.faults[0].at_ns < CRASH_AT_NS);
+    assert_eq!(shrunk(&machine(&plan)).tape.plan.steps[0].at_ns, CRASH_AT_NS);
+    assert!(shrunk(&ordinary(&plan)).tape.plan.steps[0].at_ns < CRASH_AT_NS);
 }
 
 #[test]

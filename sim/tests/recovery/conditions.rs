@@ -144,7 +144,7 @@ fn shrunk_run_passes_after_the_fix<const IS_AT_END: bool>() {
     passes(&scenario::<Member<IS_AT_END>>(only_crashes(), Habit::GreetsOnce));
     let broken = scenario::<Member<IS_AT_END>>(only_crashes(), Habit::RepliesOnlyToStrangers);
     let mut tape = shrunk(&broken, fails_with(&broken, &["knows only"]).0).tape;
-    assert_eq!(tape.plan.faults.len(), 1, "{:#?}", tape.plan);
+    assert_eq!(tape.plan.steps.len(), 1, "{:#?}", tape.plan);
     let failure = |tape: &sim::tape::Tape<Habit>| {
         sim::replay_tape::<Member<IS_AT_END>>(&tape.write::<Member<IS_AT_END>>()).expect("a tape").failure
     };

@@ -128,7 +128,7 @@ fn rare_refusals_fail() {
 fn the_shrunk_tape_of_a_refusal_keeps_a_fault_and_passes_with_the_fix() {
     let scenario = scenario(Habit::RefusesSalesAfterLoss);
     let mut tape = shrunk(&scenario, fails_with(&scenario, &[]).0).tape;
-    assert!(!tape.plan.faults.is_empty() || tape.plan.network.loss_ppm > 0);
+    assert!(!tape.plan.steps.is_empty() || tape.plan.network.loss_ppm > 0);
     let failure = sim::run::run_tape::<Process<Shop>>(&tape).expect("a plan").failure;
     assert_eq!(sim::run::record_tape::<Process<Shop>>(&tape).expect("a plan").1.failure, failure);
     assert_eq!(failure.expect("a failure").signature, tape.expects);

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim::faults::{Effect, Fault};
+use sim::subject::HostSet;
 use sim::campaign::never_met;
-use sim::faults::Fault;
 use sim::program::{Node, Process, Program};
 use sim::{Nemesis, NoClients, Scenario, buggify, knob, sometimes};
 
@@ -89,7 +90,7 @@ fn a_fault_point_returns_false_outside_runs_in_other_scenarios_and_after_the_fau
 fn shrinking_leaves_one_call_of_one_fault_point_and_the_timeline_names_it() {
     let scenario = standard(Habit::HasBugOnRarePath);
     let tape = shrunk(&scenario, fails_with(&scenario, &["the bug"]).0).tape;
-    let [sim::faults::TimedFault { fault: Fault::Buggify { groups, calls }, .. }] = tape.plan.faults[..] else {
+    let [Effect::FaultPoints { groups, calls }] = Vec::from_iter(tape.plan.faults().map(|fault| fault.effect))[..] else {
         panic!("{:#?}", tape.plan);
     };
     assert_eq!((groups.count_ones(), calls.count_ones()), (1, 1));

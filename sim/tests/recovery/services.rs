@@ -191,7 +191,7 @@ fn the_user_sets_the_bound() {
 fn a_stall_shrinks_to_the_fault_that_causes_it() {
     let scenario = under::<false>(Nemesis::crashes(), Habit::StallsAfterRestart);
     let plan = shrunk(&scenario, fails_with(&scenario, &["stalled"]).0).tape.plan;
-    assert!(plan.faults.len() == 1 && plan.nodes == 3 && plan.duration_ns < TIMEOUTS_NS.1, "{plan:#?}");
+    assert!(plan.steps.len() == 1 && plan.nodes == 3 && plan.duration_ns < TIMEOUTS_NS.1, "{plan:#?}");
 }
 
 #[test]

@@ -7,7 +7,8 @@ use std::panic::catch_unwind;
 use std::process::Command;
 
 use raft::{ELECTION_TIMEOUT_NS, Mistake, Raft};
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
+use sim::subject::HostSet;
 use sim::shrink::Shrinking;
 use sim::{FaultClass, Nemesis, NodeSet, Scenario};
 
@@ -75,8 +76,8 @@ fn mistakes_in_replication_are_found() {
 fn with_equal_timers_a_timeout_that_is_drawn_once_splits_the_vote_for_ever() {
     let run = |mistake, groups| {
         let mut plan = crate::harness::healed::plan(2, mistake, &[]);
-        plan.faults = vec![TimedFault::at(0, Fault::Buggify { groups, calls: 0 })];
-        plan.heal.iter_mut().for_each(|heal| heal.catch_up_ns = 100 * ELECTION_TIMEOUT_NS.1);
+        plan.steps = vec![Step::at(0, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls: 0 }, 0))];
+        plan.recovery.iter_mut().for_each(|heal| heal.catch_up_ns = 100 * ELECTION_TIMEOUT_NS.1);
         (plan.network.loss_ppm, plan.network.latency_ns) = (0, (10_000_000, 12_000_000));
         sim::run_plan::<Raft>(&plan, 1).expect("a plan").failure.map(|failure| failure.checker)
     };
@@ -97,7 +98,7 @@ fn a_failure_of_durability_before_the_first_crash_is_shrunk() {
     let scenario = Scenario::<Raft>::new("late_crash", "", &[], |choice| {
         let mut plan = Nemesis::plain(&[]).draw(choice, 3, Mistake::AcknowledgesEarly, ELECTION_TIMEOUT_NS);
         plan.disk.write_ns = (1_000_000, 50_000_000);
-        plan.faults = vec![TimedFault::at(plan.duration_ns - 1, Fault::Crash { nodes: NodeSet(1), down_ns: 0 })];
+        plan.steps = vec![Step::at(plan.duration_ns - 1, Fault::new(NodeSet(1), Effect::Crash, 0))];
         plan
     });
     let shrunk = sim::shrink::shrink_seed(&scenario, 0, &Shrinking::usual()).expect("a plan").expect("a failure");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use proptest::prelude::*;
-use sim::faults::Fault;
+use sim::faults::{Effect, Fault};
 use sim::shrink::FILES;
 use sim::strategies::{any_plan, check_plan};
 use sim::subject::RequestId;
@@ -138,8 +138,8 @@ fn the_simplest_failing_case_is_saved_and_its_replay_line_fails_in_the_same_way(
     // The case is the last one that proptest found: with a single crash.
     let json = fs::read_to_string(&case).expect("a case");
     let mut tape = Tape::read::<Fragile>(&json).expect("a tape");
-    let faults: Vec<Fault> = tape.plan.faults.iter().map(|timed| timed.fault).collect();
-    assert!(matches!(faults[..], [Fault::Crash { down_ns: 0, .. }]), "{faults:?}");
+    let faults: Vec<Fault> = tape.plan.faults().copied().collect();
+    assert!(matches!(faults[..], [Fault { effect: Effect::Crash, for_ns: 0, .. }]), "{faults:?}");
     let failure = replay_tape::<Fragile>(&json).expect("a tape").failure.expect("a failure");
     assert_eq!(failure.signature, tape.expects);
 
@@ -153,7 +153,7 @@ fn the_simplest_failing_case_is_saved_and_its_replay_line_fails_in_the_same_way(
     assert_eq!(fs::read_to_string(&case).expect("a case"), json, "the replay leaves the case as it was");
 
     // A tape that no longer fails, as after a fix.
-    tape.plan.faults.clear();
+    tape.plan.steps.clear();
     assert_eq!(run_tape::<Fragile>(&tape).expect("a plan").failure, None);
     let mended = artifacts.join("mended.json");
     fs::write(&mended, tape.write::<Fragile>()).expect("a file");

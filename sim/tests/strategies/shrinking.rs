@@ -4,7 +4,7 @@ use std::fmt::Debug;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::plan::{Operation, Outside};
 use sim::strategies::{
     any_clients, any_clocks, any_disk, any_fault, any_faults, any_heal, any_network, any_nodes, any_operations,
@@ -40,28 +40,28 @@ fn simplest<T: Debug + Clone>(seed: u64, values: &impl Strategy<Value = T>, fail
     }
 }
 
-fn crashes_for_long(timed: &TimedFault) -> bool {
-    matches!(timed.fault, Fault::Crash { nodes, down_ns } if nodes.contains(NodeId(1)) && down_ns >= 100 * MS)
+fn crashes_for_long(timed: &Step) -> bool {
+    matches!(timed.faults()[0], Fault { hosts: nodes, effect: Effect::Crash, for_ns: down_ns, .. } if nodes.contains(NodeId(1)) && down_ns >= 100 * MS)
 }
 
-fn cuts_late(timed: &TimedFault) -> bool {
-    matches!(timed.fault, Fault::Partition { .. }) && timed.at_ns >= 700 * MS
+fn cuts_late(timed: &Step) -> bool {
+    timed.has(|effect| matches!(effect, Effect::Partition { .. })) && timed.at_ns >= 700 * MS
 }
 
 #[test]
 fn a_plan_shrinks_to_the_few_faults_that_a_failure_needs() {
     for seed in 0..10 {
-        let needed = |plan: &Plan<u8>| plan.faults.iter().any(crashes_for_long) && plan.faults.iter().any(cuts_late);
+        let needed = |plan: &Plan<u8>| plan.steps.iter().any(crashes_for_long) && plan.steps.iter().any(cuts_late);
         let plan = simplest(seed, &any_plan(0..100u8), needed);
-        assert_eq!((plan.faults.len(), plan.nodes, plan.settings), (2, 3, 0), "seed {seed}: {plan:?}");
-        for timed in &plan.faults {
-            assert_eq!(timed.trigger, None, "seed {seed}: {plan:?}");
-            match timed.fault {
-                Fault::Crash { nodes, down_ns } => {
-                    assert_eq!((nodes, timed.at_ns), (NodeSet(0b10), 0), "seed {seed}: {plan:?}");
+        assert_eq!((plan.steps.len(), plan.nodes, plan.settings), (2, 3, 0), "seed {seed}: {plan:?}");
+        for timed in &plan.steps {
+            assert_eq!(timed.trigger(), None, "seed {seed}: {plan:?}");
+            match timed.faults()[0] {
+                Fault { hosts: nodes, effect: Effect::Crash, for_ns: down_ns, .. } => {
+                    assert_eq!((nodes, timed.at_ns), (NodeId(1).into(), 0), "seed {seed}: {plan:?}");
                     assert!(down_ns < 120 * MS, "seed {seed}: {plan:?}");
                 }
-                Fault::Partition { side, for_ns } => {
+                Fault { hosts: side, effect: Effect::Partition { .. }, for_ns, .. } => {
                     assert_eq!((side.len(), for_ns), (1, 0), "seed {seed}: {plan:?}");
                     assert!(timed.at_ns < 820 * MS, "seed {seed}: {plan:?}");
                 }
@@ -75,7 +75,7 @@ fn a_plan_shrinks_to_the_few_faults_that_a_failure_needs() {
 #[test]
 fn a_failure_that_needs_no_fault_shrinks_to_a_plan_without_any() {
     let plan = simplest(0, &any_plan(Just(())), |_| true);
-    assert!(plan.faults.is_empty() && plan.links.is_empty() && plan.clock_drift_ppm == [0; 3]);
+    assert!(plan.steps.is_empty() && plan.links.is_empty() && plan.clock_drift_ppm == [0; 3]);
     let (network, disk) = (plan.network, plan.disk);
     assert_eq!((network.loss_ppm, network.duplication_ppm, network.reordering_ppm, network.stale_ppm), (0, 0, 0, 0));
     assert_eq!(disk, DiskPlan::default());
@@ -85,7 +85,7 @@ fn a_failure_that_needs_no_fault_shrinks_to_a_plan_without_any() {
 #[test]
 fn settings_shrink_after_the_plan() {
     let plan = simplest(0, &any_plan(0..1_000u32), |plan| plan.settings >= 17 && plan.duration_ns > MS);
-    assert_eq!((plan.settings, plan.faults.len()), (17, 0));
+    assert_eq!((plan.settings, plan.steps.len()), (17, 0));
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn every_simpler_plan_makes_sense() {
     };
     let plans = any_plan_of(nemesis, Just(()), TIMEOUT_NS);
     for seed in 0..20 {
-        let is_busy = |plan: &Plan<()>| plan.faults.len() + plan.operations.len() > 3;
+        let is_busy = |plan: &Plan<()>| plan.steps.len() + plan.operations.len() > 3;
         simplest(seed, &plans, |plan| {
             assert_eq!(plan.validate(), Ok(()), "{plan:?}");
             is_busy(plan)
@@ -125,10 +125,10 @@ fn each_class_of_faults_that_strike_has_a_strategy_of_its_own() {
     use FaultClass::{Ring, SlowDisk, Wipe};
     for class in [FaultClass::Crash, FaultClass::Partition, FaultClass::Clog, SlowDisk, Wipe, Ring] {
         let fault = simplest(0, &any_fault(class, 5, TIMEOUT_NS), |_| true);
-        assert_eq!((fault.at_ns, fault.trigger), (0, None), "{class:?}");
+        assert_eq!((fault.at_ns, fault.trigger()), (0, None), "{class:?}");
     }
     let crash = simplest(3, &any_fault(FaultClass::Crash, 5, TIMEOUT_NS), |_| true);
-    assert!(matches!(crash.fault, Fault::Crash { nodes, down_ns: 0 } if nodes.len() == 1), "{crash:?}");
+    assert!(matches!(crash.faults()[0], Fault { hosts: nodes, effect: Effect::Crash, for_ns: 0, .. } if nodes.len() == 1), "{crash:?}");
     // The loss of messages is a property of the network, and a ring of three nodes has no gap.
     for (class, nodes) in [(FaultClass::Loss, 5), (Ring, 3)] {
         let result = TestRunner::new(config(0)).run(&any_fault(class, nodes, TIMEOUT_NS), |_| Ok(()));
@@ -166,6 +166,6 @@ fn the_parts_of_a_plan_shrink_by_themselves() {
 
 #[test]
 fn the_same_configuration_gives_the_same_plans() {
-    let plans = || simplest(7, &any_plan(0..100u8), |plan| plan.faults.len() > 5);
+    let plans = || simplest(7, &any_plan(0..100u8), |plan| plan.steps.len() > 5);
     assert_eq!(plans(), plans());
 }

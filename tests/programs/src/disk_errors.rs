@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use sim::faults::{Fault, TimedFault};
+use sim::subject::HostSet;
+use sim::faults::{Effect, Fault, Step};
 use sim::fs::{self, File};
 use sim::linearizability::Outcome;
 use sim::program::{Node, Process, Request};
@@ -26,11 +27,11 @@ fn failure_under<F: Future<Output = End> + 'static>(
         script(node).await
     });
     let mut plan = scenario.plan(0);
-    plan.faults.push(TimedFault::at(0, fault));
+    plan.steps.push(Step::at(0, fault));
     sim::run::run_plan::<Process<Service<0>>>(&plan, 0).unwrap().failure
 }
 
-const FULL: Fault = Fault::FillDisk { nodes: NodeSet(1), room_bytes: 2, for_ns: 500_000_000 };
+const FULL: Fault = Fault { hosts: HostSet::all(1), role: None, effect: Effect::FillDisk { room_bytes: 2 }, for_ns: 500_000_000 };
 
 /// `Node::stop` fails a run even after a disk error, and so shows that a script has come to its end.
 #[track_caller]
@@ -57,7 +58,7 @@ fn a_full_disk_shows_in_the_next_write_or_flush_and_not_in_a_sync() {
 
 #[test]
 fn an_operation_that_takes_time_happens_although_nobody_waits_for_it() {
-    let fault = Fault::DelayFiles { nodes: NodeSet(1), operations: u64::MAX, each_ns: 5_000_000 };
+    let fault = Fault::new(NodeSet(1), Effect::DelayFiles { operations: u64::MAX, each_ns: 5_000_000 }, 0);
     assert_ends(failure_under(fault, async |node| {
         File::create("file").await?.write_all(b"late").await?;
         assert_eq!(fs::blocking::read("file")?, b"");

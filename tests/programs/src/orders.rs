@@ -53,7 +53,7 @@ fn the_tape_of_a_late_start_has_one_hold_and_needs_it() {
     assert!(json.contains("\"spawn\""), "{json}");
     assert_eq!(sim::run::replay_tape::<Process<System>>(&json).unwrap().failure, Some(shrunk.failure));
     let mut tape: Tape<System> = shrunk.tape;
-    assert_eq!(tape.plan.faults.drain(..).count(), 1);
+    assert_eq!(tape.plan.steps.drain(..).count(), 1);
     assert_eq!(run_tape::<Process<System>>(&tape).unwrap().failure, None);
 }
 

@@ -10,11 +10,11 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim::faults::{Effect, Fault};
 use sim::linearizability::{Access, Outcome};
 use sim::program::{Node, Process, Program, Request};
 use sim::run::{run_seed, run_tape};
 use sim::shrink::{Shrinking, shrink_seed};
-use sim::faults::Fault;
 use sim::{Campaign, Choice, FaultClass, Nemesis, NodeId, Options, Scenario};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::time::timeout;
@@ -227,7 +227,7 @@ fn register<const MODE: u8>(handler: Handler) -> Scenario<Process<Register<MODE>
 }
 
 fn holds_tasks<const MODE: u8>(scenario: &Scenario<Process<Register<MODE>>>) -> bool {
-    (0..SEEDS).flat_map(|seed| scenario.plan(seed).faults).any(|timed| matches!(timed.fault, Fault::HoldTasks { .. }))
+    (0..SEEDS).flat_map(|seed| scenario.plan(seed).steps).any(|timed| timed.has(|effect| matches!(effect, Effect::HoldTasks { .. })))
 }
 
 #[test]
@@ -253,9 +253,9 @@ fn a_race_shrinks_to_a_few_steps_and_its_tape_needs_the_holds() {
     let shrunk = shrink_seed(&scenario, seed, &Shrinking::usual()).unwrap().unwrap();
     assert!(shrunk.steps.1 <= 10, "{:?}", shrunk.steps);
     let mut tape = shrunk.tape;
-    assert!(tape.plan.faults.iter().all(|timed| matches!(timed.fault, Fault::HoldTasks { .. })));
+    assert!(tape.plan.steps.iter().all(|timed| timed.has(|effect| matches!(effect, Effect::HoldTasks { .. }))));
     assert_eq!(run_tape::<Process<Register<THREADS>>>(&tape).unwrap().failure, Some(shrunk.failure));
-    tape.plan.faults.clear();
+    tape.plan.steps.clear();
     assert_eq!(run_tape::<Process<Register<THREADS>>>(&tape).unwrap().failure, None);
 }
 

@@ -272,7 +272,7 @@ fn a_shrunk_run_hides_no_steps_in_a_healed_phase() {
     let scenario = registers(Mistake::ReadsOnce);
     let seed = (0..100).find(|seed| sim::run::run_seed(&scenario, *seed).unwrap().failure.is_some()).unwrap();
     let shrunk = sim::shrink::shrink_seed(&scenario, seed, &sim::shrink::Shrinking::usual()).unwrap().unwrap();
-    assert!(shrunk.tape.plan.heal.is_none() && shrunk.steps.1 <= 30, "{:?}", shrunk.steps);
+    assert!(shrunk.tape.plan.recovery.is_none() && shrunk.steps.1 <= 30, "{:?}", shrunk.steps);
     assert_eq!(
         sim::run::run_tape::<sim::program::Process<Service<1>>>(&shrunk.tape).unwrap().failure,
         Some(shrunk.failure)

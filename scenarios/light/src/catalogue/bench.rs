@@ -1,6 +1,6 @@
 //! The fixed workload that `raft-sim bench` measures. Every subject can run it, so that their speeds can be compared.
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::{Choice, Clients, DiskPlan, Engine, FaultClass, Network, NodeSet, Plan, Scenario};
 
 use super::family::MS;
@@ -34,23 +34,9 @@ pub fn bench_plan<S: CatalogueSubject>(choice: &mut Choice, duration_ms: u64) ->
     const NODES: u8 = 5;
     let split = |at_ns| {
         let side = NodeSet(choice.within((1, (1 << NODES) - 2)) as u8);
-        TimedFault::at(at_ns, Fault::Partition { side, for_ns: 500 * MS })
+        Step::at(at_ns, Fault::new(side, Effect::Partition { peers: None }, 500 * MS))
     };
     let faults =
         (1..).map(|number| number * 2_000 * MS).take_while(|at_ns| *at_ns < duration_ms * MS).map(split).collect();
-    Plan {
-        nodes: NODES,
-        members: NodeSet::all(NODES),
-        duration_ns: duration_ms * MS,
-        settings: S::bench_settings(Timeouts { election_ms: (100, 200), heartbeat_ms: 20 }),
-        network: Network { latency_ns: (MS, 10 * MS), loss_ppm: 10_000, ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan::default(),
-        clock_drift_ppm: vec![0; usize::from(NODES)],
-        clients: Clients::Open { every_ns: 5 * MS },
-        faults,
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    }
+    Plan { duration_ns: duration_ms * MS, network: Network { latency_ns: (MS, 10 * MS), loss_ppm: 10_000, ..Network::default() }, clients: Clients::Open { every_ns: 5 * MS }, steps: faults, ..Plan::new(NODES, S::bench_settings(Timeouts { election_ms: (100, 200), heartbeat_ms: 20 })) }
 }

@@ -1,6 +1,6 @@
 //! How an entry of the catalogue becomes a scenario for a subject, and how the plans of its runs are drawn.
 
-use sim::faults::Fault;
+use sim::faults::{Effect, Fault};
 use sim::plan::Outside;
 use sim::{Choice, Disk, FaultClass, Nemesis, OperationClass, Plan, Scenario};
 
@@ -133,13 +133,13 @@ fn draw_plan<S: CatalogueSubject>(
     }
     let draw = if S::PACED { Nemesis::draw_paced } else { Nemesis::draw };
     let mut plan = draw(&nemesis, choice, nodes, settings, (shortest_ms * MS, longest_ms * MS));
-    plan.heal = plan.heal.filter(|_| keeps_leaders);
+    plan.recovery = plan.recovery.filter(|_| keeps_leaders);
     if let Some(vary_nodes) = S::VARY_NODES.filter(|_| varies_nodes) {
         vary_nodes(&mut plan, choice);
     }
     let catch_up_ns = S::catch_up_ns(&plan);
-    let is_upgraded = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
-    if let Some(heal) = &mut plan.heal {
+    let is_upgraded = plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::Upgrade)));
+    if let Some(heal) = &mut plan.recovery {
         heal.catch_up_ns = catch_up_ns;
         if is_upgraded {
             // By then, an upgrade may have turned off what protects the cluster from such nodes (PreVote, CheckQuorum).

@@ -2,7 +2,7 @@
 //!
 //! The mode is not drawn. It is the one that the drawn settings have in released versions, so seeds keep their runs.
 
-use sim::faults::{Aim, Fault, Moment, TimedFault, Trigger};
+use sim::faults::{Aim, Effect, Fault, Moment, Step, Trigger};
 use sim::plan::Outside;
 use sim::{Choice, FaultClass, OperationClass, Plan, Subject};
 
@@ -75,11 +75,11 @@ impl CatalogueSubject for KvstoreServer {
     /// A snapshot that is on its way is on a disk only for a moment. So in plans with bit rot, some of it strikes then.
     fn adjust(plan: &mut Plan<ServerSettings>, choice: &mut Choice) {
         let kind = Self::MESSAGE_KINDS.iter().position(|kind| *kind == "InstallSnapshotReply").unwrap_or(0) as u8;
-        let rot = plan.faults.iter().find(|timed| matches!(timed.fault, Fault::BitRot { .. })).cloned();
-        for timed in rot.iter().cycle().take(3) {
+        let rot = plan.faults().find(|fault| fault.effect == Effect::BitRot).copied();
+        for fault in rot.iter().cycle().take(3) {
             let (at_ns, nth) = (choice.below(plan.duration_ns), choice.within((1, 3)) as u32);
-            let trigger = Some(Trigger { moment: Moment::Sent { kind }, nth, after_ns: 0, aim: Aim::There });
-            plan.faults.push(TimedFault { at_ns, trigger, fault: timed.fault });
+            let trigger = Some(Trigger { nth, ..Trigger::new(Moment::Sent { kind }, Aim::There) });
+            plan.steps.push(Step::new(at_ns, trigger, *fault));
         }
     }
 

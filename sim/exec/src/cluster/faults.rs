@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim::faults::{Effect, Fault, Moment, Step, WriteError};
 use sim::__private::ShortPlans;
 use sim::choices::Choices;
-use sim::faults::{Fault, Moment, TimedFault, WriteError};
-use sim::plan::{Clients, DiskPlan, Heal, Network, Outside, Plan};
-use sim::subject::{MAX_NODES, NodeSet};
+use sim::plan::{DiskPlan, RecoveryPhase, Network, Plan};
+use sim::subject::{MAX_NODES};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 
 use super::checks::{HOUR, check_ids, time_within, within};
@@ -25,7 +25,8 @@ const SHORTEST_SYNC_NS: (u64, u64) = (1, 500_000);
 const SET_UP_LATENCY_NS: (u64, u64) = (100_000, 500_000);
 /// Seeds begin at other times of one minute, so that servers which draw their timeouts from the clock draw other ones.
 const LATEST_BEGINNING_NS: u64 = 60_000_000_000;
-const US: u64 = 1_000;
+/// The digits of a drawn length below this are random, and so can choose a role.
+const RANDOM_NS: u64 = 1_000;
 
 /// What Maelstrom's nodes are written for. They keep nothing on disk, and get no message twice.
 const WITHOUT_CRASHES: [FaultClass; 15] = [
@@ -114,8 +115,8 @@ pub(super) struct Planned {
 impl Planned {
     fn check(&self, cluster: &Description) -> Result<(), String> {
         time_within("faults.planned", Span(self.end_ns()), 0..=HOUR)?;
-        let Some(fault) = planned_fault(self.class, NodeSet::default(), 0) else {
-            let can_be_planned = |class: &&FaultClass| planned_fault(**class, NodeSet::default(), 0).is_some();
+        let Some(fault) = planned_fault(self.class, HostSet::NONE, 0) else {
+            let can_be_planned = |class: &&FaultClass| planned_fault(**class, HostSet::NONE, 0).is_some();
             let known: Vec<&str> = FaultClass::ALL.iter().filter(can_be_planned).map(|class| class.name()).collect();
             return Err(format!(
                 "faults.planned: {} cannot be planned; these can: {}",
@@ -123,7 +124,7 @@ impl Planned {
                 known.join(", ")
             ));
         };
-        if let Fault::StepClock { .. } = fault {
+        if let Effect::StepClock { .. } = fault.effect {
             time_within("faults.planned", self.lasts, 1..=LONGEST_STEP_NS)?;
         }
         check_ids("faults.planned", self.nodes.as_ref(), cluster.nodes)?;
@@ -162,12 +163,8 @@ impl Planned {
                 vec![candidates[drawn as usize % candidates.len()]]
             }
         };
-        // The further nanoseconds mean nothing. Without them, stored seeds would give other runs.
-        let ns = place.map_or(self.lasts.0, |place| self.lasts.0.next_multiple_of(US) + place as u64 + 1);
-        if usize::from(cluster.machines()) > MAX_NODES {
-            return Some(planned_fault(self.class, NodeSet::all(1), ns)?.on_groups(&[&nodes]));
-        }
-        planned_fault(self.class, nodes.into_iter().fold(NodeSet::default(), NodeSet::with), ns)
+        let fault = planned_fault(self.class, nodes.into_iter().collect(), self.lasts.0)?;
+        Some(Fault { role: place.map(|index| index as u8), ..fault })
     }
 
     /// When its effect is over.
@@ -177,18 +174,18 @@ impl Planned {
 }
 
 /// `None` for a class that cannot be planned.
-fn planned_fault(class: FaultClass, nodes: NodeSet, ns: u64) -> Option<Fault> {
+fn planned_fault(class: FaultClass, nodes: HostSet, ns: u64) -> Option<Fault> {
     Some(match class {
-        FaultClass::Partition => Fault::Partition { side: nodes, for_ns: ns },
-        FaultClass::Crash => Fault::Crash { nodes, down_ns: ns },
-        FaultClass::ProcessCrash => Fault::ProcessCrash { nodes, down_ns: ns },
-        FaultClass::RollingUpgrade => Fault::Upgrade { nodes, down_ns: ns },
-        FaultClass::Pause => Fault::Pause { nodes, for_ns: ns },
-        FaultClass::ClockForward => Fault::StepClock { nodes, by_ns: ns as i64 },
-        FaultClass::ClockBackward => Fault::StepClock { nodes, by_ns: -(ns as i64) },
-        FaultClass::DiskStall => Fault::StallDisk { nodes, for_ns: ns },
-        FaultClass::IoError => Fault::FailWrites { nodes, error: WriteError::Io, for_ns: ns, down_ns: 0 },
-        FaultClass::DiskFull => Fault::FailWrites { nodes, error: WriteError::Full, for_ns: ns, down_ns: 0 },
+        FaultClass::Partition => Fault::new(nodes, Effect::Partition { peers: None }, ns),
+        FaultClass::Crash => Fault::new(nodes, Effect::Crash, ns),
+        FaultClass::ProcessCrash => Fault::new(nodes, Effect::Kill, ns),
+        FaultClass::RollingUpgrade => Fault::new(nodes, Effect::Upgrade, ns),
+        FaultClass::Pause => Fault::new(nodes, Effect::Pause, ns),
+        FaultClass::ClockForward => Fault::new(nodes, Effect::StepClock { by_ns: ns as i64 }, 0),
+        FaultClass::ClockBackward => Fault::new(nodes, Effect::StepClock { by_ns: -(ns as i64) }, 0),
+        FaultClass::DiskStall => Fault::new(nodes, Effect::StallDisk, ns),
+        FaultClass::IoError => Fault::new(nodes, Effect::FailWrites { error: WriteError::Io, down_ns: 0 }, ns),
+        FaultClass::DiskFull => Fault::new(nodes, Effect::FailWrites { error: WriteError::Full, down_ns: 0 }, ns),
         _ => return None,
     })
 }
@@ -285,14 +282,12 @@ impl Description {
         self.roles().iter().any(|role| role.upgrade.is_some())
     }
 
-    /// Says which process each planned kill and pause hits. `faults` are the drawn ones, and then the planned ones.
-    ///
-    /// A drawn fault keeps the form that can still be moved from client machines to servers. Its random length chooses
-    /// its role when the plan becomes a schedule.
-    fn choose_roles(&self, faults: &mut [TimedFault]) {
-        let (_, planned) = faults.split_at_mut(faults.len() - self.faults.planned.len());
-        for (TimedFault { fault, .. }, planned) in planned.iter_mut().zip(&self.faults.planned) {
-            *fault = fault.on_role(planned.role(self).map(|place| place as u8));
+    /// Lets each kill and pause hit one role, or all processes of its machines. Those of short plans always hit all.
+    fn choose_roles(&self, steps: &mut [Step]) {
+        let faults = steps.iter_mut().filter(|step| !step.takes_turns()).flat_map(Step::faults_mut);
+        for fault in faults.filter(|fault| fault.effect.may_have_role()) {
+            let drawn = (fault.for_ns % RANDOM_NS) as usize % (self.role.len() + 1);
+            fault.role = drawn.checked_sub(1).map(|index| index as u8);
         }
     }
 }
@@ -337,7 +332,7 @@ impl Cluster {
 
         // Only facts show who leads.
         let has_facts = self.0.raft.is_some();
-        plan.faults.retain(|timed| match timed.trigger.map(|trigger| trigger.moment) {
+        plan.steps.retain(|timed| match timed.trigger().map(|trigger| trigger.moment) {
             Some(Moment::LeaderElected | Moment::LeaderCommits) => has_facts,
             moment => moment != Some(Moment::Disturbed),
         });
@@ -346,42 +341,40 @@ impl Cluster {
             (None, Start::Timed) => WARM_UP_IN_TIMEOUTS * timeout_ns,
             _ => 0,
         };
-        plan.faults.iter_mut().for_each(|timed| timed.at_ns += warm_up_ns);
+        plan.steps.iter_mut().for_each(|timed| timed.at_ns += warm_up_ns);
         plan.duration_ns = warm_up_ns + faults.duration.map_or(plan.duration_ns, |time| time.0);
         // A sync always takes time, so that the power can fail during it. It does not wait for those of other threads.
         plan.disk.write_ns = plan.disk.write_ns.max(SHORTEST_SYNC_NS);
         plan.disk.overtakes = true;
         // Only a minority is damaged.
         let (first, nodes) = (own.below(self.0.nodes.into()) as u8, self.0.nodes);
-        for timed in &mut plan.faults {
-            if let Fault::BitRot { node, .. } = &mut timed.fault {
-                (*node, timed.trigger) = (NodeId((first + node.0 % ((nodes - 1) / 2)) % nodes), None);
+        for step in plan.steps.iter_mut().filter(|step| step.has(|effect| *effect == Effect::BitRot)) {
+            step.remove_trigger();
+            for fault in step.faults_mut() {
+                let damaged = |drawn: NodeId| NodeId((first + drawn.0 % ((nodes - 1) / 2)) % nodes);
+                fault.hosts = fault.hosts.iter().map(damaged).collect();
             }
         }
         if is_dense {
             rounds::make_dense(&mut plan, warm_up_ns, own);
         }
+        self.0.choose_roles(&mut plan.steps);
 
         let drawn = choice.below(self.0.nodes.into());
         for planned in &faults.planned {
-            plan.faults.extend(planned.fault(&self.0, drawn).map(|fault| TimedFault::at(planned.at.0, fault)));
+            plan.steps.extend(planned.fault(&self.0, drawn).map(|fault| Step::at(planned.at.0, fault)));
             plan.duration_ns = plan.duration_ns.max(planned.end_ns() + 1);
         }
         // Some moments never come: a server need not sync, and a single machine sends no packets.
-        for timed in plan
-            .faults
-            .iter_mut()
-            .filter(|timed| self.0.nodes == 1 || matches!(timed.fault, Fault::ProcessCrash { .. }))
-        {
-            timed.trigger.take_if(|_| choice.chance_ppm(500_000));
-        }
-        if !self.0.role.is_empty() {
-            self.0.choose_roles(&mut plan.faults);
+        for step in plan.steps.iter_mut().filter(|step| step.trigger().is_some() && !step.takes_turns()) {
+            let is_unsure = self.0.nodes == 1 || step.has(|effect| *effect == Effect::Kill);
+            if is_unsure && choice.chance_ppm(500_000) {
+                step.remove_trigger();
+            }
         }
         plan.settings =
             plan.settings.changed(|cluster| cluster.begins_after = Some(Span(own.below(LATEST_BEGINNING_NS))));
-        let outside = vec![Outside::Recovered];
-        plan.heal = Some(Heal { election_timeout_ns: timeouts_ns, catch_up_ns: 0, outside, then: None });
+        plan.recovery = Some(RecoveryPhase { is_for_any_protocol: true, ..RecoveryPhase::new(timeouts_ns) });
         plan
     }
 
@@ -389,20 +382,11 @@ impl Cluster {
     pub(crate) fn plan_of_set_up(&self) -> Plan<Self> {
         let nodes = self.0.nodes;
         Plan {
-            nodes,
-            members: NodeSet::all(nodes.min(MAX_NODES as u8)),
             // Each server has that long to shut down.
             duration_ns: self.0.ready_within_ns() * (u64::from(nodes) + 1),
-            settings: self.with_start(Start::SetUp),
             network: Network { latency_ns: SET_UP_LATENCY_NS, ..Network::default() },
-            links: Vec::new(),
             disk: DiskPlan { write_ns: SET_UP_LATENCY_NS, overtakes: true, ..DiskPlan::default() },
-            clock_drift_ppm: vec![0; nodes.into()],
-            clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 },
-            faults: Vec::new(),
-            operations: Vec::new(),
-            heal: None,
-            engine: Default::default(),
+            ..Plan::new(nodes, self.with_start(Start::SetUp))
         }
     }
 }

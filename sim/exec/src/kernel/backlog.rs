@@ -1,4 +1,4 @@
-//! What reaches a server during a [pause that reorders](sim::faults::Fault::ReorderingPause).
+//! What reaches a server during a [pause that reorders](sim::faults::Effect::ReorderingPause).
 //!
 //! Only sockets that were empty when the pause began are hidden afterwards. So the server cannot tell this from a slow network.
 

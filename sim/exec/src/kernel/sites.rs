@@ -49,7 +49,7 @@ pub(crate) struct Sites {
     pub(crate) has_tidied: bool,
 }
 
-/// See [`Fault::HoldThreads`](sim::faults::Fault::HoldThreads).
+/// See [`Effect::HoldThreads`](sim::faults::Effect::HoldThreads).
 pub(crate) struct Holds {
     one_in: u32,
     longest_ns: u64,

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::ops::Range;
 
+use sim::faults::{CallTrigger, Calls, Effect, Fault, WriteError};
 use sim::__private::MachineFact;
-use sim::faults::{Calls, Fault, WriteError};
 use sim::subject::{MachineEvent, sometimes_named};
 use sim::{Choice, Input, NodeId, Outputs, Response};
 
@@ -196,46 +196,46 @@ impl Host {
 
     pub(super) fn take_event(&mut self, event: MachineEvent) -> Result<(), Limit> {
         match event {
-            MachineEvent::Begins(Fault::StepClock { by_ns, .. }) => {
+            MachineEvent::Begins(Fault { effect: Effect::StepClock { by_ns }, .. }) => {
                 self.kernel.step_wall_clock(by_ns);
                 self.drive.0.borrow_mut().clock_error_ns += by_ns;
             }
-            MachineEvent::Begins(fault @ Fault::FailWrites { .. }) => self.disk_faults.push(fault),
-            MachineEvent::Begins(Fault::AtCall { calls, nth, .. }) => {
+            MachineEvent::Begins(fault @ Fault { effect: Effect::FailWrites { .. }, .. }) => self.disk_faults.push(fault),
+            MachineEvent::CountCalls(CallTrigger { calls, nth, .. }) => {
                 if !self.aims_operations_at(calls) {
                     self.operations.hasten(self.kernel.now_ns(), self.place.cluster.0.timeout.0);
                 }
                 self.leader.await_call((calls, nth), self.place.machine(), &mut self.tasks, &mut self.kernel)?;
             }
-            MachineEvent::Begins(Fault::HoldThreads { one_in, longest_ns, .. }) => {
+            MachineEvent::Begins(Fault { effect: Effect::HoldThreads { one_in, longest_ns }, .. }) => {
                 self.kernel.sites.holds = Some(Holds::new(one_in, longest_ns));
             }
-            MachineEvent::Ends(Fault::HoldThreads { .. }) => self.kernel.sites.holds = None,
-            MachineEvent::Begins(Fault::HoldCaller { .. }) => self.kernel.hold_caller(),
-            MachineEvent::Ends(Fault::HoldCaller { .. }) => self.kernel.release_caller(),
-            MachineEvent::BeginsOnRole(fault, role) => {
+            MachineEvent::Ends(Fault { effect: Effect::HoldThreads { .. }, .. }) => self.kernel.sites.holds = None,
+            MachineEvent::Begins(Fault { effect: Effect::HoldCaller, .. }) => self.kernel.hold_caller(),
+            MachineEvent::Ends(Fault { effect: Effect::HoldCaller, .. }) => self.kernel.release_caller(),
+            MachineEvent::Begins(fault @ Fault { role: Some(role), .. }) => {
                 let services = self.services_with(role);
                 self.services[services]
                     .iter_mut()
                     .try_for_each(|service| service.begin_fault(fault, &mut self.kernel))?;
             }
-            MachineEvent::EndsOnRole(fault, role) => {
+            MachineEvent::Ends(fault @ Fault { role: Some(role), .. }) => {
                 let services = self.services_with(role);
                 self.services[services].iter_mut().for_each(|service| end_one(&mut service.faults, fault));
             }
             MachineEvent::Begins(fault) => {
-                self.drive.0.borrow_mut().is_upgraded |= matches!(fault, Fault::Upgrade { .. });
+                self.drive.0.borrow_mut().is_upgraded |= matches!(fault.effect, Effect::Upgrade);
                 self.services.iter_mut().try_for_each(|service| service.begin_fault(fault, &mut self.kernel))?;
-                if let Fault::ReorderingPause { .. } = fault {
+                if let Effect::ReorderingPause { .. } = fault.effect {
                     self.kernel.begin_backlog();
-                } else if let Fault::BitRot { .. } = fault {
+                } else if let Effect::BitRot = fault.effect {
                     self.drive.0.borrow_mut().is_damaged = true;
                     self.kernel.damage_file(&given_files(&self.place).into_keys().collect::<Vec<_>>())?;
                 }
             }
             MachineEvent::Ends(fault) => {
                 self.faults().for_each(|faults| end_one(faults, fault));
-                if let Fault::ReorderingPause { apart_ns, .. } = fault {
+                if let Effect::ReorderingPause { apart_ns } = fault.effect {
                     self.kernel.end_backlog(apart_ns);
                 }
             }
@@ -272,7 +272,7 @@ impl Host {
     }
 
     fn has_failing_writes(&self, wanted: WriteError) -> bool {
-        self.disk_faults.iter().any(|fault| matches!(fault, Fault::FailWrites { error, .. } if *error == wanted))
+        self.disk_faults.iter().any(|fault| matches!(fault.effect, Effect::FailWrites { error, .. } if error == wanted))
     }
 
     pub(super) fn end_sync(&mut self, place: usize) {

@@ -1,7 +1,7 @@
 //! One process of a machine: it is started, killed and upgraded, as by a service manager and an operator.
 
 use nix::sys::signal::Signal;
-use sim::faults::Fault;
+use sim::faults::{Effect, Fault};
 use sim::subject::count_exit;
 
 use super::aborts;
@@ -66,7 +66,7 @@ impl Service {
     fn is_held_down(&self) -> bool {
         self.faults
             .iter()
-            .any(|fault| matches!(fault, Fault::ProcessCrash { .. } | Fault::Upgrade { .. } | Fault::BitRot { .. }))
+            .any(|fault| matches!(fault.effect, Effect::Kill | Effect::Upgrade | Effect::BitRot))
     }
 
     pub(super) fn is_stopping(&self) -> bool {
@@ -79,10 +79,10 @@ impl Service {
 
     pub(super) fn begin_fault(&mut self, fault: Fault, kernel: &mut Kernel) -> Result<(), Limit> {
         self.faults.push(fault);
-        match fault {
-            Fault::ProcessCrash { .. } | Fault::BitRot { .. } => self.kill(kernel),
-            Fault::Upgrade { .. } => self.stop(kernel),
-            Fault::Pause { .. } | Fault::ReorderingPause { .. } => {
+        match fault.effect {
+            Effect::Kill | Effect::BitRot => self.kill(kernel),
+            Effect::Upgrade => self.stop(kernel),
+            Effect::Pause | Effect::ReorderingPause { .. } => {
                 log::info!(target: "machine", "{} is paused", self.role.name);
                 Ok(())
             }
@@ -119,7 +119,7 @@ impl Service {
             Some(_) => self.start(machine, is_upgraded, kernel).map(|()| Change::Started)?,
         };
         let is_paused =
-            self.faults.iter().any(|fault| matches!(fault, Fault::Pause { .. } | Fault::ReorderingPause { .. }));
+            self.faults.iter().any(|fault| matches!(fault.effect, Effect::Pause | Effect::ReorderingPause { .. }));
         self.job.inspect(|job| kernel.set_paused(*job, is_paused));
         Ok(change)
     }

@@ -46,7 +46,7 @@ pub(crate) fn folder() -> Option<PathBuf> {
 
 /// The file for the failure that `tape` expects.
 pub(super) fn file_of(folder: &Path, tape: &AnyTape) -> PathBuf {
-    let hash = short_hash(&format!("{}\n{}\n{}", tape.subject().name, tape.scenario_name(), tape.expects));
+    let hash = short_hash(&format!("{}\n{}\n{}", tape.subject().name, tape.scenario, tape.expects));
     folder.join(file_name(&format!("{}-{hash:08x}", checker_in(&tape.expects))) + ".json")
 }
 

@@ -8,11 +8,11 @@ use std::mem::{Discriminant, discriminant};
 use serde_json::Value;
 
 use crate::base::HostSet;
-use crate::plan::{Outside, harms_its_hosts};
+use crate::plan::harms_its_hosts;
 use crate::run::AnyScenario;
 use crate::run::goals::contains;
-use crate::schedule::{Clients, Decision, Decisions, Effect, Engine, FaultClass, Operation, OperationClass, Otherwise};
-use crate::subject::{AnyPlan, AnySchedule, AnySettings};
+use crate::schedule::{Clients, Decision, Decisions, Effect, Engine, FaultClass, Operation, OperationClass, Otherwise, Outside};
+use crate::subject::{AnyPlan, AnySettings};
 
 /// So many plans are drawn at most. They begin at the seed that has failed, and cover all that shrinking has tried.
 const PLANS: u64 = 512;
@@ -34,6 +34,8 @@ enum Part {
     /// The timeouts and the bound of the recovery phase.
     Recovery((u64, u64), u64),
     InRecovery(Outside),
+    /// A part of the recovery phase that a plan must ask for, by its index.
+    Asked(usize),
 }
 
 /// The plans that `scenario` draws from `seed` on.
@@ -64,16 +66,14 @@ fn is_within(stored: &Value, drawn: &Value) -> bool {
 
 /// Names something that the run of `plan` and `decisions` has, but no run of `scenario`. `None` if that run fits.
 pub(super) fn lacking(scenario: &AnyScenario, seed: u64, plan: &AnyPlan, decisions: &Decisions) -> Option<String> {
-    let Ok(schedule) = plan.clone().schedule(&[]) else { return Some("such a plan".to_owned()) };
-    if let Some(role) = spared_role(&schedule) {
+    if let Some(role) = spared_role(plan) {
         return Some(format!("so many faults on {role}"));
     }
-    let mut needed = parts(plan, &schedule, decisions);
+    let mut needed = parts(plan, decisions);
     // Other orders of events show nothing about a protocol that trusts its clocks.
     let may_be_run = |plan: &AnyPlan| scenario.engine() == Engine::Time || plan.allows_any_order();
     for drawn in plans(scenario, seed).filter(may_be_run) {
-        let Ok(schedule) = drawn.clone().schedule(&[]) else { continue };
-        let has = parts(&drawn, &schedule, &Decisions::default());
+        let has = parts(&drawn, &Decisions::default());
         needed.retain(|(part, amount)| !has.iter().any(|(other, most)| other == part && most >= amount));
         if needed.is_empty() {
             break;
@@ -83,25 +83,25 @@ pub(super) fn lacking(scenario: &AnyScenario, seed: u64, plan: &AnyPlan, decisio
 }
 
 /// A role of which the faults strike more hosts than the test allows.
-fn spared_role(schedule: &AnySchedule) -> Option<&str> {
-    let harmful = schedule.faults().filter(|fault| harms_its_hosts(fault));
+fn spared_role(plan: &AnyPlan) -> Option<&str> {
+    let harmful = plan.faults().filter(|fault| harms_its_hosts(fault));
     let struck = harmful.fold(HostSet::NONE, |all, fault| all.union(fault.hosts));
-    let mut roles = schedule.settings.layout()?.roles.iter();
+    let mut roles = plan.settings.layout()?.roles.iter();
     roles.find(|role| role.hosts.intersection(struck).len() > role.most_struck).map(|role| role.name.as_str())
 }
 
-fn parts(plan: &AnyPlan, schedule: &AnySchedule, decisions: &Decisions) -> Vec<(Part, u64)> {
+fn parts(plan: &AnyPlan, decisions: &Decisions) -> Vec<(Part, u64)> {
     use FaultClass::{Ambush, CrashInWrite, Duplication, Loss, ShuffledRestart, StaleReplay};
     // These only say when and how many nodes crash, which a shrunk run spells out.
     let is_own_fault = |class: &FaultClass| ![Ambush, CrashInWrite, ShuffledRestart].contains(class);
-    let classes = FaultClass::ALL.iter().copied().filter(|class| is_own_fault(class) && contains(schedule, *class));
+    let classes = FaultClass::ALL.iter().copied().filter(|class| is_own_fault(class) && contains(plan, *class));
     let mut parts: Vec<Part> = [Part::Nodes(plan.nodes)].into_iter().chain(classes.map(Part::Class)).collect();
-    parts.extend((schedule.small_knobs != 0).then_some(Part::SmallKnobs));
+    parts.extend((plan.small_knobs != 0).then_some(Part::SmallKnobs));
     parts.extend((!plan.network.keeps_order).then_some(Part::AnyOrder));
     let is_spelled_out = decisions.otherwise == Otherwise::Nothing;
-    let loses_messages = contains(schedule, Loss)
-        || schedule.has(|effect| effect.closes_links() && !matches!(effect, Effect::Clog { .. }))
-        || is_spelled_out && !schedule.subject().uses_tcp;
+    let loses_messages = contains(plan, Loss)
+        || plan.has(|effect| effect.closes_links() && !matches!(effect, Effect::Clog { .. }))
+        || is_spelled_out && !plan.subject().uses_tcp;
     parts.extend(loses_messages.then_some(Part::LostMessages));
     let mut asking = Vec::new();
     for decision in decisions.values.keys() {
@@ -121,11 +121,14 @@ fn parts(plan: &AnyPlan, schedule: &AnySchedule, decisions: &Decisions) -> Vec<(
         Operation::TransferLeadership { .. } => Part::Operation(OperationClass::TransferLeadership),
         Operation::ChangeMembership { .. } => Part::Operation(OperationClass::ChangeMembership),
     }));
-    if let Some(heal) = &plan.heal {
+    if let Some(heal) = &plan.recovery {
         parts.push(Part::Recovery(heal.election_timeout_ns, heal.catch_up_ns));
         parts.extend(heal.outside.iter().copied().map(Part::InRecovery).chain(heal.then.map(Part::Operation)));
+        let asked = heal.asks_for;
+        let are_asked = [heal.is_for_any_protocol, asked.following, asked.stable_leader, asked.failover];
+        parts.extend((0..are_asked.len()).filter(|index| are_asked[*index]).map(Part::Asked));
     }
-    let lengths = schedule.faults().map(|fault| (Part::Effect(discriminant(&fault.effect)), fault.lasts_ns()));
+    let lengths = plan.faults().map(|fault| (Part::Effect(discriminant(&fault.effect)), fault.lasts_ns()));
     parts.into_iter().map(|part| (part, 0)).chain(lengths).chain([(Part::Clients, clients)]).collect()
 }
 
@@ -141,7 +144,7 @@ impl Part {
             Self::Clients => "so many clients",
             Self::Operation(OperationClass::TransferLeadership) => "transfers of leadership",
             Self::Operation(OperationClass::ChangeMembership) => "changes of members",
-            Self::Recovery(..) | Self::InRecovery(_) => "its recovery phase",
+            Self::Recovery(..) | Self::InRecovery(_) | Self::Asked(_) => "its recovery phase",
         }
         .to_owned()
     }

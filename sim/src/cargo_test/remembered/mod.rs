@@ -100,14 +100,14 @@ impl Stored {
         let drawn = fit::drawn_settings(&scenario, seed, drawn_then.as_ref().unwrap_or(&own));
         let drawn = drawn.ok_or("the test no longer has its settings")?;
         let mut tape = AnyTape::for_test(json, drawn, drawn_then.is_some()).map_err(|error| unreadable(&error))?;
-        if tape.scenario_name() != scenario.name {
-            return Err(format!("the test no longer has the scenario {}", one_line(tape.scenario_name())));
+        if tape.scenario != scenario.name {
+            return Err(format!("the test no longer has the scenario {}", one_line(&tape.scenario)));
         }
         if let Some(part) = fit::lacking(&scenario, seed, &tape.plan, &tape.decisions) {
             return Err(format!("the test no longer has {part}"));
         }
         // The test says which checkers are off.
-        tape.scenario = scenario.label();
+        tape.plan.without = scenario.source.own_opt_outs();
         let fits = |evidence: &Evidence| {
             let plan = evidence.test.as_ref().and_then(|test| test.plan.as_ref());
             let plan = plan.map(|plan| plan.with_settings(tape.plan.settings.clone()));

@@ -7,22 +7,21 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
+use crate::base::{Environment, run_name, text_file, wrapped};
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::outputs::{Checksums, Place, choose, obstacle_at};
-use crate::base::{Environment, run_name, text_file, wrapped};
-use crate::cargo_test;
 use crate::cargo_test::screen::Screen;
 use crate::findings::Failure;
-use crate::plan::Plan;
 use crate::report::ledger::checked_in_part;
 use crate::run::Scenario;
-use crate::schedule::Decisions;
+use crate::schedule::{Decisions, Plan};
+use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
-use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
+use crate::cargo_test;
 
 /// The file with the failing case.
 const CASE: &str = "case.json";
@@ -40,7 +39,7 @@ const CASES_WITHOUT_PROGRESS: u32 = 8;
 /// `target/raft-sim`, or in `RAFT_SIM_ARTIFACTS` if that is set. While proptest shrinks a failure, each simpler case that
 /// fails replaces the one before, so that the simplest is left. A case with another failure gets a numbered folder.
 ///
-/// Progress is checked only if the plan has a [recovery phase](crate::plan::Heal), or the subject has conditions.
+/// Progress is checked only if the plan has a [recovery phase](crate::plan::RecoveryPhase), or the subject has conditions.
 /// The plans of [`any_plan`](super::any_plan) have no such phase. A test with only such plans gets one warning.
 ///
 /// The error has the failure, the events that led to it, and the command that replays the saved case:
@@ -253,7 +252,7 @@ fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), St
     let Some(shrunk) = shrunk else { return Ok(()) };
     let (replay, beside) = (test.replay_line(file), file.parent().filter(|folder| folder.is_dir()));
     let seeds = [seed, shrunk.tape.seed];
-    let (run, failure) = (Some((&seeds[..], replay.as_str())), Some(&*shrunk.failure));
+    let (run, failure) = (Some((&seeds[..], replay.as_str())), Some(&shrunk.failure));
     let Place { path: folder, warning } = Claim { failure, run, in_use: &[file], ..Claim::of_tape(&shrunk.tape) }
         .named_folder(beside.unwrap_or(Path::new(".")), &run_name(subject.name, &shrunk.tape.scenario, seed));
     let place = cargo_test::warning_line(warning)

@@ -112,11 +112,10 @@ use proptest::test_runner::FileFailurePersistence;
 
 pub use self::check::{check_plan, check_plan_in};
 use self::shrinking::Drawn;
+use crate::base::{Choice, MAX_NODES, static_name};
 use crate::base::environment::TAPE;
-use crate::base::{Choice, MAX_NODES};
-use crate::compat::static_name;
-use crate::plan::{Heal, Nemesis, Plan, TimedFault};
-use crate::schedule::{Clients, DiskPlan, FaultClass, Network, TimedOperation};
+use crate::plan::Nemesis;
+use crate::schedule::{Clients, DiskPlan, FaultClass, Network, Plan, RecoveryPhase, Step, TimedOperation};
 
 /// Faults that every protocol for unreliable networks and machines survives. It need not trust clocks for that, or have
 /// members that change.
@@ -186,25 +185,7 @@ pub fn any_plan_of<T: Clone + Debug>(
         plan
     };
     (Drawn::new(draw, move |plan| simpler::plan(plan, &sizes)), settings)
-        .prop_map(|(plan, settings)| with_settings(plan, settings))
-}
-
-fn with_settings<T>(plan: Plan<()>, settings: T) -> Plan<T> {
-    Plan {
-        nodes: plan.nodes,
-        members: plan.members,
-        duration_ns: plan.duration_ns,
-        settings,
-        network: plan.network,
-        links: plan.links,
-        disk: plan.disk,
-        clock_drift_ppm: plan.clock_drift_ppm,
-        clients: plan.clients,
-        faults: plan.faults,
-        operations: plan.operations,
-        heal: plan.heal,
-        engine: plan.engine,
-    }
+        .prop_map(|(plan, settings)| plan.with_settings(settings))
 }
 
 /// The possible sizes of the cluster, the smallest first.
@@ -260,8 +241,8 @@ pub fn any_faults(
     nemesis: Nemesis,
     nodes: u8,
     election_timeout_ns: (u64, u64),
-) -> impl Strategy<Value = Vec<TimedFault>> + Clone {
-    any_part(nemesis, nodes, election_timeout_ns, |plan| plan.faults, simpler::faults)
+) -> impl Strategy<Value = Vec<Step>> + Clone {
+    any_part(nemesis, nodes, election_timeout_ns, |plan| plan.steps, simpler::faults)
 }
 
 /// One fault of this class in a cluster of `nodes` nodes. Shrinks towards a fault that strikes earlier, at a fixed time,
@@ -272,10 +253,10 @@ pub fn any_fault(
     class: FaultClass,
     nodes: u8,
     election_timeout_ns: (u64, u64),
-) -> impl Strategy<Value = TimedFault> + Clone {
+) -> impl Strategy<Value = Step> + Clone {
     let nemesis = Nemesis { about: vec![class], ..Nemesis::plain(&[class]) };
     let draw = move |choice: &mut Choice| {
-        let faults = nemesis.draw(choice, nodes, (), election_timeout_ns).faults;
+        let faults = nemesis.draw(choice, nodes, (), election_timeout_ns).steps;
         faults.into_iter().next().ok_or_else(|| format!("no fault of the class {} can hit {nodes} nodes", class.name()))
     };
     Drawn::fallible(draw, simpler::fault)
@@ -291,6 +272,6 @@ pub fn any_operations(
 }
 
 /// The recovery phase of a plan. Shrinks towards none.
-pub fn any_heal(nemesis: Nemesis, election_timeout_ns: (u64, u64)) -> impl Strategy<Value = Option<Heal>> + Clone {
-    any_part(nemesis, LARGEST, election_timeout_ns, |plan| plan.heal, simpler::heal)
+pub fn any_heal(nemesis: Nemesis, election_timeout_ns: (u64, u64)) -> impl Strategy<Value = Option<RecoveryPhase>> + Clone {
+    any_part(nemesis, LARGEST, election_timeout_ns, |plan| plan.recovery, simpler::heal)
 }

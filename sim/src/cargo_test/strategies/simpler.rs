@@ -2,8 +2,7 @@
 
 use super::shrinking::{Groups, Simplification};
 use crate::base::{HostSet, NodeId, NodeSet};
-use crate::plan::{Fault, Heal, Plan, TimedFault};
-use crate::schedule::{Background, Clients, DiskPlan, Network, Operation, TimedOperation};
+use crate::schedule::{AskedStages, Background, Effect, Clients, DiskPlan, Fault, Network, Operation, Plan, RecoveryPhase, Step, TimedOperation};
 
 const MS: u64 = 1_000_000;
 
@@ -13,22 +12,22 @@ pub(super) fn plan(plan: &Plan<()>, sizes: &[u8]) -> Groups<Plan<()>> {
     let mut groups: Groups<P> = vec![
         // Many failures need hardly anything to go wrong. Then this saves most of the work.
         vec![Box::new(|plan| {
-            (plan.faults, plan.operations, plan.links) = (Vec::new(), Vec::new(), Vec::new());
+            (plan.steps, plan.operations, plan.links) = (Vec::new(), Vec::new(), Vec::new());
             plan.network = without_faults(plan.network);
             plan.clock_drift_ppm.fill(0);
         })],
         shorter(plan),
     ];
-    groups.extend(within(removals(plan.faults.len()), |plan: &mut P| &mut plan.faults));
+    groups.extend(within(removals(plan.steps.len()), |plan: &mut P| &mut plan.steps));
     groups.extend(within(removals(plan.operations.len()), |plan: &mut P| &mut plan.operations));
     groups.push(fewer_nodes(plan, sizes));
-    groups.extend(within(heal(&plan.heal), |plan: &mut P| &mut plan.heal));
+    groups.extend(within(heal(&plan.recovery), |plan: &mut P| &mut plan.recovery));
     groups.push(vec![Box::new(|plan| plan.links.clear())]);
     groups.extend(within(network(&plan.network), |plan: &mut P| &mut plan.network));
     groups.extend(within(disk(&plan.disk), |plan: &mut P| &mut plan.disk));
     groups.extend(within(clocks(&plan.clock_drift_ppm), |plan: &mut P| &mut plan.clock_drift_ppm));
     groups.extend(within(clients(&plan.clients), |plan: &mut P| &mut plan.clients));
-    groups.extend(within(each(&plan.faults, fault), |plan: &mut P| &mut plan.faults));
+    groups.extend(within(each(&plan.steps, fault), |plan: &mut P| &mut plan.steps));
     groups.extend(within(each(&plan.operations, operation), |plan: &mut P| &mut plan.operations));
     groups
 }
@@ -87,8 +86,8 @@ pub(super) fn clients(_: &Clients) -> Groups<Clients> {
     vec![vec![fewer(u16::MAX), fewer(2)]]
 }
 
-pub(super) fn heal(_: &Option<Heal>) -> Groups<Option<Heal>> {
-    let change = |change: fn(&mut Heal)| -> Simplification<Option<Heal>> {
+pub(super) fn heal(_: &Option<RecoveryPhase>) -> Groups<Option<RecoveryPhase>> {
+    let change = |change: fn(&mut RecoveryPhase)| -> Simplification<Option<RecoveryPhase>> {
         Box::new(move |heal| {
             heal.as_mut().map(change);
         })
@@ -96,13 +95,16 @@ pub(super) fn heal(_: &Option<Heal>) -> Groups<Option<Heal>> {
     vec![vec![
         Box::new(|heal| *heal = None),
         change(|heal| heal.then = None),
-        change(|heal| heal.outside.clear()),
+        change(|heal| {
+ heal.outside.clear();
+ heal.asks_for = AskedStages::default();
+ }),
         change(|heal| heal.outside.truncate(1)),
     ]]
 }
 
 #[expect(clippy::ptr_arg, reason = "strategies take it as a function of the whole value")]
-pub(super) fn faults(faults: &Vec<TimedFault>) -> Groups<Vec<TimedFault>> {
+pub(super) fn faults(faults: &Vec<Step>) -> Groups<Vec<Step>> {
     let mut groups = removals(faults.len());
     groups.extend(each(faults, fault));
     groups
@@ -115,43 +117,38 @@ pub(super) fn operations(operations: &Vec<TimedOperation>) -> Groups<Vec<TimedOp
     groups
 }
 
-pub(super) fn fault(timed: &TimedFault) -> Groups<TimedFault> {
-    let mut fewer_nodes: Vec<Simplification<TimedFault>> = Vec::new();
-    let named = timed.fault.injection().map_or(HostSet::NONE, |fault| fault.named());
-    for gone in named.iter().collect::<Vec<_>>().into_iter().rev() {
-        fewer_nodes.push(Box::new(move |timed| {
-            timed.change_injection(&|fault| {
-                let before = *fault;
-                fault.leave_out(HostSet::only(gone));
-                if fault.hits_nobody() {
-                    *fault = before;
-                }
-            });
-        }));
-    }
-    let mut trigger: Vec<Simplification<TimedFault>> = vec![Box::new(|timed| timed.trigger = None)];
-    trigger.push(Box::new(|timed| {
-        if let Some(trigger) = &mut timed.trigger {
-            trigger.nth = 1;
-        }
-    }));
-    trigger.extend(smaller(|timed: &mut TimedFault| timed.trigger.as_mut().map(|trigger| &mut trigger.after_ns)));
-    let mut length: Vec<Simplification<TimedFault>> = Vec::new();
-    for part in SHARES {
-        length.push(Box::new(move |timed| {
-            timed.change_injection(&|fault| fault.set_lasts_ns(part.of(fault.lasts_ns())));
-        }));
-    }
-    vec![trigger, fewer_nodes, smaller(|timed: &mut TimedFault| Some(&mut timed.at_ns)), length, smaller(other_time)]
+pub(super) fn fault(step: &Step) -> Groups<Step> {
+    let on_faults = |change: Box<dyn Fn(&mut Fault)>| -> Simplification<Step> {
+        Box::new(move |step| step.faults_mut().iter_mut().for_each(&change))
+    };
+    let named = step.faults().iter().fold(HostSet::NONE, |all, fault| all.union(fault.named()));
+    let without_host = |gone: NodeId| {
+        on_faults(Box::new(move |fault| {
+            let mut smaller = *fault;
+            smaller.leave_out(HostSet::only(gone));
+            if !smaller.hits_nobody() {
+                *fault = smaller;
+            }
+        }))
+    };
+    let fewer_hosts = Vec::from_iter(named.iter()).into_iter().rev().map(without_host).collect();
+
+    let mut trigger: Vec<Simplification<Step>> = vec![
+        Box::new(Step::remove_trigger),
+        Box::new(|step| step.trigger_mut().into_iter().for_each(|trigger| trigger.nth = 1)),
+    ];
+    trigger.extend(smaller(|step: &mut Step| Some(&mut step.trigger_mut()?.after_ns)));
+    let length = SHARES.map(|part| on_faults(Box::new(move |fault| fault.set_lasts_ns(part.of(fault.lasts_ns())))));
+    vec![trigger, fewer_hosts, smaller(|step: &mut Step| Some(&mut step.at_ns)), length.into(), smaller(other_time)]
 }
 
 /// The time in a fault that is not its length.
-fn other_time(timed: &mut TimedFault) -> Option<&mut u64> {
-    match &mut timed.fault {
-        Fault::SlowDisk { extra_ns: time_ns, .. }
-        | Fault::CrashTogether { apart_ns: time_ns, .. }
-        | Fault::Hold { after_ns: time_ns, .. }
-        | Fault::FailWrites { down_ns: time_ns, .. } => Some(time_ns),
+fn other_time(step: &mut Step) -> Option<&mut u64> {
+    match &mut step.faults_mut().first_mut()?.effect {
+        Effect::SlowDisk { extra_ns: time_ns }
+        | Effect::CrashTogether { apart_ns: time_ns, .. }
+        | Effect::Hold { after_ns: time_ns, .. }
+        | Effect::FailWrites { down_ns: time_ns, .. } => Some(time_ns),
         _ => None,
     }
 }
@@ -172,7 +169,7 @@ fn shorter(_: &Plan<()>) -> Vec<Simplification<Plan<()>>> {
         simpler.push(Box::new(move |plan| {
             let ends_ns = part.of(plan.duration_ns).max(1);
             plan.duration_ns = ends_ns;
-            plan.faults.retain(|timed| timed.at_ns < ends_ns);
+            plan.steps.retain(|timed| timed.at_ns < ends_ns);
             plan.operations.retain(|timed| timed.at_ns < ends_ns);
         }));
     }

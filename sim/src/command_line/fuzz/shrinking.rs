@@ -117,7 +117,7 @@ fn shrink(
     let tape = tape.transpose().map_err(|problem| problem.to_string())?;
     let (run, label) = match &tape {
         None => (scenario.record(group.seed), scenario.label()),
-        Some(tape) => (tape.record(), tape.scenario.clone()),
+        Some(tape) => (tape.record(), tape.label()),
     };
     // A long run, or its page, may take longer than all the time for shrinking.
     let is_too_slow = || args.shrink_time.is_some() && begun.elapsed() * (1 + LAST_RUNS) > left;

@@ -234,7 +234,7 @@ fn save_for_replay(session: &Session, tape: &AnyTape, in_use: &mut Vec<PathBuf>)
 
 /// Writes the tape of a variation that has failed, and returns its file.
 fn save_variation(session: &Session, tape: &AnyTape, in_use: &[PathBuf]) -> Result<PathBuf, String> {
-    let (scenario, json) = (tape.plan.settings.folder_label(&tape.scenario), tape.to_json());
+    let (scenario, json) = (tape.plan.settings.folder_label(&tape.label()), tape.to_json());
     let folder = session.environment.run_folder(tape.subject().name, &scenario, tape.seed);
     let (usual, checksums) = (folder.join("variation.json"), Checksums::read(&folder));
     let name_of = |file: &Path| file.file_name().unwrap_or_default().display().to_string();

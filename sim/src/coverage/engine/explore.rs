@@ -19,11 +19,9 @@ use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
 use super::search::search;
-use crate::base::NodeSet;
 use crate::coverage::states::State;
 use crate::findings::Failure;
-use crate::plan::Plan;
-use crate::schedule::{Clients, DiskPlan, Engine, Network, PlanError};
+use crate::schedule::{Clients, DiskPlan, Plan, PlanError};
 use crate::subject::{AnyPlan, Explorable, Searched, SearchedSubject};
 use crate::trace::Record;
 use crate::world::Bounds;
@@ -34,21 +32,7 @@ use crate::world::Bounds;
 #[must_use]
 pub fn search_plan<Settings>(nodes: u8, settings: Settings, loses: bool) -> Plan<Settings> {
     let write_ns = if loses { (1, 1) } else { (0, 0) };
-    Plan {
-        nodes,
-        members: NodeSet::all(nodes),
-        duration_ns: 1,
-        settings,
-        network: Network::default(),
-        links: Vec::new(),
-        disk: DiskPlan { write_ns, loses, tears: false, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; usize::from(nodes)],
-        clients: Clients::Open { every_ns: 1 },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    }
+    Plan { duration_ns: 1, disk: DiskPlan { write_ns, loses, tears: false, ..DiskPlan::default() }, clients: Clients::Open { every_ns: 1 }, ..Plan::new(nodes, settings) }
 }
 
 /// The result of a search.
@@ -110,6 +94,7 @@ pub(crate) fn explore_watched(
         return Err(PlanError { field: "clock_drift_ppm", problem });
     }
     let clients = Clients::Open { every_ns: plan.duration_ns.max(1) };
-    let schedule = Plan { faults: Vec::new(), clients, heal: None, ..plan.clone() }.schedule(&[])?;
+    let mut schedule = Plan { clients, recovery: None, ..plan.clone() };
+    schedule.clear_faults();
     search(subject, &schedule, bounds, jobs, lists_abstract_states, watch)
 }

@@ -15,7 +15,7 @@ use crate::checkers::Checkers;
 use crate::coverage::states::State;
 use crate::findings::Failure;
 use crate::schedule::PlanError;
-use crate::subject::{AnySchedule, SearchedSubject};
+use crate::subject::{AnyPlan, SearchedSubject};
 use crate::world;
 use crate::world::{Bounds, Move};
 
@@ -50,7 +50,7 @@ struct Reached {
 
 struct Search<'a> {
     subject: &'a dyn SearchedSubject,
-    schedule: &'a AnySchedule,
+    schedule: &'a AnyPlan,
     bounds: &'a Bounds,
     /// All states, level by level. The first one is the start.
     branches: Vec<Branch>,
@@ -65,7 +65,7 @@ struct Search<'a> {
 
 pub(super) fn search(
     subject: &dyn SearchedSubject,
-    schedule: &AnySchedule,
+    schedule: &AnyPlan,
     bounds: &Bounds,
     jobs: usize,
     lists_abstract_states: bool,

@@ -1,10 +1,7 @@
 //! Draws errors of sockets and files that wait for the program to use them. At a random time, most would hit nothing.
 
 use crate::base::{Choice, HostSet, NodeId};
-use crate::plan::{Plan, TimedFault};
-use crate::schedule::{
-    Aim, Effect, Entry, FaultClass, Injection, LONGEST_NS, MOST_KINDS, Moment, MomentTrigger, WriteError,
-};
+use crate::schedule::{Aim, Effect, Action, Fault, FaultClass, LONGEST_NS, MOST_KINDS, Moment, Plan, Step, Trigger, WriteError};
 
 /// In how many of a million plans each class has such errors.
 const AIMED_PPM: u32 = 250_000;
@@ -37,25 +34,16 @@ impl AimedErrors<'_> {
             for _ in 0..*choice.pick(&[1, 2, 4]) {
                 let is_early = self.may_end_early || choice.chance_ppm(250_000);
                 let at_ns = if is_early { 0 } else { choice.below(plan.duration_ns.max(1)) };
-                let entry = self.draw(class, plan, choice);
-                plan.faults.push(TimedFault::of(at_ns, entry));
+                let action = self.draw(class, plan, choice);
+                plan.steps.push(Step { at_ns, action });
             }
         }
     }
 
-    fn draw<Settings>(&self, class: FaultClass, plan: &Plan<Settings>, choice: &mut Choice) -> Entry {
+    fn draw<Settings>(&self, class: FaultClass, plan: &Plan<Settings>, choice: &mut Choice) -> Action {
         let (all, bound) = (HostSet::all(plan.nodes), *choice.pick(&[4, 8, 16, 64]));
         let skipped = choice.below(bound) as u32;
-        let at = |moment, after_ns| MomentTrigger {
-            moment,
-            nth: skipped + 1,
-            after_ns,
-            aim: Aim::There,
-            needs_compound_write: false,
-            spared: HostSet::NONE,
-            longest_wait_ns: None,
-            aims_at_receivers: false,
-        };
+        let at = |moment, after_ns| Trigger { nth: skipped + 1, after_ns, ..Trigger::new(moment, Aim::There) };
         let fault = match class {
             FaultClass::IoError => {
                 let effect = Effect::FailWrites { error: WriteError::Io, down_ns: 0 };
@@ -64,18 +52,18 @@ impl AimedErrors<'_> {
                 if choice.chance_ppm(333_333) {
                     (trigger.needs_compound_write, trigger.nth) = (true, skipped % 4 + 1);
                 }
-                return Entry::OnMoment(trigger, Injection::new(all, effect, plan.disk.write_ns.1 + 1));
+                return Action::OnMoment(trigger, Fault::new(all, effect, plan.disk.write_ns.1 + 1));
             }
             FaultClass::DiskFull => {
                 let effect = Effect::FailAppend { after: skipped, is_partial: choice.chance_ppm(500_000) };
-                return Entry::Now(Injection::new(all, effect, 0));
+                return Action::Now(Fault::new(all, effect, 0));
             }
             // A loop that pauses after each error needs long to use up what it leaks.
             FaultClass::AcceptError => {
                 let longest_ns = self.timeout_ns.saturating_mul(4).min(LONGEST_NS);
-                Injection::new(all, Effect::FailAccepts, longest_ns >> choice.below(8))
+                Fault::new(all, Effect::FailAccepts, longest_ns >> choice.below(8))
             }
-            _ => Injection::new(
+            _ => Fault::new(
                 HostSet::only(NodeId(choice.below(plan.nodes.into()) as u8)),
                 Effect::ResetConnections,
                 0,
@@ -84,9 +72,9 @@ impl AimedErrors<'_> {
         // The others hit idle connections, and the first connection of a run.
         match self.data_kind.filter(|kind| *kind < MOST_KINDS && choice.chance_ppm(750_000)) {
             Some(kind) => {
-                Entry::OnMoment(at(Moment::Sent { kind }, choice.within((0, plan.network.latency_ns.1))), fault)
+                Action::OnMoment(at(Moment::Sent { kind }, choice.within((0, plan.network.latency_ns.1))), fault)
             }
-            None => Entry::Now(fault),
+            None => Action::Now(fault),
         }
     }
 }

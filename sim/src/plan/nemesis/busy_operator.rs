@@ -6,9 +6,9 @@
 
 use super::fault_points::draw_calls;
 use super::operations::{draw_change, next_voters};
-use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Fault, Operation, Plan, TimedFault, TimedOperation};
-use crate::schedule::MOST_PLANNED;
+use crate::schedule::{Effect, Fault, MOST_PLANNED, Plan, Step};
+use crate::base::{Choice, HostSet, NodeId, NodeSet};
+use crate::plan::{Operation, TimedOperation};
 
 /// One plan in so many has a busy operator, if it has operations at all.
 pub(crate) const BUSY_ONE_IN: u64 = 3;
@@ -35,16 +35,16 @@ pub(crate) fn add_busy_operator<S>(plan: &mut Plan<S>, timeout_ns: u64, has_faul
         _ => 1_000_000,
     };
     // What begins with the run may choose its knobs.
-    plan.faults.retain(|timed| timed.at_ns == 0 || choice.chance_ppm(KEPT_FAULTS_PPM));
+    plan.retain_steps(&mut |step| step.at_ns == 0 || choice.chance_ppm(KEPT_FAULTS_PPM));
     if has_fault_points {
         let groups = choice.below(u64::MAX) | choice.below(u64::MAX);
-        plan.faults.push(TimedFault::at(0, Fault::SmallKnobs { groups }));
+        plan.small_knobs |= groups;
     }
     let longest_gap_ns = choice.within((timeout_ns / GAPS_IN_TIMEOUT.0, timeout_ns / GAPS_IN_TIMEOUT.1));
     let (nodes, mut voters, mut at_ns) = (plan.groups(), plan.members, choice.within((1, longest_gap_ns)));
     plan.operations.clear();
     // A very long plan leaves room for what else it has.
-    while at_ns < plan.duration_ns && plan.operations.len() + plan.faults.len() < MOST_PLANNED / 2 {
+    while at_ns < plan.duration_ns && plan.operations.len() + plan.steps.len() < MOST_PLANNED / 2 {
         let operation = if choice.chance_ppm(transfers_ppm) {
             // Many changes are refused, so the target may still be no voter.
             let to = voters.iter().nth(choice.below(voters.len() as u64) as usize).unwrap_or(NodeId(0));
@@ -59,7 +59,7 @@ pub(crate) fn add_busy_operator<S>(plan: &mut Plan<S>, timeout_ns: u64, has_faul
         plan.operations.push(TimedOperation { at_ns, operation });
         if has_fault_points && choice.chance_ppm(FAULT_POINTS_PPM) {
             let (groups, calls) = (choice.below(u64::MAX), draw_calls(choice));
-            plan.faults.push(TimedFault::at(at_ns, Fault::Buggify { groups, calls }));
+            plan.steps.push(Step::at(at_ns, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls }, 0)));
         }
         at_ns += choice.within((1, longest_gap_ns));
     }

@@ -1,9 +1,8 @@
 //! Draws crashes inside [compound writes](crate::Disk::is_compound), and inside the recovery after them. Also draws crashes
 //! during the syncs of files.
 
+use crate::schedule::{Aim, Effect, Fault, Moment, Plan, Step, Trigger};
 use crate::base::{Choice, NodeSet};
-use crate::plan::{Fault, Plan, TimedFault, Trigger};
-use crate::schedule::{Aim, Moment};
 
 /// The smallest and the largest number of such crashes in a run.
 const CRASHES: (u64, u64) = (2, 6);
@@ -22,19 +21,14 @@ pub(crate) fn add_sync_crashes<Settings>(plan: &mut Plan<Settings>, may_stall: b
     for _ in 0..choice.within(CRASHES_IN_SYNCS) {
         let (at_ns, down_ns) = (choice.below(plan.duration_ns.max(1)), choice.within((0, longest_ns)));
         let (nth, mut after_ns) = (choice.within((1, 4)) as u32, choice.within((0, plan.disk.write_ns.0)));
-        let mut add = |after_ns, fault| {
-            let trigger = Some(Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There });
-            plan.faults.push(TimedFault { at_ns, trigger, fault });
-        };
+        let trigger = Trigger { nth, ..Trigger::new(Moment::WriteStarts, Aim::There) };
         let kind = choice.below(3);
         if kind == 1 && may_stall {
             after_ns += choice.within((0, 2 * longest_ns));
-            add(0, Fault::StallDisk { nodes, for_ns: after_ns + 1 });
+            plan.steps.push(Step::new(at_ns, Some(trigger), Fault::new(nodes, Effect::StallDisk, after_ns + 1)));
         }
-        add(
-            after_ns,
-            if kind == 0 { Fault::CrashInCompoundWrite { nodes, down_ns } } else { Fault::Crash { nodes, down_ns } },
-        );
+        let trigger = Trigger { after_ns, needs_compound_write: kind == 0, ..trigger };
+        plan.steps.push(Step::new(at_ns, Some(trigger), Fault::new(nodes, Effect::Crash, down_ns)));
     }
 }
 
@@ -46,18 +40,14 @@ pub(crate) fn add_compound_crashes<Settings>(plan: &mut Plan<Settings>, choice: 
     let nodes = NodeSet::all(1);
     for _ in 0..choice.within(CRASHES) {
         let (at_ns, down_ns) = (choice.below(plan.duration_ns.max(1)), choice.within((0, plan.duration_ns / 50)));
-        let trigger =
-            Trigger { moment: Moment::WriteStarts, nth: choice.within((1, 4)) as u32, after_ns: 0, aim: Aim::There };
-        plan.faults.push(TimedFault {
-            at_ns,
-            trigger: Some(trigger),
-            fault: Fault::CrashInCompoundWrite { nodes, down_ns },
-        });
+        let nth = choice.within((1, 4)) as u32;
+        let trigger = Trigger { nth, needs_compound_write: true, ..Trigger::new(Moment::WriteStarts, Aim::There) };
+        plan.steps.push(Step::new(at_ns, Some(trigger), Fault::new(nodes, Effect::Crash, down_ns)));
         // The next node to restart is mostly the same one, and its first write repairs what the crash has left.
         if choice.chance_ppm(300_000) {
             let after_ns = choice.within((0, plan.disk.write_ns.1));
-            let trigger = Trigger { moment: Moment::Restarted, nth: 1, after_ns, aim: Aim::There };
-            plan.faults.push(TimedFault { at_ns, trigger: Some(trigger), fault: Fault::Crash { nodes, down_ns } });
+            let trigger = Trigger { after_ns, ..Trigger::new(Moment::Restarted, Aim::There) };
+            plan.steps.push(Step::new(at_ns, Some(trigger), Fault::new(nodes, Effect::Crash, down_ns)));
         }
     }
 }

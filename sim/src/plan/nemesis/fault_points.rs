@@ -1,7 +1,7 @@
 //! Draws when [fault points](crate::buggify) return true.
 
-use crate::base::Choice;
-use crate::plan::{Fault, Plan, TimedFault};
+use crate::schedule::{Action, Effect, Fault, Plan, Step};
+use crate::base::{Choice, HostSet};
 
 /// In how many of a million plans some fault points are enabled.
 const ENABLED_PPM: u32 = 750_000;
@@ -17,7 +17,7 @@ pub(crate) fn add_fault_points<Settings>(plan: &mut Plan<Settings>, choice: &mut
     for burst in 0..choice.within(BURSTS) {
         // Some points are reached only early in a run.
         let at_ns = if burst == 0 && choice.chance_ppm(500_000) { 0 } else { choice.below(plan.duration_ns.max(1)) };
-        plan.faults.push(TimedFault::at(at_ns, Fault::Buggify { groups, calls: draw_calls(choice) }));
+        plan.steps.push(Step::at(at_ns, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls: draw_calls(choice) }, 0)));
     }
 }
 
@@ -25,4 +25,13 @@ pub(crate) fn add_fault_points<Settings>(plan: &mut Plan<Settings>, choice: &mut
 pub(super) fn draw_calls(choice: &mut Choice) -> u64 {
     let (half, other_half) = (choice.below(u64::MAX), choice.below(u64::MAX));
     *choice.pick(&[1, half & other_half, half & other_half, half, u64::MAX])
+}
+
+/// Makes the knobs small whose groups have fault points from the first instant of the run on.
+pub(crate) fn shrink_knobs_of_first_fault_points<Settings>(plan: &mut Plan<Settings>) {
+    for step in &plan.steps {
+        if let Step { at_ns: 0, action: Action::Now(Fault { effect: Effect::FaultPoints { groups, .. }, .. }) } = step {
+            plan.small_knobs |= groups;
+        }
+    }
 }

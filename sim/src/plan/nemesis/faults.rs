@@ -2,9 +2,8 @@
 
 use super::cuts::{link, split};
 use super::{Nemesis, Pace};
+use crate::schedule::{Aim, Effect, Fault, FaultClass, MOST_PLANNED, Moment, Shape, StartOrder, Step, Trigger, WriteError};
 use crate::base::{Choice, MAX_NODES, NodeId, NodeSet};
-use crate::plan::{Fault, TimedFault, Trigger};
-use crate::schedule::{Aim, FaultClass, MOST_PLANNED, Moment, Shape, WriteError};
 
 /// What is needed to draw a fault.
 pub(super) struct Draw {
@@ -49,7 +48,7 @@ pub(super) fn draw_faults(
     draw: &Draw,
     duration_ns: u64,
     pace: &Pace,
-) -> Vec<TimedFault> {
+) -> Vec<Step> {
     let mut timed: Vec<FaultClass> = on.iter().copied().filter(|class| is_timed(*class)).collect();
     let has_ambushes = on.contains(&FaultClass::Ambush);
     let mut faults = Vec::new();
@@ -82,11 +81,11 @@ pub(super) fn draw_faults(
                 FaultClass::CrashInWrite | FaultClass::ProcessCrash => Some(draw.during_write(choice)),
                 _ => is_waiting.then(|| draw.trigger(choice, class)),
             };
-            faults.push(TimedFault { at_ns, trigger, fault });
+            faults.push(Step::new(at_ns, trigger, fault));
             let cut_after_crash = draw.cut_after_crash(choice, &nemesis.faults, &fault);
-            faults.extend(cut_after_crash.map(|fault| TimedFault { at_ns, trigger, fault }));
+            faults.extend(cut_after_crash.map(|fault| Step::new(at_ns, trigger, fault)));
             if on.contains(&FaultClass::Crash) {
-                faults.extend(draw.crash_during_cut(choice, has_ambushes, &TimedFault { at_ns, trigger, fault }));
+                faults.extend(draw.crash_during_cut(choice, has_ambushes, at_ns, &fault));
             }
             if has_ambushes && is_frequent(class) {
                 faults.extend(draw.against_next_leaders(choice, at_ns, fault));
@@ -97,8 +96,13 @@ pub(super) fn draw_faults(
     faults
 }
 
+/// How long `fault` lasts. A wipe has no end, and counts with the time to the first request for a replacement.
+pub(super) fn drawn_length_ns(fault: &Fault) -> u64 {
+    if let Effect::Wipe { ask_every_ns } = fault.effect { ask_every_ns } else { fault.lasts_ns() }
+}
+
 /// Clogs some nodes one after the other, and releases them in another order.
-fn swizzle(choice: &mut Choice, draw: &Draw, at_ns: u64, faults: &mut Vec<TimedFault>) {
+fn swizzle(choice: &mut Choice, draw: &Draw, at_ns: u64, faults: &mut Vec<Step>) {
     let all = NodeSet::all(draw.nodes);
     let nodes = proper_subset(choice, draw.nodes);
     let room = draw.room(choice);
@@ -111,7 +115,7 @@ fn swizzle(choice: &mut Choice, draw: &Draw, at_ns: u64, faults: &mut Vec<TimedF
         let one = NodeSet::default().with(*node);
         let at_ns = at_ns + place * step_ns;
         for (from, to) in [(one, all.difference(one)), (all.difference(one), one)] {
-            faults.push(TimedFault::at(at_ns, Fault::Clog { from, to, room, is_swizzled: true, for_ns }));
+            faults.push(Step::at(at_ns, Fault::new(from, Effect::Clog { to: to.into(), room, is_swizzled: true }, for_ns)));
         }
     }
 }
@@ -122,12 +126,12 @@ impl Draw {
         let all = NodeSet::all(nodes);
         let lasts_ns = choice.within((tempo_ns / 20, 4 * tempo_ns));
         let mut one = || NodeSet::default().with(NodeId(choice.below(u64::from(nodes)) as u8));
-        let cut = |shape, deaf| Fault::Cut { shape, deaf, for_ns: lasts_ns };
+        let cut = |shape, deaf| Fault::cut(shape, &deaf, lasts_ns);
         match class {
-            FaultClass::Partition => Fault::Partition { side: proper_subset(choice, nodes), for_ns: lasts_ns },
+            FaultClass::Partition => Fault::new(proper_subset(choice, nodes), Effect::Partition { peers: None }, lasts_ns),
             FaultClass::OneWayPartition => {
                 let (from, to) = one_way(choice, nodes);
-                Fault::OneWayPartition { from, to, for_ns: lasts_ns }
+                Fault::new(from, Effect::OneWayPartition { to: to.into() }, lasts_ns)
             }
             FaultClass::Isolation => cut(Shape::Isolated, split(one(), all)),
             FaultClass::Bridge => cut(Shape::Bridge, bridge(choice, nodes)),
@@ -135,27 +139,19 @@ impl Draw {
             FaultClass::LinkCut => cut(Shape::Link, one_link(choice, nodes)),
             FaultClass::ScatteredCuts => cut(Shape::Scattered, scattered(choice, nodes)),
             FaultClass::ClientPartition => {
-                Fault::ClientPartition { nodes: some_nodes(choice, nodes), for_ns: lasts_ns }
+                Fault::new(some_nodes(choice, nodes), Effect::ClientPartition, lasts_ns)
             }
             FaultClass::Clog => {
                 let (from, to) = one_way(choice, nodes);
-                Fault::Clog { from, to, room: self.room(choice), is_swizzled: false, for_ns: lasts_ns }
+                Fault::new(from, Effect::Clog { to: to.into(), room: self.room(choice), is_swizzled: false }, lasts_ns)
             }
-            FaultClass::Pause => Fault::Pause { nodes: some_nodes(choice, nodes), for_ns: lasts_ns },
+            FaultClass::Pause => Fault::new(some_nodes(choice, nodes), Effect::Pause, lasts_ns),
             FaultClass::LostLog => {
-                Fault::LoseLog { node: NodeId(choice.below(u64::from(nodes)) as u8), down_ns: lasts_ns / 8 }
+                Fault::new(NodeId(choice.below(u64::from(nodes)) as u8), Effect::LoseLog, lasts_ns / 8)
             }
-            FaultClass::ShuffledRestart => Fault::CrashTogether {
-                nodes: NodeSet(some_nodes(choice, nodes).0 | choice.below(1 << nodes) as u8),
-                down_ns: lasts_ns / 4,
-                apart_ns: choice.within((0, tempo_ns)),
-                order: order(choice, nodes),
-            },
-            FaultClass::RollingUpgrade => Fault::Upgrade { nodes: one(), down_ns: lasts_ns / 8 },
-            FaultClass::Wipe => Fault::Wipe {
-                node: NodeId(choice.below(u64::from(nodes)) as u8),
-                ask_every_ns: choice.within((tempo_ns / 2, 4 * tempo_ns)),
-            },
+            FaultClass::ShuffledRestart => Fault::new(NodeSet(some_nodes(choice, nodes).0 | choice.below(1 << nodes) as u8), Effect::CrashTogether { apart_ns: choice.within((0, tempo_ns)), order: StartOrder::new(&order(choice, nodes)) }, lasts_ns / 4),
+            FaultClass::RollingUpgrade => Fault::new(one(), Effect::Upgrade, lasts_ns / 8),
+            FaultClass::Wipe => Fault::new(NodeId(choice.below(u64::from(nodes)) as u8), Effect::Wipe { ask_every_ns: choice.within((tempo_ns / 2, 4 * tempo_ns)) }, 0),
             FaultClass::ClockForward | FaultClass::ClockBackward => {
                 // A node whose clock is set back waits until the clock has caught up. Mostly this is shorter than an
                 // election timeout.
@@ -163,36 +159,32 @@ impl Draw {
                 let most_ns = if is_back && choice.chance_ppm(750_000) { tempo_ns / 2 } else { 4 * tempo_ns };
                 let by_ns = choice.within((tempo_ns / 20, most_ns)) as i64;
                 let by_ns = if is_back { -by_ns } else { by_ns };
-                Fault::StepClock { nodes: some_nodes(choice, nodes), by_ns }
+                Fault::new(some_nodes(choice, nodes), Effect::StepClock { by_ns }, 0)
             }
-            FaultClass::ClockFreeze => Fault::FreezeClock { nodes: some_nodes(choice, nodes), for_ns: lasts_ns },
-            FaultClass::DiskStall => Fault::StallDisk { nodes: some_nodes(choice, nodes), for_ns: lasts_ns },
+            FaultClass::ClockFreeze => Fault::new(some_nodes(choice, nodes), Effect::FreezeClock, lasts_ns),
+            FaultClass::DiskStall => Fault::new(some_nodes(choice, nodes), Effect::StallDisk, lasts_ns),
             FaultClass::IoError | FaultClass::DiskFull => {
                 let error = if class == FaultClass::IoError { WriteError::Io } else { WriteError::Full };
                 let for_ns = if error == WriteError::Io { lasts_ns / 8 } else { lasts_ns };
                 let down_ns = choice.within((0, tempo_ns));
-                Fault::FailWrites { nodes: some_nodes(choice, nodes), error, for_ns, down_ns }
+                Fault::new(some_nodes(choice, nodes), Effect::FailWrites { error, down_ns }, for_ns)
             }
             FaultClass::LyingSync => {
-                Fault::LyingSync { node: NodeId(choice.below(u64::from(nodes)) as u8), for_ns: lasts_ns }
+                Fault::new(NodeId(choice.below(u64::from(nodes)) as u8), Effect::LyingSync, lasts_ns)
             }
             FaultClass::BitRot => {
-                Fault::BitRot { node: NodeId(choice.below(u64::from(nodes)) as u8), down_ns: lasts_ns / 8 }
+                Fault::new(NodeId(choice.below(u64::from(nodes)) as u8), Effect::BitRot, lasts_ns / 8)
             }
-            FaultClass::SlowDisk => Fault::SlowDisk {
-                nodes: some_nodes(choice, nodes),
-                extra_ns: choice.within((tempo_ns / 20, tempo_ns)),
-                for_ns: lasts_ns,
-            },
+            FaultClass::SlowDisk => Fault::new(some_nodes(choice, nodes), Effect::SlowDisk { extra_ns: choice.within((tempo_ns / 20, tempo_ns)) }, lasts_ns),
             FaultClass::ProcessCrash => {
-                Fault::ProcessCrash { nodes: some_nodes(choice, nodes), down_ns: self.down_ns(choice, lasts_ns) }
+                Fault::new(some_nodes(choice, nodes), Effect::Kill, self.down_ns(choice, lasts_ns))
             }
             _ => {
                 let down_ns = self.down_ns(choice, lasts_ns);
                 // Now and then all nodes crash. Then none of them hears from a leader before its own election timeout.
                 let is_outage = choice.chance_ppm(125_000);
                 let some = some_nodes(choice, nodes);
-                Fault::Crash { nodes: if is_outage { all } else { some }, down_ns }
+                Fault::new(if is_outage { all } else { some }, Effect::Crash, down_ns)
             }
         }
     }
@@ -209,7 +201,8 @@ impl Draw {
     /// A fault that follows a crash: when the node is up again, no node hears it for a while, or it and one other node
     /// do not hear each other.
     fn cut_after_crash(&self, choice: &mut Choice, classes: &[FaultClass], fault: &Fault) -> Option<Fault> {
-        let Fault::Crash { nodes, down_ns } = *fault else { return None };
+        let Fault { hosts, effect: Effect::Crash, for_ns: down_ns, .. } = *fault else { return None };
+        let nodes = hosts.narrow();
         let mut shapes = vec![(Shape::Isolated, FaultClass::Isolation), (Shape::Link, FaultClass::LinkCut)];
         shapes.retain(|(_, class)| classes.contains(class));
         // Mostly no node hears it.
@@ -224,38 +217,38 @@ impl Draw {
             Shape::Link => link(one, other, true),
             _ => split(nodes, NodeSet::all(self.nodes)),
         };
-        (is_drawn && is_possible).then_some(Fault::Cut { shape, deaf, for_ns: down_ns + after_ns })
+        (is_drawn && is_possible).then_some(Fault::cut(shape, &deaf, down_ns + after_ns))
     }
 
     /// A crash that happens while some nodes do not hear each other. The node restarts soon, often just when it is
     /// asked for something, and then knows only what is on its disk.
-    fn crash_during_cut(&self, choice: &mut Choice, has_ambushes: bool, cut: &TimedFault) -> Option<TimedFault> {
-        let is_cut = matches!(cut.fault, Fault::Partition { .. } | Fault::OneWayPartition { .. } | Fault::Cut { .. });
+    fn crash_during_cut(&self, choice: &mut Choice, has_ambushes: bool, at_ns: u64, cut: &Fault) -> Option<Step> {
+        let is_cut = matches!(cut.effect, Effect::Partition { .. } | Effect::OneWayPartition { .. } | Effect::Cut { .. });
         let is_drawn = choice.chance_ppm(500_000);
-        let later_ns = choice.within((0, cut.fault.lasts_ns()));
+        let later_ns = choice.within((0, drawn_length_ns(cut)));
         let nodes = NodeSet::default().with(NodeId(choice.below(u64::from(self.nodes)) as u8));
         let down_ns = choice.within((0, self.latency_ns / 4));
         let kind = choice.below(u64::from(self.message_kinds.max(1))) as u8;
         // A node that is cut off is the first to ask for votes, and it asks nodes that still have a leader.
         let moment = if choice.chance_ppm(500_000) { Moment::Disturbed } else { Moment::Sent { kind } };
         let is_waiting = has_ambushes && self.message_kinds > 0 && choice.chance_ppm(900_000);
-        let trigger = Trigger { moment, nth: 1, after_ns: 0, aim: Aim::Peer };
-        let fault = Fault::Crash { nodes, down_ns };
-        let timed = TimedFault { at_ns: cut.at_ns + later_ns, trigger: is_waiting.then_some(trigger), fault };
+        let trigger = Trigger::new(moment, Aim::Peer);
+        let fault = Fault::new(nodes, Effect::Crash, down_ns);
+        let timed = Step::new(at_ns + later_ns, is_waiting.then_some(trigger), fault);
         (is_cut && is_drawn).then_some(timed)
     }
 
     /// Repeats a fault against the next leader, and sometimes against the one after that. So each leader leaves entries
     /// in its log that the other nodes lack, and returns at another time.
-    fn against_next_leaders(&self, choice: &mut Choice, at_ns: u64, fault: Fault) -> Vec<TimedFault> {
+    fn against_next_leaders(&self, choice: &mut Choice, at_ns: u64, fault: Fault) -> Vec<Step> {
         let count = *choice.pick(&[0, 0, 0, 0, 1, 1, 1, 2]);
         let one = |choice: &mut Choice, nth| {
             let after_ns = choice.within((0, 2 * self.tempo_ns));
             let lasts_ns = choice.within((self.tempo_ns / 2, 6 * self.tempo_ns));
-            let trigger = Trigger { moment: Moment::LeaderElected, nth, after_ns, aim: Aim::Leader };
-            let mut timed = TimedFault { at_ns, trigger: Some(trigger), fault };
-            timed.change_injection(&|fault| fault.set_lasts_ns(lasts_ns));
-            timed
+            let trigger = Trigger { nth, after_ns, ..Trigger::new(Moment::LeaderElected, Aim::Leader) };
+            let mut fault = fault;
+            fault.set_lasts_ns(lasts_ns);
+            Step::new(at_ns, Some(trigger), fault)
         };
         (1..=count).map(|nth| one(choice, nth)).collect()
     }
@@ -289,14 +282,14 @@ impl Draw {
         }
         .get(choice.below(6) as usize)
         .unwrap_or(&Aim::There);
-        Trigger { moment, nth, after_ns, aim }
+        Trigger { nth, after_ns, ..Trigger::new(moment, aim) }
     }
 
     /// Waits for the start of a write, and strikes before it is complete.
     fn during_write(&self, choice: &mut Choice) -> Trigger {
         let nth = 1 + choice.below(16) as u32;
         let after_ns = choice.within((0, self.write_ns));
-        Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There }
+        Trigger { nth, after_ns, ..Trigger::new(Moment::WriteStarts, Aim::There) }
     }
 
     fn room(&self, choice: &mut Choice) -> u16 {
@@ -430,8 +423,8 @@ mod tests {
         for seed in 0..50 {
             let mut faults = Vec::new();
             swizzle(&mut Choices::new(seed).plan(), &draw, 100, &mut faults);
-            let ends = faults.iter().filter_map(|timed| match timed.fault {
-                Fault::Clog { for_ns, .. } => Some(timed.at_ns + for_ns),
+            let ends = faults.iter().filter_map(|timed| match timed.faults()[0] {
+                Fault { effect: Effect::Clog { .. }, for_ns, .. } => Some(timed.at_ns + for_ns),
                 _ => None,
             });
             let last_start = faults.iter().map(|timed| timed.at_ns).max();
@@ -446,7 +439,7 @@ mod tests {
             let nemesis = Nemesis::plain(&[class, Ambush]);
             for seed in 0..20 {
                 let plan = nemesis.draw(&mut Choices::new(seed).plan(), 5, (), (150_000_000, 300_000_000));
-                let crash = plan.faults.iter().find(|timed| matches!(timed.fault, Fault::Crash { .. }));
+                let crash = plan.steps.iter().find(|timed| timed.has(|effect| *effect == Effect::Crash));
                 assert_eq!(crash, None, "{class:?}, seed {seed}");
             }
         }

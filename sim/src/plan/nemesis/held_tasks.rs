@@ -1,8 +1,7 @@
-//! Draws when tasks on tokio are [held up](Fault::HoldTasks).
+//! Draws when tasks on tokio are [held up](Effect::HoldTasks).
 
-use crate::base::{Choice, Fingerprint, HostSet, NodeId, NodeSet};
-use crate::plan::{Fault, Plan, TimedFault};
-use crate::schedule::{Effect, Entry, HoldPoint, Injection, LONGEST_NS};
+use crate::base::{Choice, Fingerprint, HostSet, NodeId};
+use crate::schedule::{Effect, Fault, HoldPoint, LONGEST_NS, Plan, Step};
 
 /// In how many of a million plans tasks are held up.
 const HELD_PPM: u32 = 800_000;
@@ -39,14 +38,14 @@ pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeo
     for number in 0..faults {
         // Some races can happen only early in a run.
         let at_ns = if number == 0 && choice.chance_ppm(500_000) { 0 } else { choice.below(plan.duration_ns.max(1)) };
-        let one = NodeSet::default().with(NodeId(choice.below(plan.groups().max(1).into()) as u8));
-        let nodes = *choice.pick(&[one, NodeSet::all(plan.groups()), NodeSet::all(plan.groups())]);
+        let one = HostSet::only(NodeId(choice.below(plan.groups().max(1).into()) as u8));
+        let nodes = *choice.pick(&[one, HostSet::all(plan.nodes), HostSet::all(plan.nodes)]);
         // Most steps have few polls, and most polls few operations.
         let (single, some) = (1 << small(choice), choice.below(u64::MAX));
         let polls = *choice.pick(&[single, single, some, u64::MAX]);
         // In a long hold, more requests arrive. Short ones leave the timing of the run as it is.
         let (after, each_ns) = (small(choice), longest_ns >> *choice.pick(&[0, 0, 0, 1, 3, 7]));
-        plan.faults.push(TimedFault::at(at_ns, Fault::HoldTasks { nodes, polls, after, each_ns, times }));
+        plan.steps.push(Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0)));
     }
 }
 
@@ -57,13 +56,12 @@ pub(crate) fn vary_held_tasks<Settings>(plan: &mut Plan<Settings>, choice: &mut 
         return;
     }
     let salt = choice.below(u64::MAX);
-    for timed in &mut plan.faults {
-        timed.change_injection(&|fault| {
-            if let Effect::HoldTasks { polls, after, at, .. } = &mut fault.effect {
-                let (point, count) = POINTS[(Fingerprint::of((salt, *polls, *after)) >> 32) as usize % POINTS.len()];
-                (*at, *after) = (Some(point), count.unwrap_or(*after));
-            }
-        });
+    for fault in plan.faults_mut() {
+        if let Effect::HoldTasks { polls, after, at, .. } = &mut fault.effect {
+            let (point, count) = POINTS[(Fingerprint::of((salt, *polls, *after)) >> 32) as usize % POINTS.len()];
+            *at = Some(point);
+            *after = count.unwrap_or(*after);
+        }
     }
 }
 
@@ -74,7 +72,7 @@ pub(crate) fn add_first_hold<Settings>(plan: &mut Plan<Settings>, shortest_timeo
         let (polls, after) = (u64::MAX << *choice.pick(&[0, 0, 1, 2]), count.unwrap_or_else(|| small(choice)));
         let (each_ns, times) = (longest_hold_ns(shortest_timeout_ns), *choice.pick(&[1, 1, 4, 16]));
         let effect = Effect::HoldTasks { polls, after, each_ns, times, at: Some(point) };
-        plan.faults.push(TimedFault::of(0, Entry::Now(Injection::new(HostSet::all(plan.nodes), effect, 0))));
+        plan.steps.push(Step::at(0, Fault::new(HostSet::all(plan.nodes), effect, 0)));
     }
 }
 

@@ -1,9 +1,8 @@
 //! Turns a plan into that of a long run, in which memory and disks must level off.
 
 use super::cuts::split;
-use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Fault, Plan, TimedFault, Trigger};
-use crate::schedule::{Aim, Clients, FaultClass, LONGEST_NS, Moment, PROLONGED, Shape};
+use crate::schedule::{Aim, Clients, Effect, Fault, FaultClass, LONGEST_NS, Moment, PROLONGED, Plan, Shape, Step, Trigger};
+use crate::base::{Choice, HostSet, NodeId, NodeSet};
 
 /// The length of the run, and the average time between two faults, in timeouts.
 const LENGTH: u64 = 800;
@@ -28,9 +27,9 @@ pub(crate) fn lengthen<Settings>(
     plan.network = plan.network.calm();
     plan.links.clear();
     plan.operations.clear();
-    plan.heal = None;
+    plan.recovery = None;
     plan.clients = Clients::Closed { count: CLIENTS, think_ns: (0, timeout_ns), timeout_ns: 2 * timeout_ns };
-    plan.faults.clear();
+    plan.clear_faults();
     let has = |class| classes.contains(&class);
     if has(FaultClass::Crash) && choice.chance_ppm(500_000) {
         let aims = has_compound_writes && has(FaultClass::TornWrite);
@@ -40,15 +39,15 @@ pub(crate) fn lengthen<Settings>(
     } else {
         if has(FaultClass::Crash) && choice.chance_ppm(500_000) {
             for (number, node) in (3..).zip(NodeId::all(plan.groups())) {
-                let fault = Fault::Crash { nodes: NodeSet::default().with(node), down_ns: timeout_ns / 4 };
-                plan.faults.push(TimedFault::at(2 * number * timeout_ns, fault));
+                let fault = Fault::new(NodeSet::default().with(node), Effect::Crash, timeout_ns / 4);
+                plan.steps.push(Step::at(2 * number * timeout_ns, fault));
             }
         }
         if (has(FaultClass::Partition) || has(FaultClass::Isolation)) && plan.nodes > 1 && choice.chance_ppm(333_333) {
             add_cuts(plan, timeout_ns, has(FaultClass::Partition), choice);
         }
     }
-    plan.faults.push(TimedFault::at(0, Fault::MeasureGrowth {}));
+    plan.steps.push(Step::at(0, Fault::new(HostSet::NONE, Effect::MeasureGrowth, 0)));
 }
 
 /// The times of faults, each with the node that it strikes. Half of the time that is always the same one, so that rare leaks add up.
@@ -64,16 +63,14 @@ fn draw_targets(nodes: u8, timeout_ns: u64, choice: &mut Choice) -> Vec<(u64, No
 fn add_crashes<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, aims: bool, choice: &mut Choice) {
     for (at_ns, nodes) in draw_targets(plan.groups(), timeout_ns, choice) {
         let (nth, after_ns) = (choice.within((1, 8)) as u32, choice.within((0, plan.disk.write_ns.1)));
-        let trigger = Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There };
+        let trigger = Trigger { nth, after_ns, ..Trigger::new(Moment::WriteStarts, Aim::There) };
         let down_ns = choice.within((1, timeout_ns / 2));
-        let (trigger, fault) = match choice.below(4) {
-            0 => (None, Fault::Crash { nodes, down_ns }),
-            1 | 2 if aims => {
-                (Some(Trigger { nth: 1, after_ns: 0, ..trigger }), Fault::CrashInCompoundWrite { nodes, down_ns })
-            }
-            _ => (Some(trigger), Fault::Crash { nodes, down_ns }),
+        let trigger = match choice.below(4) {
+            0 => None,
+            1 | 2 if aims => Some(Trigger { nth: 1, after_ns: 0, needs_compound_write: true, ..trigger }),
+            _ => Some(trigger),
         };
-        plan.faults.push(TimedFault { at_ns, trigger, fault });
+        plan.steps.push(Step::new(at_ns, trigger, Fault::new(nodes, Effect::Crash, down_ns)));
     }
 }
 
@@ -81,8 +78,8 @@ fn add_crashes<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, aims: bool,
 fn add_cuts<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, as_partitions: bool, choice: &mut Choice) {
     for (at_ns, side) in draw_targets(plan.groups(), timeout_ns, choice) {
         let for_ns = choice.within((timeout_ns / 4, 2 * timeout_ns));
-        let isolation = Fault::Cut { shape: Shape::Isolated, deaf: split(side, NodeSet::all(plan.nodes)), for_ns };
-        plan.faults
-            .push(TimedFault::at(at_ns, if as_partitions { Fault::Partition { side, for_ns } } else { isolation }));
+        let isolation = Fault::cut(Shape::Isolated, &split(side, NodeSet::all(plan.nodes)), for_ns);
+        plan.steps
+            .push(Step::at(at_ns, if as_partitions { Fault::new(side, Effect::Partition { peers: None }, for_ns) } else { isolation }));
     }
 }

@@ -3,9 +3,9 @@
 //! Random faults seldom hit one. If they do, the next change of leader hides that nobody has sent it again. So this
 //! comes after all other faults: the plan gives the cluster a reason to send a snapshot, and loses it.
 
+use crate::schedule::{Aim, Effect, Fault, FaultClass, LONGEST_NS, Moment, Plan, Step, Trigger};
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Fault, Operation, Outside, Plan, TimedFault, TimedOperation, Trigger};
-use crate::schedule::{Aim, FaultClass, LONGEST_NS, Moment};
+use crate::plan::{Operation, TimedOperation};
 
 /// The scenario must allow all these faults.
 const NEEDED: [FaultClass; 3] = [FaultClass::Partition, FaultClass::OneWayPartition, FaultClass::Ambush];
@@ -43,13 +43,10 @@ impl LostSnapshot<'_> {
         if plan.groups() < 3 || !fits || !NEEDED.iter().all(is_allowed) {
             return;
         }
-        let Some(heal) = plan.heal.as_mut().filter(|_| choice.chance_ppm(LOST_PPM)) else { return };
+        let Some(heal) = plan.recovery.as_mut().filter(|_| choice.chance_ppm(LOST_PPM)) else { return };
         // All voters recover, so that the receiver is among those that must make progress.
-        heal.outside.retain(|state| *state == Outside::Recovered);
-        for timed in &mut plan.faults {
-            let left_ns = plan.duration_ns.saturating_sub(timed.at_ns);
-            timed.change_injection(&|fault| fault.set_lasts_ns(fault.lasts_ns().min(left_ns)));
-        }
+        heal.outside.clear();
+        plan.end_faults_by(plan.duration_ns);
         plan.duration_ns += CALM * self.timeout_ns;
         self.restore_voters(plan);
         self.add_absence(plan, choice);
@@ -75,9 +72,11 @@ impl LostSnapshot<'_> {
     fn add_absence<S>(&self, plan: &mut Plan<S>, choice: &mut Choice) {
         let side = NodeSet::default().with(NodeId(choice.below(plan.groups().into()) as u8));
         let for_ns = ABSENCE * self.timeout_ns;
-        plan.faults.push(TimedFault::at(plan.duration_ns, Fault::Partition { side, for_ns }));
+        plan.steps.push(Step::at(plan.duration_ns, Fault::new(side, Effect::Partition { peers: None }, for_ns)));
         // Any of them may be the threshold for compaction.
-        plan.faults.extend(self.has_knobs.then(|| TimedFault::at(0, Fault::SmallKnobs { groups: u64::MAX })));
+        if self.has_knobs {
+            plan.small_knobs = u64::MAX;
+        }
         plan.duration_ns += for_ns;
     }
 }
@@ -91,10 +90,6 @@ fn add_loss<S>(plan: &mut Plan<S>, kind: u8, nth: u32, choice: &mut Choice) {
     // The aim takes the place of the smaller side.
     let (one, others) = (NodeSet::default().with(NodeId(0)), NodeSet::all(plan.groups()).without(NodeId(0)));
     let (from, to) = if hits_reply { (one, others) } else { (others, one) };
-    let trigger = Some(Trigger { moment: Moment::Sent { kind }, nth, after_ns: 0, aim: Aim::Peer });
-    plan.faults.push(TimedFault {
-        at_ns: plan.duration_ns,
-        trigger,
-        fault: Fault::OneWayPartition { from, to, for_ns },
-    });
+    let trigger = Some(Trigger { nth, ..Trigger::new(Moment::Sent { kind }, Aim::Peer) });
+    plan.steps.push(Step::new(plan.duration_ns, trigger, Fault::new(from, Effect::OneWayPartition { to: to.into() }, for_ns)));
 }

@@ -26,7 +26,7 @@ mod surroundings;
 pub(crate) use aimed_errors::AimedErrors;
 pub(crate) use busy_operator::{BUSY_ONE_IN, add_busy_operator};
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
-pub(crate) use fault_points::add_fault_points;
+pub(crate) use fault_points::{add_fault_points, shrink_knobs_of_first_fault_points};
 use faults::{Draw, draw_faults, is_frequent};
 pub(crate) use held_tasks::{add_first_hold, add_held_tasks, vary_held_tasks};
 pub(crate) use holds::add_holds;
@@ -40,9 +40,9 @@ pub(crate) use stragglers::add_straggler;
 pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 
-use super::{Heal, Outside, Plan};
+use super::{Outside, Plan, RecoveryPhase};
 use crate::base::{Choice, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
-use crate::schedule::{Clients, Engine, FaultClass, LONGEST_NS, MOST_CLIENTS, OperationClass, PlanError, is_timely};
+use crate::schedule::{Clients, FaultClass, LONGEST_NS, MOST_CLIENTS, OperationClass, PlanError, is_timely};
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
@@ -68,7 +68,7 @@ pub struct Nemesis {
     pub operations: Vec<OperationClass>,
     /// In how many of a million runs each class of operations is on.
     pub operations_ppm: u32,
-    /// How many of a million runs of a Raft have a [recovery phase](Heal) after the faults. In a scenario [with
+    /// How many of a million runs of a Raft have a [recovery phase](RecoveryPhase) after the faults. In a scenario [with
     /// liveness](crate::Scenario::with_liveness), all runs of any protocol have one.
     pub heal_ppm: u32,
     /// The states that nodes outside the healthy quorum may be in.
@@ -235,7 +235,7 @@ impl Nemesis {
 
     fn draw_plan(&self, choice: &mut Choice, nodes: u8, election_timeout_ns: (u64, u64), is_paced: bool) -> Plan<()> {
         let mut plan = self.draw_for_groups(choice, nodes, election_timeout_ns, is_paced);
-        spread(&mut plan, &[], 0, choice);
+        spread(&mut plan, &[], 0, true, choice);
         plan
     }
 
@@ -315,21 +315,7 @@ impl Nemesis {
         }
         network.first_ppm = *choice.pick(&[0, 150_000, 400_000, 700_000]);
         network.keeps_order = self.keeps_order;
-        Plan {
-            nodes,
-            members,
-            duration_ns,
-            settings: (),
-            network,
-            links,
-            disk,
-            clock_drift_ppm,
-            clients,
-            faults,
-            operations,
-            heal,
-            engine: Engine::Time,
-        }
+        Plan { members, duration_ns, network, links, disk, clock_drift_ppm, clients, steps: faults, operations, recovery: heal, ..Plan::new(nodes, ()) }
     }
 
     /// Draws which classes of faults are on. First draws the probability that a class is on. With a fixed probability
@@ -353,12 +339,12 @@ impl Nemesis {
         on
     }
 
-    fn draw_heal(&self, choice: &mut Choice, election_timeout_ns: (u64, u64)) -> Option<Heal> {
+    fn draw_heal(&self, choice: &mut Choice, election_timeout_ns: (u64, u64)) -> Option<RecoveryPhase> {
         if !choice.chance_ppm(self.heal_ppm) {
             return None;
         }
         let outside = self.outside.iter().copied().filter(|_| choice.chance_ppm(500_000)).collect();
-        Some(Heal { election_timeout_ns, catch_up_ns: 0, outside, then: None })
+        Some(RecoveryPhase { outside, ..RecoveryPhase::new(election_timeout_ns) })
     }
 
     fn draw_clients(&self, choice: &mut Choice, tempo_ns: u64) -> Clients {

@@ -1,13 +1,12 @@
 //! Short runs that are only about races between tasks, or about many calls at once.
 //!
-//! A race needs a task that is [held](Fault::HoldTasks) in a narrow window, and other requests that begin and end meanwhile. In a
+//! A race needs a task that is [held](Effect::HoldTasks) in a narrow window, and other requests that begin and end meanwhile. In a
 //! usual run, faults and pauses leave few such requests. So here the network is fast and loses nothing, clients hardly pause, and
 //! from the start one task after another is held.
 
 use super::held_tasks::longest_hold_ns;
+use crate::schedule::{Clients, Effect, Fault, Plan, Step};
 use crate::base::{Choice, NodeSet};
-use crate::plan::{Fault, Plan, TimedFault};
-use crate::schedule::Clients;
 
 /// How many of a million plans become such runs.
 const RACE_RUN_PPM: u32 = 400_000;
@@ -41,7 +40,7 @@ pub(crate) fn make_race_run<Settings>(
     let places: Vec<(u64, u8)> = (0..*choice.pick(&[1, 3, 3, 32])).map(|_| draw_place(choice)).collect();
     for at_ns in (0..HOLDS).map(|number| number * gap_ns).filter(|at_ns| *at_ns < duration_ns) {
         let (&(polls, after), each_ns) = (choice.pick(&places), longest_ns >> choice.below(4));
-        plan.faults.push(TimedFault::at(at_ns, Fault::HoldTasks { nodes, polls, after, each_ns, times: 1 }));
+        plan.steps.push(Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times: 1, at: None }, 0)));
     }
     true
 }
@@ -66,9 +65,9 @@ pub(crate) fn make_burst_run<Settings>(
     for at_ns in [duration_ns / 4, duration_ns / 4 * 3] {
         let (polls, after) = if choice.chance_ppm(500_000) { (u64::MAX, 0) } else { draw_place(choice) };
         let times = *choice.pick(&[1, 1, 4, 32]);
-        plan.faults
-            .extend(held.map(|nodes| TimedFault::at(at_ns, Fault::HoldTasks { nodes, polls, after, each_ns, times })));
-        plan.faults.push(TimedFault::at(at_ns, Fault::Burst { think_ns: 0, for_ns: 1 }));
+        plan.steps
+            .extend(held.map(|nodes| Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0))));
+        plan.add_burst(at_ns, 1, 0);
     }
     true
 }
@@ -76,7 +75,7 @@ pub(crate) fn make_burst_run<Settings>(
 /// Ends the faults after `duration_ns`. The network loses nothing, and is much faster than a hold of `longest_ns`.
 fn make_short_and_fast<Settings>(plan: &mut Plan<Settings>, duration_ns: u64, longest_ns: u64) {
     plan.duration_ns = duration_ns;
-    plan.faults.retain(|timed| timed.at_ns < duration_ns);
+    plan.retain_times(&|at_ns| at_ns < duration_ns);
     plan.operations.retain(|timed| timed.at_ns < duration_ns);
     plan.links.clear();
     plan.network = plan.network.calm();

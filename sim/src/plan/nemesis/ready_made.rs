@@ -1,8 +1,7 @@
 //! Ready-made nemeses. The scenarios of `raft-sim` draw their plans with the same weights.
 
 use super::Nemesis;
-use crate::plan::Outside;
-use crate::schedule::FaultClass;
+use crate::schedule::{FaultClass, Outside};
 
 /// What goes wrong with single messages.
 const MESSAGES: [FaultClass; 5] = [
@@ -47,7 +46,7 @@ const CLOCKS: [FaultClass; 4] =
 
 impl Nemesis {
     /// Everything that a Raft must survive: the faults of [`crashes`](Self::crashes), and clocks that are wrong. In most
-    /// runs the faults end at some point, and a quorum must then [recover](crate::plan::Heal).
+    /// runs the faults end at some point, and a quorum must then [recover](crate::plan::RecoveryPhase).
     ///
     /// One run in six has a cluster of one or two servers. It has no operations of operators: add to `operations` what
     /// your protocol supports.

@@ -1,14 +1,15 @@
-//! Spreads the faults of a plan over many hosts. The nemesis draws them for at most seven nodes, and here each of these becomes a
-//! [group](crate::plan::faults::GroupFault): a single host, a role, a minority of a role, or hosts at random.
+//! Spreads the faults of a plan over many hosts. The nemesis draws them for at most seven nodes. Here each of these
+//! becomes a group: a single host, a role, a minority of a role, or hosts at random.
 
-use super::faults::shuffled;
+use super::faults::{drawn_length_ns, shuffled};
 use crate::base::{Choice, HostSet, MAX_NODES, NodeId};
-use crate::compat::{Groups, single_nodes};
-use crate::plan::Plan;
-use crate::schedule::{Effect, Injection};
+use crate::schedule::{Aim, Shape, Step, Effect, Fault, Plan};
 
 /// In a large cluster, the client hosts share at most so many groups.
 const CLIENT_GROUPS: u8 = 2;
+
+/// For each node that the nemesis has drawn faults for, the hosts that it stands for.
+type Groups = [HostSet; MAX_NODES];
 
 /// Hosts that run the same program.
 #[derive(Clone, Debug)]
@@ -31,8 +32,9 @@ impl<Settings> Plan<Settings> {
     }
 }
 
-/// Gives groups to the faults that have none. Without `roles`, a cluster of up to seven nodes needs none, and nothing is drawn.
-pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], client_hosts: u8, choice: &mut Choice) {
+/// Turns the faults of `plan` on its hosts, and keeps them off those that `roles` spare. If the plan `has_groups`, its
+/// faults are drawn for groups. Without `roles`, a cluster of up to seven nodes stays as it is, and nothing is drawn.
+pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], client_hosts: u8, has_groups: bool, choice: &mut Choice) {
     let is_large = plan.nodes > plan.groups();
     if !is_large && roles.is_empty() {
         return;
@@ -46,37 +48,71 @@ pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], cl
     let for_servers = usize::from(plan.groups().saturating_sub(plan.client_groups(client_hosts))).max(1);
     // Some bugs need the same hosts to be struck again and again.
     let regroup_ppm = *choice.pick(&[0, 250_000, 1_000_000]);
-    let (mut groups, mut drawn_at_ns) = (single_nodes(), None);
-    plan.faults.retain_mut(|timed| {
+    let mut groups: Groups = std::array::from_fn(|node| HostSet::only(NodeId(node as u8)));
+    let mut drawn_at_ns = None;
+    plan.retain_steps(&mut |step| {
         // Faults of the same instant belong together, such as a crash and the cut after it.
-        let last_ns = drawn_at_ns.replace(timed.at_ns);
-        if is_large && last_ns.is_none_or(|last_ns| last_ns != timed.at_ns && choice.chance_ppm(regroup_ppm)) {
+        let last_ns = drawn_at_ns.replace(step.at_ns);
+        if is_large && last_ns.is_none_or(|last_ns| last_ns != step.at_ns && choice.chance_ppm(regroup_ppm)) {
             groups = Groups::default();
             let (of_servers, of_clients) = groups.split_at_mut(for_servers);
             deal(of_servers, &draw_parts(servers, roles, of_servers.len(), choice));
             deal(of_clients, &clients.iter().map(HostSet::only).collect::<Vec<_>>());
         }
-        let spared = if timed.fault.injection().as_ref().is_some_and(harms_its_hosts) { spared } else { HostSet::NONE };
-        if !is_large && spared.is_empty() {
+        let names_groups = (has_groups || !is_large) && may_name_groups(step);
+        // A trigger can move the link between two hosts, but not the links between two groups.
+        let cuts_link = step.has(|effect| matches!(effect, Effect::Cut { shape: Shape::Link, .. }));
+        if let Some(trigger) = step.trigger_mut().filter(|_| is_large && cuts_link) {
+            trigger.aim = Aim::Named;
+        }
+        if step.faults().iter().any(harms_its_hosts)
+            && let Some(trigger) = step.trigger_mut()
+        {
+            trigger.spared = trigger.spared.union(spared);
+        }
+        step.retain_faults(&mut |fault| {
+            let spared = if harms_its_hosts(fault) { spared } else { HostSet::NONE };
+            if !is_large && spared.is_empty() {
+                true
+            } else if names_groups {
+                turn_on_groups(fault, groups, for_servers, spared)
+            } else {
+                fault.hosts = fault.hosts.difference(spared);
+                !fault.hits_nobody()
+            }
+        })
+    });
+}
+
+/// False for the steps that are drawn for the hosts themselves.
+fn may_name_groups(step: &Step) -> bool {
+    let is_for_hosts = |fault: &Fault| {
+        let names_further_hosts = !fault.named().is_within(HostSet::all(MAX_NODES as u8));
+        names_further_hosts || fault.effect == Effect::ResetConnections || fault.effect.loses_durable_data()
+    };
+    !step.takes_turns() && !step.faults().iter().any(is_for_hosts)
+}
+
+/// Replaces the nodes of `fault` by their `groups`, without the `spared` hosts. If that leaves it no host, the first
+/// `for_servers` groups trade places until it has one. Returns false if it never has.
+fn turn_on_groups(fault: &mut Fault, mut groups: Groups, for_servers: usize, spared: HostSet) -> bool {
+    for _ in 0..for_servers {
+        let mut turned = *fault;
+        turned.map_hosts(&|nodes| {
+            let named = nodes.iter().filter_map(|node| groups.get(node.index()));
+            named.fold(HostSet::NONE, |all, group| all.union(*group)).difference(spared)
+        });
+        if !turned.hits_nobody() {
+            *fault = turned;
             return true;
         }
-        // The fault may name only groups that are empty or spared.
-        let mut turned = groups;
-        for _ in 0..for_servers {
-            let fault = timed.fault.spread(turned, spared);
-            if !fault.injection().is_some_and(|fault| fault.hits_nobody()) {
-                timed.fault = fault;
-                return true;
-            }
-            turned[..for_servers].rotate_left(1);
-        }
-        false
-    });
-    plan.faults.iter_mut().for_each(|timed| timed.fault.limit_groups(HostSet::all(plan.nodes)));
+        groups[..for_servers].rotate_left(1);
+    }
+    false
 }
 
 /// False for what may hit spared hosts too: links fail, and tasks and files take time, on any host.
-pub(crate) fn harms_its_hosts(Injection { effect, .. }: &Injection) -> bool {
+pub(crate) fn harms_its_hosts(Fault { effect, .. }: &Fault) -> bool {
     let takes_time = matches!(effect, Effect::HoldTasks { .. } | Effect::DelayFiles { .. });
     effect.has_hosts()
         && !effect.closes_links()
@@ -133,8 +169,8 @@ fn some_of(hosts: HostSet, count: usize, choice: &mut Choice) -> HostSet {
 pub(crate) fn hasten<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
     const SHORTEST_NS: u64 = 4_000_000;
     let halvings = choice.within((0, (plan.duration_ns / SHORTEST_NS).max(1).ilog2().into()));
-    plan.faults.retain(|timed| timed.fault.lasts_ns() == 0 || choice.below(1 + halvings) == 0);
-    plan.faults.iter_mut().for_each(|timed| timed.at_ns >>= halvings);
+    plan.retain_steps(&mut |step| step.faults().iter().all(|fault| drawn_length_ns(fault) == 0) || choice.below(1 + halvings) == 0);
+    plan.steps.iter_mut().for_each(|timed| timed.at_ns >>= halvings);
 }
 
 #[cfg(test)]
@@ -142,7 +178,7 @@ mod tests {
     use super::*;
     use crate::base::Choices;
     use crate::plan::Nemesis;
-    use crate::schedule::{Action, Step};
+    use crate::schedule::Action;
 
     /// A proxy that is spared, three servers of which one may be struck, and 20 stores.
     fn faults(seed: u64) -> ([HostSet; 3], Vec<Step>) {
@@ -154,9 +190,9 @@ mod tests {
         });
         let choice = &mut Choices::new(seed).plan();
         let mut plan = Nemesis::crashes().draw_for_groups(choice, 24, (100_000_000, 200_000_000), false);
-        spread(&mut plan, &roles, 0, choice);
+        spread(&mut plan, &roles, 0, true, choice);
         assert_eq!(plan.validate(), Ok(()));
-        (sets, plan.lower(0).steps)
+        (sets, plan.steps)
     }
 
     #[test]
@@ -179,7 +215,7 @@ mod tests {
     #[test]
     fn faults_strike_each_host_alone_and_a_minority_and_a_role_and_cut_between_roles() {
         let ([_, servers, stores], all) = (faults(0).0, HostSet::all(24));
-        let faults: Vec<Injection> = (0..200).flat_map(|seed| faults(seed).1).map(|step| step.faults()[0]).collect();
+        let faults: Vec<Fault> = (0..200).flat_map(|seed| faults(seed).1).map(|step| step.faults()[0]).collect();
         let struck: Vec<HostSet> = faults.iter().copied().filter(harms_its_hosts).map(|fault| fault.hosts).collect();
         assert!(servers.union(stores).iter().all(|host| struck.contains(&HostSet::only(host))));
         assert!(struck.contains(&stores) && struck.iter().any(|some| some.is_within(stores) && some.len() == 9));

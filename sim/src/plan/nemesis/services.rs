@@ -1,9 +1,8 @@
 //! Draws the faults that only programs with files, sockets or signals can have.
 
 use super::held_tasks::small;
-use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Fault, Plan, TimedFault, Trigger};
-use crate::schedule::{Aim, Clients, FaultClass, LONGEST_NS, Moment, WriteError};
+use crate::schedule::{Aim, Clients, Effect, Fault, FaultClass, LONGEST_NS, Moment, Plan, Step, Trigger, WriteError};
+use crate::base::{Choice, HostSet, NodeId, NodeSet};
 
 /// A plan with very long faults gets no more crashes than this.
 const MOST_VANISHINGS: u64 = 200;
@@ -19,11 +18,13 @@ pub(crate) fn add_vanishing_peer<Settings>(
     timeout_ns: u64,
     choice: &mut Choice,
 ) -> bool {
-    let is_long = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
+    let measures_growth = |effect: &Effect| *effect == Effect::MeasureGrowth;
+    let is_long = plan.has(measures_growth);
     if plan.groups() < 2 || !choice.chance_ppm(if is_long { 333_333 } else { 125_000 }) {
         return false;
     }
-    plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
+    plan.clear_faults();
+    plan.steps.extend(is_long.then(|| Step::at(0, Fault::new(HostSet::NONE, Effect::MeasureGrowth, 0))));
     let candidates = if client_hosts > 0 { client_hosts.min(plan.groups()) } else { plan.groups() };
     let nodes = NodeSet::default().with(NodeId(plan.groups() - 1 - choice.below(candidates.into()) as u8));
     let gap_ns =
@@ -38,15 +39,18 @@ pub(crate) fn add_vanishing_peer<Settings>(
     }
     for number in 0..crashes {
         let (at_ns, down_ns) = (number * gap_ns + choice.within((0, gap_ns)), choice.within((0, gap_ns / 8)));
-        plan.faults.push(TimedFault::at(at_ns, Fault::Crash { nodes, down_ns }));
+        plan.steps.push(Step::at(at_ns, Fault::new(nodes, Effect::Crash, down_ns)));
     }
     true
 }
 
 /// Lets half of the kills strike at their time, without waiting for a write.
 pub(crate) fn kill_at_any_time<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
-    for timed in plan.faults.iter_mut().filter(|timed| matches!(timed.fault, Fault::ProcessCrash { .. })) {
-        timed.trigger.take_if(|_| choice.chance_ppm(500_000));
+    for step in &mut plan.steps {
+        let waits = step.trigger().is_some() && !step.takes_turns();
+        if waits && step.has(|effect| *effect == Effect::Kill) && choice.chance_ppm(500_000) {
+            step.remove_trigger();
+        }
     }
 }
 
@@ -61,17 +65,20 @@ pub(crate) fn add_file_errors<Settings>(plan: &mut Plan<Settings>, classes: &[Fa
 
 /// A full disk shows in a sync or in a write. Some nodes restart on it, since that is when programs rewrite their files.
 fn fill_disks<Settings>(plan: &mut Plan<Settings>, may_crash: bool, choice: &mut Choice) {
-    for place in 0..plan.faults.len() {
-        let timed = &mut plan.faults[place];
-        if let Fault::FailWrites { nodes, error: WriteError::Full, for_ns, .. } = timed.fault
-            && choice.chance_ppm(666_667)
-        {
-            let room_bytes = if choice.chance_ppm(500_000) { 0 } else { choice.below(256) as u32 };
-            timed.fault = Fault::FillDisk { nodes, room_bytes, for_ns };
-            let crash = TimedFault { fault: Fault::Crash { nodes, down_ns: 0 }, ..timed.clone() };
-            plan.faults.extend((may_crash && choice.chance_ppm(500_000)).then_some(crash));
+    let mut crashes = Vec::new();
+    for step in &mut plan.steps {
+        let (at_ns, trigger) = (step.at_ns, step.trigger());
+        for fault in step.faults_mut() {
+            if matches!(fault.effect, Effect::FailWrites { error: WriteError::Full, .. }) && choice.chance_ppm(666_667) {
+                let room_bytes = if choice.chance_ppm(500_000) { 0 } else { choice.below(256) as u32 };
+                fault.effect = Effect::FillDisk { room_bytes };
+                if may_crash && choice.chance_ppm(500_000) {
+                    crashes.push(Step::new(at_ns, trigger, Fault::new(fault.hosts, Effect::Crash, 0)));
+                }
+            }
         }
     }
+    plan.steps.append(&mut crashes);
 }
 
 /// What a failed sync has lost shows only if the power fails before those pages are written again.
@@ -83,12 +90,12 @@ fn crash_after_failed_syncs<Settings>(plan: &mut Plan<Settings>, choice: &mut Ch
     let (nodes, for_ns) = (NodeSet::all(1), plan.disk.write_ns.1 + 1);
     for _ in 0..choice.within((2, 8)) {
         let at_ns = choice.below(plan.duration_ns.max(1));
-        let at_write = |nth| Some(Trigger { moment: Moment::WriteStarts, nth, after_ns: 0, aim: Aim::There });
-        let fails = Fault::FailWrites { nodes, error: WriteError::Io, for_ns, down_ns: 0 };
-        plan.faults.push(TimedFault { at_ns, trigger: at_write(1), fault: fails });
+        let at_write = |nth| Some(Trigger { nth, ..Trigger::new(Moment::WriteStarts, Aim::There) });
+        let fails = Fault::new(nodes, Effect::FailWrites { error: WriteError::Io, down_ns: 0 }, for_ns);
+        plan.steps.push(Step::new(at_ns, at_write(1), fails));
         // Mostly right after the next sync, which may be a retry that has written nothing.
         let trigger = at_write(*choice.pick(&[2, 3, 3, 3, 3, 4, 5]));
-        plan.faults.push(TimedFault { at_ns, trigger, fault: Fault::Crash { nodes, down_ns: 0 } });
+        plan.steps.push(Step::new(at_ns, trigger, Fault::new(nodes, Effect::Crash, 0)));
     }
 }
 
@@ -100,8 +107,8 @@ pub(crate) fn add_file_delays<Settings>(plan: &mut Plan<Settings>, shortest_time
         let (single, some) = (1 << small(choice), choice.below(u64::MAX));
         let (operations, shift) =
             *choice.pick(&[(0, 0), (single, 0), (single, 0), (single, 3), (some, 3), (u64::MAX, 7)]);
-        let fault = Fault::DelayFiles { nodes: NodeSet::all(plan.groups()), operations, each_ns: longest_ns >> shift };
-        plan.faults.push(TimedFault::at(at_ns, fault));
+        let fault = Fault::new(HostSet::all(plan.nodes), Effect::DelayFiles { operations, each_ns: longest_ns >> shift }, 0);
+        plan.steps.push(Step::at(at_ns, fault));
     }
 }
 
@@ -110,6 +117,6 @@ pub(crate) fn add_terminations<Settings>(plan: &mut Plan<Settings>, servers: u8,
     for _ in 0..*choice.pick(&[0, 0, 2, 8]) {
         let nodes = NodeSet::default().with(NodeId(choice.below(servers.max(1).into()) as u8));
         let (at_ns, down_ns) = (choice.below(plan.duration_ns.max(1)), choice.within((0, plan.duration_ns / 20)));
-        plan.faults.push(TimedFault::at(at_ns, Fault::Terminate { nodes, down_ns }));
+        plan.steps.push(Step::at(at_ns, Fault::new(nodes, Effect::Terminate, down_ns)));
     }
 }

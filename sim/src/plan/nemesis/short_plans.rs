@@ -6,9 +6,8 @@
 
 use super::held_tasks::{longest_hold_ns, small};
 use crate::base::{Choice, HostSet};
-use crate::plan::{Plan, TimedFault};
+use crate::schedule::{Clients, Effect, Action, Fault, FaultClass, Plan, Step, Trigger};
 use crate::schedule::short_plan::{ISOLATION, Scale};
-use crate::schedule::{Clients, Effect, Entry, FaultClass, Injection, MomentTrigger};
 
 /// How many of a million plans become such runs.
 const RUN_PPM: u32 = 500_000;
@@ -73,9 +72,9 @@ impl ShortPlans {
     /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout.
     pub fn add_to<Settings>(&self, plan: &mut Plan<Settings>, timeout_ns: u64, choice: &mut Choice) {
         let timeouts = (plan.duration_ns / timeout_ns).min(MOST_TIMEOUTS);
-        let has_victims = |Injection { effect, .. }| effect.has_hosts() || effect.closes_links();
-        plan.faults.retain(|timed| {
-            let is_in_the_way = timed.at_ns < timeouts * timeout_ns && timed.fault.injection().is_some_and(has_victims);
+        let has_victims = |effect: &Effect| effect.has_hosts() || effect.closes_links();
+        plan.retain_steps(&mut |step| {
+            let is_in_the_way = step.at_ns < timeouts * timeout_ns && step.has(has_victims);
             !is_in_the_way || choice.chance_ppm(KEPT_PPM)
         });
 
@@ -89,7 +88,7 @@ impl ShortPlans {
         for at_ns in (0..timeouts.max(1)).step_by(self.every_timeouts).map(|timeout| timeout * timeout_ns) {
             for outage in scale.draw_plan(&self.effects, choice) {
                 let (trigger, fault) = scale.parts(&outage);
-                plan.faults.push(TimedFault::of(at_ns, Entry::OnMoment(trigger, fault)));
+                plan.steps.push(Step { at_ns, action: Action::OnMoment(trigger, fault) });
                 // A task that has seen its server lead goes on when that has heard from its successor.
                 if let Some(each_ns) = self.hold_ns {
                     let after_ns = trigger.after_ns + fault.for_ns - choice.within((0, each_ns));
@@ -97,11 +96,8 @@ impl ShortPlans {
                     // nothing.
                     let (polls, after) = (u64::MAX << choice.below(2), small(choice));
                     let effect = Effect::HoldTasks { polls, after, each_ns, times: HOLDS, at: None };
-                    let trigger = MomentTrigger { after_ns, longest_wait_ns: Some(0), ..trigger };
-                    plan.faults.push(TimedFault::of(
-                        at_ns,
-                        Entry::OnMoment(trigger, Injection::new(HostSet::all(1), effect, 0)),
-                    ));
+                    let trigger = Trigger { after_ns, longest_wait_ns: Some(0), ..trigger };
+                    plan.steps.push(Step::new(at_ns, Some(trigger), Fault::new(HostSet::all(1), effect, 0)));
                 }
             }
         }

@@ -1,8 +1,8 @@
 //! Leaves a follower behind when the faults end, so that a Raft has something to catch up on.
 
+use crate::schedule::{Effect, Fault, FaultClass, Plan, Step};
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Clients, Fault, Plan, TimedFault};
-use crate::schedule::FaultClass;
+use crate::plan::Clients;
 
 /// In so many of a million plans, a link fails in one direction shortly before the end.
 const LAST_CUT_PPM: u32 = 300_000;
@@ -23,7 +23,7 @@ pub(crate) fn add_straggler<S>(
 ) -> bool {
     let straggler = NodeSet::default().with(NodeId(choice.below(plan.groups().into()) as u8));
     let others = NodeSet::all(plan.groups()).difference(straggler);
-    if plan.heal.is_none() || others.is_empty() {
+    if plan.recovery.is_none() || others.is_empty() {
         return false;
     }
     let has_clients = !matches!(plan.clients, Clients::Closed { count: 0, .. });
@@ -33,22 +33,20 @@ pub(crate) fn add_straggler<S>(
         plan.duration_ns = timeouts * timeout_ns;
         (plan.clients, plan.disk.write_ns) = (Clients::Stream { every_ns, timeout_ns }, (0, every_ns / 4));
         plan.operations.clear();
-        plan.faults = vec![TimedFault::at(0, Fault::Partition { side: straggler, for_ns: plan.duration_ns })];
+        plan.clear_faults();
+        plan.steps.push(Step::at(0, Fault::new(straggler, Effect::Partition { peers: None }, plan.duration_ns)));
         // A new leader does not know where the straggler's log ends.
         if classes.contains(&FaultClass::Crash) {
-            plan.faults.push(TimedFault::at(plan.duration_ns - timeout_ns, Fault::Crash { nodes: others, down_ns: 0 }));
+            plan.steps.push(Step::at(plan.duration_ns - timeout_ns, Fault::new(others, Effect::Crash, 0)));
         }
     } else if classes.contains(&FaultClass::OneWayPartition) && choice.chance_ppm(LAST_CUT_PPM) {
         let calm_ns = plan.duration_ns.saturating_sub(CALM * timeout_ns);
-        plan.faults.retain(|timed| timed.at_ns <= calm_ns);
-        for timed in &mut plan.faults {
-            let left_ns = calm_ns - timed.at_ns;
-            timed.change_injection(&|fault| fault.set_lasts_ns(fault.lasts_ns().min(left_ns)));
-        }
+        plan.retain_steps(&mut |step| step.at_ns <= calm_ns);
+        plan.end_faults_by(calm_ns);
         // Either the straggler lacks the last entries, or its leader does not know that it has them.
         let (from, to) = *choice.pick(&[(straggler, others), (straggler, others), (others, straggler)]);
         let for_ns = choice.within((timeout_ns / 8, 2 * timeout_ns)).min(plan.duration_ns);
-        plan.faults.push(TimedFault::at(plan.duration_ns - for_ns, Fault::OneWayPartition { from, to, for_ns }));
+        plan.steps.push(Step::at(plan.duration_ns - for_ns, Fault::new(from, Effect::OneWayPartition { to: to.into() }, for_ns)));
     } else {
         return false;
     }

@@ -232,7 +232,7 @@ impl Files {
         }
     }
 
-    /// The bit of the next operation in [`Fault::DelayFiles`](crate::faults::Fault::DelayFiles).
+    /// The bit of the next operation in [`Effect::DelayFiles`](crate::faults::Effect::DelayFiles).
     pub(super) fn next_operation(&self) -> u64 {
         1_u64.checked_shl(self.operations.replace(self.operations.get().saturating_add(1))).unwrap_or(0)
     }

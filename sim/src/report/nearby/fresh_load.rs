@@ -7,8 +7,8 @@
 
 use crate::base::{Choice, in_ms};
 use crate::plan::nemesis::draw_place;
-use crate::schedule::{Clients, Effect, Injection, Step};
-use crate::subject::AnySchedule;
+use crate::schedule::{Clients, Effect, Fault, Step};
+use crate::subject::AnyPlan;
 
 /// About so many requests are added to a run.
 const REQUESTS: u64 = 64;
@@ -20,7 +20,7 @@ const HOPS_IN_HOLD: u64 = 32;
 const MOST_SPEEDUP: u64 = 16;
 
 /// True if the simulator's clients make all requests of the run, and these travel over TCP.
-pub(super) fn suits(schedule: &AnySchedule) -> bool {
+pub(super) fn suits(schedule: &AnyPlan) -> bool {
     let subject = schedule.subject();
     cfg!(feature = "io")
         && subject.uses_tcp
@@ -31,7 +31,7 @@ pub(super) fn suits(schedule: &AnySchedule) -> bool {
 }
 
 /// Shortens latencies and the pauses of clients, so that requests overlap. Returns the time in ns for [`REQUESTS`].
-pub(super) fn hurry(schedule: &mut AnySchedule, changes: &mut Vec<String>) -> u64 {
+pub(super) fn hurry(schedule: &mut AnyPlan, changes: &mut Vec<String>) -> u64 {
     let (least_ns, most_ns) = schedule.network.latency_ns;
     let longest_hold_ns = schedule.faults().filter_map(hold_ns).max().unwrap_or(u64::MAX);
     let latency_ns = (longest_hold_ns / HOPS_IN_HOLD).clamp(most_ns.div_ceil(MOST_SPEEDUP), most_ns);
@@ -51,8 +51,8 @@ pub(super) fn hurry(schedule: &mut AnySchedule, changes: &mut Vec<String>) -> u6
 }
 
 /// Spreads copies of the holds over the run. Some are shorter, since the clients all wait behind a long one.
-pub(super) fn repeat_holds(schedule: &mut AnySchedule, choice: &mut Choice, changes: &mut Vec<String>) {
-    let holds: Vec<Injection> = schedule.faults().filter(|fault| hold_ns(fault).is_some()).copied().collect();
+pub(super) fn repeat_holds(schedule: &mut AnyPlan, choice: &mut Choice, changes: &mut Vec<String>) {
+    let holds: Vec<Fault> = schedule.faults().filter(|fault| hold_ns(fault).is_some()).copied().collect();
     if holds.is_empty() {
         return;
     }
@@ -71,6 +71,6 @@ pub(super) fn repeat_holds(schedule: &mut AnySchedule, choice: &mut Choice, chan
 }
 
 /// For how long `fault` holds a task. `None` if it is another fault.
-fn hold_ns(fault: &Injection) -> Option<u64> {
+fn hold_ns(fault: &Fault) -> Option<u64> {
     if let Effect::HoldTasks { each_ns, .. } = fault.effect { Some(each_ns) } else { None }
 }

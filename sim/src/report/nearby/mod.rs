@@ -107,7 +107,7 @@ impl Doubts {
         if let Some(failure) = self.failure() {
             all.add_failure(failure);
             all.warnings.extend(failure.renamed_from(&tape.expects));
-        } else if tape.off().is_ok_and(|off| off.contains(&checker)) {
+        } else if tape.plan.without.contains(&checker) {
             all.add_gap(
                 Cause::NothingTested,
                 format!("the tape expects a failure of {checker}, which is switched off"),

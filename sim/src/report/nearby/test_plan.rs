@@ -6,8 +6,7 @@
 
 use super::search::{Attempt, Results, Search, Stage, attempt};
 use crate::findings::{Code, checker_in};
-use crate::plan::{Fault, Plan};
-use crate::schedule::{Calls, Effect};
+use crate::schedule::{Action, Calls, Effect, Plan};
 use crate::tape::{AnyTape, Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan, Variations};
 
 /// The first plan with so many failures wins.
@@ -101,16 +100,20 @@ fn needs_own_length(tape: &AnyTape) -> bool {
 fn most_repeats(tape: &AnyTape, plan: Option<Plan<()>>) -> u32 {
     // A cluster need not survive more of these than its scenario has drawn.
     let lasts = |effect: &Effect| effect.loses_durable_data() || effect.breaks_clocks() || *effect == Effect::Upgrade;
-    if plan.unwrap_or_else(|| tape.plan.with_settings(())).lower(0).has(lasts) { 1 } else { MOST_REPEATS }
+    if plan.unwrap_or_else(|| tape.plan.with_settings(())).has(lasts) { 1 } else { MOST_REPEATS }
 }
 
 /// A rare call is rare only once, so the repeats of a fault that waits for one strike late and anywhere. In this plan,
 /// such faults hit the server that sends most. `None` if there are none.
 fn aimed_at_leader(mut plan: Plan<()>) -> Option<Plan<()>> {
     let mut is_changed = false;
-    for timed in &mut plan.faults {
-        if let Fault::AtCall { calls: calls @ (Calls::Rare(_) | Calls::OfKind(_)), nth, .. } = &mut timed.fault {
-            (*calls, *nth, is_changed) = (Calls::Sends, SENDS_OF_A_LEADER, true);
+    for step in &mut plan.steps {
+        if let Action::OnCall(trigger, _) = &mut step.action
+            && matches!(trigger.calls, Calls::Rare(_) | Calls::OfKind(_))
+        {
+            trigger.calls = Calls::Sends;
+            trigger.nth = SENDS_OF_A_LEADER;
+            is_changed = true;
         }
     }
     (is_changed && plan.nodes > 1).then_some(plan)
@@ -118,7 +121,7 @@ fn aimed_at_leader(mut plan: Plan<()>) -> Option<Plan<()>> {
 
 impl Entrant {
     fn new(tape: &AnyTape, plan: Option<&Plan<()>>) -> Self {
-        let test = TestPlan { repeats: 1, plan: plan.map(|plan| plan.with_settings(None)) };
+        let test = TestPlan { repeats: 1, plan: plan.map(|plan| Plan { without: Vec::new(), ..plan.with_settings(None) }) };
         Self {
             test,
             most_repeats: most_repeats(tape, plan.cloned()),

@@ -10,8 +10,8 @@ use super::fresh_load;
 use crate::base::{Choice, Choices, NodeId, in_ms};
 use crate::run::AnyWorld;
 use crate::schedule::decisions::Message;
-use crate::schedule::{Action, Clients, Decision, Decisions, Effect, Injection, Jitter, Otherwise, PlanError};
-use crate::subject::AnySchedule;
+use crate::schedule::{Plan, Action, Clients, Decision, Decisions, Effect, Fault, Jitter, Otherwise, PlanError};
+use crate::subject::AnyPlan;
 use crate::tape::{AnyTape, TestPlan};
 use crate::world::tape::leeway::Leeway;
 
@@ -24,7 +24,7 @@ const FRESH_LOAD_ONE_IN: u64 = 4;
 
 /// A run near a tape.
 pub(super) struct Variation {
-    schedule: AnySchedule,
+    schedule: AnyPlan,
     seed: u64,
     decisions: Decisions,
     leeway: Leeway,
@@ -49,12 +49,12 @@ impl Variation {
     pub(super) fn draw(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> Result<Self, PlanError> {
         let choice = &mut Choices::new(number).plan();
         let leeway = Leeway { deadlines: false, kinds: 0, heals_ns: u64::MAX };
-        let (schedule, seed, decisions) = (tape.schedule()?, tape.seed, tape.decisions.clone());
+        let (schedule, seed, decisions) = (tape.plan.clone(), tape.seed, tape.decisions.clone());
         let mut run =
             Self { schedule, seed, decisions, leeway, commands_seed: seed, period: 0..u64::MAX, changes: Vec::new() };
         if let Some(TestPlan { repeats, plan }) = test {
             if let Some(plan) = plan {
-                run.schedule = plan.with_settings(tape.plan.settings.clone()).schedule(&tape.off()?)?;
+                run.schedule = Plan { without: tape.plan.without.clone(), ..plan.with_settings(tape.plan.settings.clone()) };
                 run.changes.push("its plan is the one under \"test\" in the tape".to_owned());
             }
             (run.decisions, run.commands_seed) = (Decisions::default(), Choices::new(seed).rerolled(number).seed());
@@ -173,7 +173,7 @@ impl Variation {
     /// The run without its leeway.
     #[cfg(feature = "command-line")]
     pub(super) fn tape(&self, original: &AnyTape) -> AnyTape {
-        let (plan, decisions) = (self.schedule.clone().into_plan(), self.decisions.clone());
+        let (plan, decisions) = (self.schedule.clone(), self.decisions.clone());
         AnyTape { seed: self.seed, plan, decisions, ..original.clone() }
     }
 
@@ -352,7 +352,7 @@ impl Variation {
     /// Lets tasks be held at other operations and in other polls. One more lock or task changes how those are counted.
     fn move_holds(&mut self, choice: &mut Choice) {
         for step in &mut self.schedule.steps {
-            let Action::Now(Injection { effect: Effect::HoldTasks { polls, after, times, .. }, .. }) = &mut step.action
+            let Action::Now(Fault { effect: Effect::HoldTasks { polls, after, times, .. }, .. }) = &mut step.action
             else {
                 continue;
             };
@@ -409,7 +409,7 @@ fn draw_size(choice: &mut Choice, least: u64, most: u64) -> u64 {
 }
 
 /// The largest value that a variation may give to `decision`, which has `value` in the tape.
-fn longest_ns(schedule: &AnySchedule, decision: Decision, value: u64) -> u64 {
+fn longest_ns(schedule: &AnyPlan, decision: Decision, value: u64) -> u64 {
     // A protocol that trusts its clocks may rely on bounded delays. And no request is held back into a recovery phase.
     let is_bounded =
         schedule.settings.trusts_clocks() || schedule.recovery.is_some() && matches!(decision, Decision::Request(_));

@@ -13,10 +13,9 @@ pub use turning_point::{Share, TurningPoint, Turns};
 
 use crate::base::{Choices, Threads};
 use crate::findings::Failure;
-use crate::plan::Plan;
 use crate::run::run_taped;
-use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
-use crate::subject::{AnyPlan, AnySchedule, Subject};
+use crate::schedule::{Decision, Decisions, Otherwise, Plan, PlanError};
+use crate::subject::{AnyPlan, Subject};
 use crate::tape::{AnyTape, Tape};
 
 /// The number of repeated runs from which the share of failing ones is computed.
@@ -80,7 +79,7 @@ pub fn explain_tape<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> 
 }
 
 fn explain_any(tape: &AnyTape, failure: &Failure) -> Result<Explanation, PlanError> {
-    match Inquiry::new(tape, failure, 1, &|| true)?.whole() {
+    match Inquiry::new(tape, failure, 1, &|| true).whole() {
         Ok(explanation) => Ok(explanation),
         Err(Stop::Invalid(problem)) => Err(problem),
         Err(Stop::Ended) => unreachable!("it may always go on"),
@@ -104,7 +103,6 @@ impl From<PlanError> for Stop {
 pub(crate) struct Inquiry<'a> {
     tape: &'a AnyTape,
     failure: &'a Failure,
-    off: Vec<&'static str>,
     jobs: usize,
     /// Called after each run. If it returns false, the current question gets no answer.
     may_go_on: &'a dyn Fn() -> bool,
@@ -118,8 +116,8 @@ impl<'a> Inquiry<'a> {
         failure: &'a Failure,
         jobs: usize,
         may_go_on: &'a dyn Fn() -> bool,
-    ) -> Result<Self, PlanError> {
-        Ok(Self { tape, failure, off: tape.off()?, jobs, may_go_on, runs: 0 })
+    ) -> Self {
+        Self { tape, failure, jobs, may_go_on, runs: 0 }
     }
 
     pub(crate) fn whole(&mut self) -> Result<Explanation, Stop> {
@@ -167,8 +165,7 @@ impl<'a> Inquiry<'a> {
                 // A plan that skips ahead is later than its run.
                 let is_too_late = parts[place].starts_ms().is_some_and(|ms| ms > failure.virtual_ms)
                     && !tape.subject().platform.has_kernel;
-                let schedule = shorter.clone().schedule(&self.off)?;
-                if is_too_late || self.each(1, &|_| fails(&schedule, tape.seed, &decisions, failure))?[0] {
+                if is_too_late || self.each(1, &|_| fails(&shorter, tape.seed, &decisions, failure))?[0] {
                     minimal = shorter;
                     parts.remove(place);
                 }
@@ -187,11 +184,10 @@ impl<'a> Inquiry<'a> {
         if tape.decisions.otherwise != Otherwise::Nothing || all.len() > MOST_DECISIONS {
             return Ok(Vec::new());
         }
-        let schedule = tape.plan.clone().schedule(&self.off)?;
         let results = self.each(all.len() as u64, &|number| {
             let mut without = tape.decisions.clone();
             without.values.remove(&all[number as usize - 1]);
-            fails(&schedule, tape.seed, &Arc::new(without), failure)
+            fails(&tape.plan, tape.seed, &Arc::new(without), failure)
         })?;
         Ok(all.into_iter().zip(results.into_iter().map(|fails| !fails)).collect())
     }
@@ -199,20 +195,18 @@ impl<'a> Inquiry<'a> {
     /// How many runs of `plan` with other seeds fail in the same way.
     pub(crate) fn share_of(&mut self, plan: &AnyPlan) -> Result<Share, Stop> {
         let (tape, failure, decisions) = (self.tape, self.failure, Arc::new(self.tape.decisions.clone()));
-        let schedule = plan.clone().schedule(&self.off)?;
-        self.share(&|salt| fails(&schedule, Choices::new(tape.seed).rerolled(salt).seed(), &decisions, failure))
+        self.share(&|salt| fails(plan, Choices::new(tape.seed).rerolled(salt).seed(), &decisions, failure))
     }
 
     pub(crate) fn turns(&mut self) -> Result<Turns, Stop> {
         let (tape, failure, decisions) = (self.tape, self.failure, Arc::new(self.tape.decisions.clone()));
-        let schedule = tape.plan.clone().schedule(&self.off)?;
         turning_point::find(failure.event, &mut |event| {
-            self.share(&|salt| turning_point::future_fails(&schedule, tape.seed, &decisions, (event, salt), failure))
+            self.share(&|salt| turning_point::future_fails(&tape.plan, tape.seed, &decisions, (event, salt), failure))
         })
     }
 }
 
-fn fails(schedule: &AnySchedule, seed: u64, decisions: &Arc<Decisions>, like: &Failure) -> Result<bool, PlanError> {
+fn fails(schedule: &AnyPlan, seed: u64, decisions: &Arc<Decisions>, like: &Failure) -> Result<bool, PlanError> {
     let (_, report) = run_taped(schedule, seed, decisions)?;
     Ok(report.failure.is_some_and(|failure| failure.signature == like.signature))
 }

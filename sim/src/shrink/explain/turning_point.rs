@@ -14,7 +14,7 @@ use super::{REROLLS, Stop};
 use crate::findings::{Failure, FailureKind};
 use crate::run::AnyWorld;
 use crate::schedule::{Decisions, PlanError};
-use crate::subject::AnySchedule;
+use crate::subject::AnyPlan;
 
 /// How many of several runs fail in the same way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -116,7 +116,7 @@ fn latest_failure_ns(failure: &Failure) -> u64 {
 }
 
 pub(super) fn future_fails(
-    schedule: &AnySchedule,
+    schedule: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     (event, salt): (u64, u64),

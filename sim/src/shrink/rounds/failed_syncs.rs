@@ -6,9 +6,9 @@
 
 use super::{borders, end_of_faults, without};
 use crate::base::{Choices, HostSet};
-use crate::schedule::{Action, Calls, Effect, Injection, WriteError};
+use crate::schedule::{Action, Calls, Effect, Fault, WriteError};
 use crate::shrink::tries::{Candidate, FailingRun, Tries};
-use crate::subject::AnySchedule;
+use crate::subject::AnyPlan;
 
 const TRIES: u32 = 32;
 /// The time for a cluster to come back and show the loss, in its longest timeouts.
@@ -34,17 +34,17 @@ pub(super) fn try_pairs(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<F
     tries.first(candidates)
 }
 
-fn is_io_error(fault: &Injection) -> bool {
+fn is_io_error(fault: &Fault) -> bool {
     matches!(fault.effect, Effect::FailWrites { error: WriteError::Io, .. })
 }
 
-fn is_power_failure(fault: &Injection) -> bool {
+fn is_power_failure(fault: &Fault) -> bool {
     matches!(fault.effect, Effect::Crash | Effect::CrashTogether { .. })
 }
 
 /// The plan with only the faults of this `pair` of steps. Each keeps its round, and the load of the next one. It
 /// waits for so many `syncs`, so that it meets fresh writes.
-fn alone(whole: &AnySchedule, pair: [usize; 2], syncs: u32) -> AnySchedule {
+fn alone(whole: &AnyPlan, pair: [usize; 2], syncs: u32) -> AnyPlan {
     let (mut schedule, mut places) = (whole.clone(), 0..);
     let servers = HostSet::all(whole.nodes - whole.subject().client_hosts);
     schedule.steps.retain_mut(|step| {

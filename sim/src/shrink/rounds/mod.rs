@@ -12,8 +12,8 @@ mod failed_syncs;
 use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::{Choices, sort_by_key};
-use crate::schedule::{Action, Burst, CallTrigger, Calls, Effect, Schedule, Step};
-use crate::subject::AnySchedule;
+use crate::schedule::{Action, Burst, CallTrigger, Calls, Effect, Plan, Step};
+use crate::subject::AnyPlan;
 
 /// The numbers of tries with other seeds. After each, rounds are removed with the seed that there is.
 const EFFORTS: [u64; 3] = [15, 63, 511];
@@ -50,7 +50,7 @@ pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingR
 }
 
 /// Tries `schedule` with the seed that there is, and then with a few others.
-fn try_with_seeds(tries: &mut Tries<'_>, failing: &FailingRun, mut schedule: AnySchedule) -> Option<FailingRun> {
+fn try_with_seeds(tries: &mut Tries<'_>, failing: &FailingRun, mut schedule: AnyPlan) -> Option<FailingRun> {
     // With other timing, the failure may need the rest of its round.
     schedule.duration_ns = end_of_faults(&schedule, schedule.duration_ns);
     let (seeds, same) = (Choices::new(tries.seed()), Candidate::new(schedule, failing.decisions.clone()));
@@ -89,7 +89,7 @@ fn remove_single_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> Faili
 fn simplify_settings(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let mut place = 0;
     while let Some(settings) = failing.schedule.settings.simpler().into_iter().nth(place) {
-        match try_with_seeds(tries, &failing, Schedule { settings, ..failing.schedule.clone() }) {
+        match try_with_seeds(tries, &failing, Plan { settings, ..failing.schedule.clone() }) {
             Some(simpler) => failing = simpler,
             None => place += 1,
         }
@@ -120,12 +120,12 @@ fn remove_last_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> Failing
 }
 
 /// When the last fault of `schedule` is over, and at least `least_ns`.
-fn end_of_faults(schedule: &AnySchedule, least_ns: u64) -> u64 {
+fn end_of_faults(schedule: &AnyPlan, least_ns: u64) -> u64 {
     schedule.spans_ns().into_iter().map(|(_, ends_ns)| ends_ns).fold(least_ns, u64::max)
 }
 
 /// When each round begins, and when the last one ends. If no step waits for a call, each step and burst begins one.
-pub(super) fn borders(schedule: &AnySchedule) -> Vec<u64> {
+pub(super) fn borders(schedule: &AnyPlan) -> Vec<u64> {
     let mut times: Vec<u64> =
         schedule.steps.iter().filter(|step| step.waits_for_call()).map(|step| step.at_ns).collect();
     if times.is_empty() {
@@ -139,9 +139,9 @@ pub(super) fn borders(schedule: &AnySchedule) -> Vec<u64> {
 }
 
 /// The plan without the time from `from_ns` to `until_ns`, and without the faults that begin then.
-fn without(schedule: &AnySchedule, from_ns: u64, until_ns: u64) -> AnySchedule {
+fn without(schedule: &AnyPlan, from_ns: u64, until_ns: u64) -> AnyPlan {
     let mut schedule =
-        Schedule { duration_ns: (schedule.duration_ns - (until_ns - from_ns)).max(1), ..schedule.clone() };
+        Plan { duration_ns: (schedule.duration_ns - (until_ns - from_ns)).max(1), ..schedule.clone() };
     schedule.retain_times(&|at_ns| !(from_ns..until_ns).contains(&at_ns));
     let (steps, bursts) = (schedule.steps.iter_mut(), schedule.bursts.iter_mut());
     let times = steps.map(|step| &mut step.at_ns).chain(bursts.map(|burst| &mut burst.at_ns));
@@ -189,7 +189,7 @@ fn try_load_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> O
     let for_ns = MORE_LOAD * bursts.filter(|burst| burst.0 == think_ns).map(|(_, for_ns)| for_ns).sum::<u64>();
     let (at_ns, seeds, made) = (borders(&failing.schedule)[0], Choices::new(tries.seed()), tries.made());
     let bursts = vec![Burst { at_ns, for_ns, think_ns, after_steps: 0 }];
-    let schedule = Schedule { bursts, steps: Vec::new(), duration_ns: at_ns + for_ns, ..failing.schedule.clone() };
+    let schedule = Plan { bursts, steps: Vec::new(), duration_ns: at_ns + for_ns, ..failing.schedule.clone() };
     let candidate = |number| {
         Candidate::new(schedule.clone(), failing.decisions.clone()).with_seed(seeds.rerolled(made + number).seed())
     };
@@ -199,7 +199,7 @@ fn try_load_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> O
 /// The plan in which the last round, from `from_ns` on, waits longer, and for the kind of call at which it has struck.
 /// Its burst is longer too, since that call may need the requests of earlier rounds. In every other `variant` it has
 /// no bursts, since requests may repair the damage. `None` for one variant in three, which stays as it is.
-fn tied_to_call(failing: &FailingRun, from_ns: u64, variant: u64) -> Option<AnySchedule> {
+fn tied_to_call(failing: &FailingRun, from_ns: u64, variant: u64) -> Option<AnyPlan> {
     let ((wait, kind), mut schedule) = (failing.recording.last_call?, failing.schedule.clone());
     let Step { at_ns, action } = schedule.steps.iter_mut().filter(|step| step.waits_for_call()).nth(wait)?;
     // The other aims choose a node, such as the leader.

@@ -17,7 +17,7 @@ mod typed;
 mod views;
 
 pub(crate) use info::{AnySettings, SubjectInfo};
-pub(crate) use plan::{AnyPlan, AnySchedule};
+pub(crate) use plan::{AnyPlan};
 pub(crate) use searched::{Searched, SearchedAdapter, SearchedSubject};
 pub(crate) use slots::Handle;
 pub(crate) use typed::Adapter;
@@ -27,7 +27,7 @@ use std::io;
 use std::path::Path;
 
 use super::{
-    Claim, ImplicitClaim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence, ToMachine,
+    Claim, ImplicitClaim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence, MachineEvent,
 };
 use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::linearizability::{Access, Outcome};
@@ -185,7 +185,7 @@ pub(crate) enum AnyInput {
     Overtaken {
         place: usize,
     },
-    Machine(Box<ToMachine>),
+    Machine(Box<MachineEvent>),
     /// Tells a machine that its cluster is ready.
     Ready,
 }

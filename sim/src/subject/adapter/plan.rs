@@ -3,36 +3,26 @@
 use serde_json::value::RawValue;
 
 use super::{AnySettings, SubjectInfo};
-use crate::compat::Plan;
-use crate::schedule::{PlanError, Schedule};
+use crate::schedule::Plan;
 use crate::subject::Subject;
 
 /// A plan for any subject. Its settings say for which.
 pub(crate) type AnyPlan = Plan<AnySettings>;
 
-/// The same for a schedule.
-pub(crate) type AnySchedule = Schedule<AnySettings>;
-
-impl AnySchedule {
-    pub(crate) fn subject(&self) -> &SubjectInfo {
-        &self.settings.subject
-    }
-
-    /// The plan with the same run. It does not say which checkers are off.
-    pub(crate) fn into_plan(self) -> AnyPlan {
-        let roles = self.settings.roles().len();
-        Plan::raise(self, roles)
-    }
-}
-
 impl AnyPlan {
-    /// The schedule of its run with these checkers and stages switched off, and with those that its subject names.
-    pub(crate) fn schedule(self, without: &[&'static str]) -> Result<AnySchedule, PlanError> {
-        self.check_faults()?;
-        let roles = self.settings.roles().len();
-        let skipped = self.settings.deployment.iter().flat_map(|deployment| &deployment.skipped_stages);
-        let without = without.iter().chain(skipped).copied().chain(self.subject().options.without.names()).collect();
-        Ok(Schedule { without, ..self.lower(roles) })
+    /// All that its run opts out of: what the plan names, and what its subject does.
+    pub(crate) fn opt_outs(&self) -> impl Iterator<Item = &'static str> {
+        let skipped_stages = self.settings.deployment.iter().flat_map(|deployment| &deployment.skipped_stages);
+        self.without.iter().chain(skipped_stages).copied().chain(self.subject().options.without.names())
+    }
+
+    /// The same plan, which opts out of nothing itself.
+    pub(crate) fn with_all_checkers(self) -> Self {
+        Self { without: Vec::new(), ..self }
+    }
+
+    pub(crate) fn opts_out_of(&self, name: &str) -> bool {
+        self.opt_outs().any(|other| other == name)
     }
 
     pub(crate) fn of<S: Subject>(plan: &Plan<S::Settings>) -> Self {

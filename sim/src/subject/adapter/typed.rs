@@ -173,7 +173,7 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
                 AnyInput::Overtaken { place } => return subject.overtaken(now_ns, place, out),
                 AnyInput::Machine(event) => {
                     let Some(machine) = S::MACHINE else { return };
-                    (machine.notify)(subject, event.event());
+                    (machine.notify)(subject, *event);
                     Input::DeadlineReached
                 }
                 AnyInput::Ready => {

@@ -1,8 +1,8 @@
-//! Faults with a [`MomentTrigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
+//! Faults with a [`Trigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
 //! comes.
 
 use crate::base::{HostSet, NodeId};
-use crate::schedule::{Aim, Entry, Moment, MomentTrigger};
+use crate::schedule::{Aim, Entry, Moment, Trigger};
 use crate::subject::{AnyAdapter, Handle, Role};
 use crate::trace::{Source, What};
 use crate::world::{Event, Observer, Simulator};
@@ -19,9 +19,9 @@ pub(crate) struct Ambushes {
     is_compound: bool,
     /// Something waits for the start of any write.
     awaits_any_write: bool,
-    /// The faults that [take turns](MomentTrigger::longest_wait_ns), have not struck, and whose time has come. It is
+    /// The faults that [take turns](Trigger::longest_wait_ns), have not struck, and whose time has come. It is
     /// the turn of the first.
-    in_line: Vec<(usize, MomentTrigger)>,
+    in_line: Vec<(usize, Trigger)>,
 }
 
 /// A fault that waits for its moment.
@@ -29,7 +29,7 @@ pub(crate) struct Ambushes {
 struct WaitingFault {
     /// The number of its entry in the schedule.
     number: usize,
-    trigger: MomentTrigger,
+    trigger: Trigger,
     /// How often the moment must still come before the fault strikes.
     remaining: u32,
     /// Of all writes, only compound ones count.
@@ -38,7 +38,7 @@ struct WaitingFault {
 
 impl Ambushes {
     /// Lets the fault with this number wait for its trigger.
-    fn add(&mut self, number: usize, trigger: MomentTrigger) {
+    fn add(&mut self, number: usize, trigger: Trigger) {
         let needs_compound = trigger.needs_compound_write && trigger.moment == Moment::WriteStarts;
         self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth, needs_compound });
         self.update_awaited();
@@ -93,14 +93,14 @@ impl Ambushes {
 
 impl<O: Observer> Simulator<O> {
     /// The time of the fault with this `number` has come.
-    pub(super) fn await_moment(&mut self, number: usize, trigger: MomentTrigger) {
+    pub(super) fn await_moment(&mut self, number: usize, trigger: Trigger) {
         self.ambushes.in_line.extend(trigger.longest_wait_ns.map(|_| (number, trigger)));
         if trigger.longest_wait_ns.is_none() || self.ambushes.in_line.len() == 1 {
             self.begin_wait_for_moment(number, trigger);
         }
     }
 
-    fn begin_wait_for_moment(&mut self, number: usize, trigger: MomentTrigger) {
+    fn begin_wait_for_moment(&mut self, number: usize, trigger: Trigger) {
         let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
         self.ambushes.add(number, trigger);
@@ -163,7 +163,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    fn fire(&mut self, number: usize, trigger: MomentTrigger, node: NodeId, peer: NodeId) {
+    fn fire(&mut self, number: usize, trigger: Trigger, node: NodeId, peer: NodeId) {
         let (all, only) = (HostSet::all(self.cluster.schedule.nodes), HostSet::only);
         let leader = self.stated_leader().or_else(|| self.latest_leader()).unwrap_or(node);
         let targets = match trigger.aim {
@@ -181,7 +181,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.leads_to(Source::Fault(number));
         self.queue.push(self.cluster.now_ns.saturating_add(trigger.after_ns), Event::FaultStrikes { fault: number });
         if trigger.longest_wait_ns.is_some()
-            && let [_, (next, along @ MomentTrigger { longest_wait_ns: Some(0), .. }), ..] = self.ambushes.in_line[..]
+            && let [_, (next, along @ Trigger { longest_wait_ns: Some(0), .. }), ..] = self.ambushes.in_line[..]
         {
             self.ambushes.in_line.remove(1);
             self.fire(next, along, node, peer);

@@ -2,7 +2,7 @@
 
 use crate::base::{HostSet, NodeId};
 use crate::schedule::{CallTrigger, Calls, Entry};
-use crate::subject::{AnyAdapter, ToMachine};
+use crate::subject::{AnyAdapter, MachineEvent};
 use crate::trace::{Source, What};
 use crate::world::{Checked, Event, Observer, Simulator};
 
@@ -25,7 +25,7 @@ impl<O: Observer> Simulator<O> {
     /// Lets `nodes` count calls, if a step waits for one.
     pub(crate) fn announce_awaited_call(&mut self, adapter: &mut dyn AnyAdapter, nodes: HostSet) -> Checked {
         match self.awaited_call.filter(|_| !self.are_faults_over).map(|number| self.entries[number]) {
-            Some(Entry::Wait(trigger, _)) => self.notify_machines(adapter, nodes, ToMachine::CountCalls(trigger)),
+            Some(Entry::Wait(trigger, _)) => self.notify_machines(adapter, nodes, MachineEvent::CountCalls(trigger)),
             _ => Ok(()),
         }
     }

@@ -2,8 +2,8 @@
 
 use crate::base::{HostSet, IS_HERMETIC, NodeId};
 use crate::context::{RunContext, TaskHold};
-use crate::schedule::{Effect, FaultClass, HoldPoint, Injection, class_of};
-use crate::subject::{AnyAdapter, AnyInput, ToMachine};
+use crate::schedule::{Effect, FaultClass, HoldPoint, Fault, class_of};
+use crate::subject::{AnyAdapter, AnyInput, MachineEvent};
 use crate::world::network::holds::Hold;
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
@@ -29,13 +29,13 @@ impl<O: Observer> Simulator<O> {
         &mut self,
         adapter: &mut dyn AnyAdapter,
         owner: Owner,
-        fault: &Injection,
+        fault: &Fault,
     ) -> Checked<Option<u64>> {
         let (hosts, for_ns, number) = (fault.hosts, fault.for_ns, owner.number());
         let end = fault.effect.has_length().then(|| fault.lasts_ns());
         if let Some(class) = (self.cluster.subject.platform.own_faults)(&fault.effect) {
             self.counts[class] += hosts.intersection(self.cluster.running).len() as u64;
-            return self.notify_machines(adapter, hosts, ToMachine::Inject(*fault)).map(|()| end);
+            return self.notify_machines(adapter, hosts, MachineEvent::Begins(*fault)).map(|()| end);
         }
         match fault.effect {
             Effect::Partition { .. } => self.close_links(owner, fault, Some(FaultClass::Partition)),
@@ -163,7 +163,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    fn close_links(&mut self, owner: Owner, fault: &Injection, class: Option<FaultClass>) {
+    fn close_links(&mut self, owner: Owner, fault: &Fault, class: Option<FaultClass>) {
         if let Some(class) = class {
             self.counts[class] += 1;
         }
@@ -171,10 +171,10 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Undoes what `fault` has done. After a [wipe](Effect::Wipe), the operator asks for a replacement instead.
-    pub(crate) fn undo(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, fault: &Injection) -> Checked {
+    pub(crate) fn undo(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, fault: &Fault) -> Checked {
         let (hosts, number) = (fault.hosts, owner.number());
         if (self.cluster.subject.platform.own_faults)(&fault.effect).is_some() {
-            return self.notify_machines(adapter, hosts, ToMachine::Undo(*fault));
+            return self.notify_machines(adapter, hosts, MachineEvent::Ends(*fault));
         }
         match fault.effect {
             effect if effect.closes_links() && owner == Owner::Script => self.links.change_by_script(fault, false),
@@ -230,7 +230,7 @@ impl<O: Observer> Simulator<O> {
         &mut self,
         adapter: &mut dyn AnyAdapter,
         nodes: HostSet,
-        event: ToMachine,
+        event: MachineEvent,
     ) -> Checked {
         for node in self.cluster.members(nodes) {
             self.step_node(adapter, node, AnyInput::Machine(Box::new(event)))?;

@@ -2,7 +2,7 @@
 
 use crate::base::{HostSet, NodeId};
 use crate::context::{RunContext, Signal};
-use crate::schedule::{Effect, FaultClass, Injection};
+use crate::schedule::{Effect, FaultClass, Fault};
 use crate::subject::{AnyAdapter, AnyInput};
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
@@ -42,7 +42,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The faults in force that keep the process of `node` down if it exits, with their numbers.
-    fn causes_of_exit(&self, node: NodeId) -> impl Iterator<Item = (usize, &Injection)> {
+    fn causes_of_exit(&self, node: NodeId) -> impl Iterator<Item = (usize, &Fault)> {
         let causes = self.causes_of_exits.iter().filter_map(|number| Some((*number, self.entries[*number].fault()?)));
         causes.filter(move |(_, cause)| cause.hosts.contains(node))
     }

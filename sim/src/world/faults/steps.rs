@@ -1,8 +1,8 @@
 //! Follows the steps of the schedule: when each fault begins to wait, is injected, and ends. `number` is that of an
 //! entry.
 
-use crate::schedule::{Effect, Entry, FaultClass, Injection};
-use crate::subject::{AnyAdapter, AnySchedule};
+use crate::schedule::{Effect, Entry, FaultClass, Fault};
+use crate::subject::{AnyAdapter, AnyPlan};
 use crate::trace::{ShownFault, Source, What};
 use crate::world::{Checked, Event, Observer, Owner, Simulator};
 
@@ -61,7 +61,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     #[cold]
-    fn note_fault(&mut self, number: usize, fault: Injection) {
+    fn note_fault(&mut self, number: usize, fault: Fault) {
         let wording = self.cluster.schedule.settings.wording();
         let what = || What::Fault { number, says: words_of(&fault, &self.cluster.schedule) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), what);
@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
     }
 }
 
-fn words_of(fault: &Injection, schedule: &AnySchedule) -> String {
+fn words_of(fault: &Fault, schedule: &AnyPlan) -> String {
     let may_end_early = fault.lasts_ns() > 0 && schedule.has(Effect::is_fast_forward);
     fault.in_words(schedule.settings.wording()) + if may_end_early { " (it may end early)" } else { "" }
 }

@@ -1,4 +1,4 @@
-//! [Holds](crate::faults::Fault::Hold): messages that would be lost are kept, and arrive after a certain moment.
+//! [Holds](crate::faults::Effect::Hold): messages that would be lost are kept, and arrive after a certain moment.
 
 use crate::base::NodeId;
 use crate::schedule::{FaultClass, Moment};

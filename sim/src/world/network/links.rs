@@ -3,8 +3,8 @@
 
 use crate::base::{Choice, Choices, HostSet, Kind, MAX_HOSTS, NodeId};
 use crate::context::RunContext;
-use crate::schedule::{Direction, Effect, FaultClass, FaultCounts, Injection, LinkLatency, Network};
-use crate::subject::AnySchedule;
+use crate::schedule::{Direction, Effect, FaultClass, FaultCounts, Fault, LinkLatency, Network};
+use crate::subject::AnyPlan;
 
 /// The number of messages of each type on each link that count as the first ones.
 const FIRST: u64 = 8;
@@ -27,7 +27,7 @@ pub(crate) struct Links {
     clogged: [HostSet; MAX_HOSTS],
     /// The nodes that no client can reach.
     out_of_reach: HostSet,
-    cuts: Vec<Injection>,
+    cuts: Vec<Fault>,
     /// For each sender, the nodes that a script has cut off from it, and those to which a script holds its messages. May be empty.
     scripted: Vec<[HostSet; 2]>,
     /// Between these nodes, no message is lost, doubled or delayed.
@@ -93,7 +93,7 @@ fn strikes(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) 
 
 impl Links {
     /// The links of a plan, before any fault.
-    pub(crate) fn of(schedule: &AnySchedule, choices: Choices) -> Self {
+    pub(crate) fn of(schedule: &AnyPlan, choices: Choices) -> Self {
         Self::new(schedule.network, &schedule.links, choices, schedule.nodes, schedule.subject().message_kinds.len())
     }
 
@@ -250,7 +250,7 @@ impl Links {
         if !self.clogged[from.index()].contains(to) {
             return Passage::Cut;
         }
-        let of_link = |cut: &Injection| match cut.effect {
+        let of_link = |cut: &Fault| match cut.effect {
             Effect::Clog { to: receivers, room, is_swizzled } if cut.hosts.contains(from) && receivers.contains(to) => {
                 Some(Passage::Clogged { room, is_swizzled })
             }
@@ -285,13 +285,13 @@ impl Links {
     }
 
     /// Begins a partition or a clog.
-    pub(crate) fn cut(&mut self, fault: Injection) {
+    pub(crate) fn cut(&mut self, fault: Fault) {
         self.cuts.push(fault);
         self.update_blocked_links();
     }
 
     /// Ends the partition or clog that [`cut`](Self::cut) began.
-    pub(crate) fn heal(&mut self, fault: &Injection) {
+    pub(crate) fn heal(&mut self, fault: &Fault) {
         if let Some(place) = self.cuts.iter().position(|cut| cut == fault) {
             self.cuts.remove(place);
         }
@@ -299,7 +299,7 @@ impl Links {
     }
 
     /// Closes or opens the links of a partition or a clog. A script may open some of those that it has closed together.
-    pub(crate) fn change_by_script(&mut self, fault: &Injection, closes: bool) {
+    pub(crate) fn change_by_script(&mut self, fault: &Fault, closes: bool) {
         self.scripted.resize(self.nodes, [HostSet::NONE; 2]);
         let is_held = matches!(fault.effect, Effect::Clog { .. });
         fault.for_closed_links(HostSet::all(self.nodes as u8), &mut |Direction { from, to }| {
@@ -377,7 +377,7 @@ mod tests {
     #[test]
     fn a_partition_cuts_both_ways_and_heals_whole() {
         let mut links = links();
-        let split = Injection::new(NodeSet(0b00011).into(), Effect::Partition { peers: None }, 1);
+        let split = Fault::new(NodeSet(0b00011), Effect::Partition { peers: None }, 1);
         links.cut(split);
         assert!(open(&links).iter().all(|&(from, to)| (from < 2) == (to < 2)));
         assert_eq!(open(&links).len(), 2 + 6);
@@ -388,7 +388,7 @@ mod tests {
     #[test]
     fn a_one_way_partition_leaves_the_way_back_open() {
         let mut links = links();
-        links.cut(Injection::lasting(NodeSet(0b00001).into(), Effect::OneWayPartition { to: NodeSet(0b11110).into() }));
+        links.cut(Fault::lasting(NodeSet(0b00001).into(), Effect::OneWayPartition { to: NodeSet(0b11110).into() }));
         assert!(open(&links).iter().all(|&(from, _)| from != 0));
         assert_eq!(open(&links).len(), 16);
     }
@@ -397,8 +397,8 @@ mod tests {
     fn overlapping_partitions_heal_one_by_one() {
         let mut links = links();
         let (first, second) = (
-            Injection::new(NodeSet(0b00001).into(), Effect::Partition { peers: None }, 1),
-            Injection::new(NodeSet(0b00010).into(), Effect::Partition { peers: None }, 2),
+            Fault::new(NodeSet(0b00001), Effect::Partition { peers: None }, 1),
+            Fault::new(NodeSet(0b00010).into(), Effect::Partition { peers: None }, 2),
         );
         links.cut(first);
         links.cut(second);
@@ -425,8 +425,8 @@ mod tests {
     fn a_clogged_link_holds_what_a_partition_drops() {
         let mut links = links();
         let (from, to) = (NodeSet(0b00001), NodeSet(0b00110));
-        links.cut(Injection::lasting(from.into(), Effect::Clog { to: to.into(), room: 3, is_swizzled: true }));
-        links.cut(Injection::lasting(from.into(), Effect::OneWayPartition { to: NodeSet(0b00100).into() }));
+        links.cut(Fault::lasting(from.into(), Effect::Clog { to: to.into(), room: 3, is_swizzled: true }));
+        links.cut(Fault::lasting(from.into(), Effect::OneWayPartition { to: NodeSet(0b00100).into() }));
         let passage = |to| links.passage(NodeId(0), NodeId(to));
         let held = Passage::Clogged { room: 3, is_swizzled: true };
         assert_eq!([passage(1), passage(2), passage(3)], [held, Passage::Cut, Passage::Open]);
@@ -436,7 +436,7 @@ mod tests {
     #[test]
     fn clients_are_cut_off_from_servers_that_hear_each_other() {
         let mut links = links();
-        let fault = Injection::lasting(HostSet::all(2), Effect::ClientPartition);
+        let fault = Fault::lasting(HostSet::all(2), Effect::ClientPartition);
         links.cut(fault);
         assert_eq!((links.is_in_reach(NodeId(1)), links.is_in_reach(NodeId(2)), open(&links).len()), (false, true, 20));
         links.heal(&fault);

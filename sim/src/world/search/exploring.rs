@@ -15,7 +15,7 @@ use crate::base::logs::Route;
 use crate::base::{Fingerprint, MAX_NODES, NodeId, NodeSet, catch_panic};
 use crate::findings::Failure;
 use crate::schedule::{FaultClass, PlanError};
-use crate::subject::{AnySchedule, Handle, Role, SearchedAdapter, SearchedSubject, check_invariant_is_asked};
+use crate::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject, check_invariant_is_asked};
 use crate::trace::{Record, Source, What};
 use crate::world::{Bounds, Checked, Event, Letter, Move, NEVER, Simulator};
 
@@ -102,7 +102,7 @@ impl<O> Drop for Position<'_, O> {
 impl<'a, O: SearchedObserver> Position<'a, O> {
     /// The state after the start of all nodes. `is_recorded` is true if a record of every event is kept.
     pub(crate) fn start(
-        schedule: &AnySchedule,
+        schedule: &AnyPlan,
         subject: &'a dyn SearchedSubject,
         is_recorded: bool,
     ) -> Result<Self, PlanError> {

@@ -18,7 +18,7 @@ use crate::base::{HostSet, NodeId, PerHost, Role};
 use crate::context::RunContext;
 use crate::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Quote, Reader, Speaker};
 use crate::schedule::Moment;
-use crate::subject::AnySchedule;
+use crate::subject::AnyPlan;
 use crate::world::{Observer, Simulator};
 
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ impl Server {
 
 impl Stated {
     /// `None` if the run reads no facts.
-    pub(super) fn of(schedule: &AnySchedule) -> Option<Box<Self>> {
+    pub(super) fn of(schedule: &AnyPlan) -> Option<Box<Self>> {
         schedule.subject().reads_facts().then(|| {
             let patterns = schedule.settings.raft_patterns();
             let server = Server {

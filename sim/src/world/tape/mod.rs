@@ -17,7 +17,7 @@ use self::recorder::Recorder;
 use self::recording::Cause;
 use self::timetable::Timetable;
 use crate::base::{Choice, NodeId};
-use crate::schedule::{Decision, Decisions, DiskPlan, Injection, LONGEST_NS, Operation};
+use crate::schedule::{Decision, Decisions, DiskPlan, Fault, LONGEST_NS, Operation};
 use crate::subject::RequestId;
 use crate::world::Arrivals;
 
@@ -222,7 +222,7 @@ impl TapedRun {
         self.recorder.begin(at_ns, node, Cause::Operation(operation));
     }
 
-    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
+    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Fault) {
         self.recorder.fault(at_ns, number, fault);
     }
 

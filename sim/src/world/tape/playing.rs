@@ -9,7 +9,7 @@ use super::timetable::Timetable;
 use crate::base::{Choices, NodeId};
 use crate::schedule::decisions::Request;
 use crate::schedule::{Clients, Decisions, Jitter, PlanError};
-use crate::subject::{AnyAdapter, AnyInput, AnySchedule, RequestId};
+use crate::subject::{AnyAdapter, AnyInput, AnyPlan, RequestId};
 use crate::world::{Checked, Event, Observer, Simulator};
 
 /// The largest number of further deadlines that a node notices at one instant. A node has fewer kinds of deadlines than
@@ -26,7 +26,7 @@ impl<O: Observer> Simulator<O> {
     /// # Errors
     /// Where the plan makes no sense.
     pub(crate) fn taped(
-        schedule: AnySchedule,
+        schedule: AnyPlan,
         seed: u64,
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,

@@ -8,7 +8,7 @@ use super::player::request;
 use super::recording::{Cause, Recording, Reign, Step};
 use crate::base::{HostSet, MAX_HOSTS, NodeId};
 use crate::schedule::decisions::Request;
-use crate::schedule::{Effect, Injection, Jitter};
+use crate::schedule::{Effect, Fault, Jitter};
 use crate::subject::RequestId;
 
 /// A recording that is being made.
@@ -198,7 +198,7 @@ impl Recorder {
         }
     }
 
-    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
+    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Fault) {
         self.begin(at_ns, NodeId(0), Cause::Fault(Box::new(fault)));
         self.struck.insert((number, None), self.last());
         self.recording.struck.push((number, at_ns));
@@ -215,7 +215,7 @@ impl Recorder {
     /// Called when `node` crashes together with others, and will restart at a time of its own. That is recorded as a
     /// crash of this node alone.
     pub(super) fn crashes_with_others(&mut self, at_ns: u64, number: usize, node: NodeId, down_ns: u64) {
-        let crash = Injection::new(HostSet::only(node), Effect::Crash, down_ns);
+        let crash = Fault::new(HostSet::only(node), Effect::Crash, down_ns);
         self.fault(at_ns, number, crash);
         self.struck.insert((number, Some(node)), self.last());
     }

@@ -3,7 +3,7 @@
 use litemap::LiteMap;
 
 use crate::base::NodeId;
-use crate::schedule::{Injection, Jitter, Operation};
+use crate::schedule::{Fault, Jitter, Operation};
 use crate::subject::RequestId;
 
 /// Everything that happened to nodes in a run, and every fault, in order.
@@ -72,7 +72,7 @@ pub(crate) enum Cause {
     /// An operator asked for something.
     Operation(Operation),
     /// A fault struck.
-    Fault(Box<Injection>),
+    Fault(Box<Fault>),
     /// The fault of that step ended, or a node that it took down started again.
     End { step: usize },
 }
@@ -109,7 +109,7 @@ impl Step {
 
 impl Recording {
     /// Each fault that has struck, with its time.
-    pub(crate) fn faults(&self) -> impl Iterator<Item = (u64, &Injection)> {
+    pub(crate) fn faults(&self) -> impl Iterator<Item = (u64, &Fault)> {
         self.steps
             .iter()
             .filter_map(|step| if let Cause::Fault(fault) = &step.cause { Some((step.at_ns, &**fault)) } else { None })

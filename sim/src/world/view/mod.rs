@@ -33,13 +33,13 @@ use litemap::LiteMap;
 use super::facts::Change;
 use crate::base::{Choice, Clock, HostSet, MAX_NODES, Membership, NodeId, PerHost, PerNode};
 use crate::subject::{
-    AnyAdapter, AnyNode, AnySchedule, ElectionRules, LogEntry, Observation, Setup, SubjectInfo, TermAndVote,
+    AnyAdapter, AnyNode, AnyPlan, ElectionRules, LogEntry, Observation, Setup, SubjectInfo, TermAndVote,
 };
 
 /// The plan and the clocks of a run, and the [view](View) of what its nodes have shown.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    pub(crate) schedule: AnySchedule,
+    pub(crate) schedule: AnyPlan,
     pub(crate) subject: SubjectInfo,
     /// The time of the event that is being executed, in nanoseconds since the start of the run.
     pub(crate) now_ns: u64,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::program::{CallError, Node, Received};
 use sim::{FaultClass, NodeId, NodeSet, Plan};
 
@@ -95,7 +95,7 @@ fn requests_and_replies_that_arrive_twice_end_one_call() {
 #[test]
 fn a_call_to_a_node_that_is_cut_off_times_out() {
     let mut plan = calls(100, 10);
-    plan.faults = vec![TimedFault::at(0, Fault::Partition { side: NodeSet(0b001), for_ns: 1_000 * MS })];
+    plan.steps = vec![Step::at(0, Fault::new(NodeSet(0b001), Effect::Partition { peers: None }, 1_000 * MS))];
     assert_eq!(ends(&plan), [0, 9, 0]);
 }
 
@@ -103,7 +103,7 @@ fn a_call_to_a_node_that_is_cut_off_times_out() {
 #[test]
 fn a_caller_learns_that_the_other_node_has_restarted_long_before_its_timeout() {
     let mut plan = calls(800, 2_000);
-    plan.faults = vec![TimedFault::at(100 * MS, Fault::Crash { nodes: NodeSet(0b010), down_ns: 20 * MS })];
+    plan.steps = vec![Step::at(100 * MS, Fault::new(NodeSet(0b010), Effect::Crash, 20 * MS))];
     // The second call lasts until the end of the run.
     assert_eq!(ends(&plan), [0, 0, 1]);
 }

@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Fault, TimedFault, WriteError};
+use sim::subject::HostSet;
+use sim::faults::{Effect, Fault, Step, WriteError};
 use sim::program::{Node, Task};
 use sim::{FaultClass, NodeSet, Plan};
 
@@ -97,7 +98,7 @@ fn is_durable(node: &Node<Sample>, file: u8, number: u64, durable: &Durable) {
 fn plan_with(on_error: OnError, overtakes: bool, faults: &[(u64, Fault)]) -> Plan<Settings> {
     let mut plan = plan(Settings::Writer(on_error));
     (plan.disk.write_ns, plan.disk.overtakes) = ((MS, 10 * MS), overtakes);
-    plan.faults = faults.iter().map(|(at_ms, fault)| TimedFault::at(at_ms * MS, *fault)).collect();
+    plan.steps = faults.iter().map(|(at_ms, fault)| Step::at(at_ms * MS, *fault)).collect();
     plan
 }
 
@@ -113,7 +114,7 @@ fn exercised(plan: &Plan<Settings>) -> ([u64; 9], u64) {
     (counts, reordered)
 }
 
-const CRASH: Fault = Fault::Crash { nodes: NodeSet(0b111), down_ns: 5 * MS };
+const CRASH: Fault = Fault { hosts: HostSet::all(3), role: None, effect: Effect::Crash, for_ns: 5 * MS };
 
 #[test]
 fn writes_to_one_file_are_durable_in_order_and_writes_to_two_files_in_any_order() {
@@ -140,7 +141,7 @@ fn a_crash_in_the_middle_of_a_write_loses_only_what_was_not_durable() {
 }
 
 const DISK_FULL: Fault =
-    Fault::FailWrites { nodes: NodeSet(0b111), error: WriteError::Full, for_ns: 50 * MS, down_ns: 5 * MS };
+    Fault { hosts: HostSet::all(3), role: None, effect: Effect::FailWrites { error: WriteError::Full, down_ns: 5 * MS }, for_ns: 50 * MS };
 
 #[test]
 fn a_program_that_expects_errors_goes_on_after_them() {

@@ -1,7 +1,7 @@
 //! A Raft of one server, which shows its log to the checkers of every Raft.
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::linearizability::Outcome;
 use sim::program::{Node, Program, RaftView, Request, View};
 use sim::subject::{Observation, Role, TermAndVote};
@@ -78,11 +78,11 @@ fn answer(request: Option<Request<Sample>>, index: u64) {
 }
 
 fn with_crashes(habit: Habit) -> Plan<Settings> {
-    let crash = |at_ms| TimedFault::at(at_ms * MS, Fault::Crash { nodes: NodeSet(1), down_ns: 10 * MS });
+    let crash = |at_ms| Step::at(at_ms * MS, Fault::new(NodeSet(1), Effect::Crash, 10 * MS));
     let mut plan = plan(Settings::Journal(habit));
     (plan.nodes, plan.members, plan.clock_drift_ppm) = (1, NodeSet(1), vec![0]);
     plan.clients = Clients::Closed { count: 6, think_ns: (MS, 3 * MS), timeout_ns: 100 * MS };
-    plan.faults = vec![crash(300), crash(600)];
+    plan.steps = vec![crash(300), crash(600)];
     plan
 }
 

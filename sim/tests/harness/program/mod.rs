@@ -162,21 +162,7 @@ fn count(report: &RunReport, feature: u8) -> u64 {
 
 /// Three nodes for a second, without any fault. Messages take 1 to 2 ms, and so do writes.
 fn plan(settings: Settings) -> Plan<Settings> {
-    Plan {
-        nodes: 3,
-        members: NodeSet::all(3),
-        duration_ns: 1_000 * MS,
-        settings,
-        network: Network { latency_ns: (MS, 2 * MS), ..Network::default() },
-        links: Vec::new(),
-        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, ..DiskPlan::default() },
-        clock_drift_ppm: vec![0; 3],
-        clients: Clients::Closed { count: 1, think_ns: (5 * MS, 10 * MS), timeout_ns: 100 * MS },
-        faults: Vec::new(),
-        operations: Vec::new(),
-        heal: None,
-        engine: Engine::Time,
-    }
+    Plan { duration_ns: 1_000 * MS, network: Network { latency_ns: (MS, 2 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, ..DiskPlan::default() }, clients: Clients::Closed { count: 1, think_ns: (5 * MS, 10 * MS), timeout_ns: 100 * MS }, ..Plan::new(3, settings) }
 }
 
 fn run(plan: &Plan<Settings>, seed: u64) -> RunReport {

@@ -47,7 +47,7 @@ fn a_tape_that_spells_out_a_run_keeps_the_order_of_its_tasks() {
         world.records().iter().flat_map(|record| &record.sent).map(|sent| (sent.to, sent.says.clone())).collect()
     };
     for seed in 0..10 {
-        let plan = Plan { heal: None, ..scenario.plan(seed) };
+        let plan = Plan { recovery: None, ..scenario.plan(seed) };
         let tape = Tape { scenario: String::new(), seed, expects: String::new(), plan, decisions: Default::default() };
         assert!(sent(&tape) == sent(&spell_out::<Process<Sample>>(&tape).expect("a plan")), "seed {seed}");
     }

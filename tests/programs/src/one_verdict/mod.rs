@@ -133,7 +133,7 @@ fn a_condition_is_not_called_while_a_server_is_stopped() {
 fn a_plan_that_does_not_ask_for_the_failover_has_none() {
     let scenario = service::test(Variant::NoFailover, PARTITIONS).scenario("hosts");
     let mut plan = scenario.plan(0);
-    plan.heal.iter_mut().for_each(|heal| heal.outside = vec![Outside::Recovered]);
+    plan.recovery.iter_mut().for_each(|heal| heal.asks_for = Default::default());
     fn run<S: Subject>(_: &Scenario<S>, plan: &Plan<S::Settings>) -> Option<Failure> {
         sim::run_plan::<S>(plan, 0).expect("the plan is valid").failure
     }

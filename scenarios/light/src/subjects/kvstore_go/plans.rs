@@ -1,6 +1,6 @@
 //! What the catalogue needs to draw plans for `kvstore-go`.
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::{Choice, Clients, FaultClass, Network, NodeId, NodeSet, OperationClass, Plan};
 
 use super::{KvstoreGo, Settings};
@@ -83,7 +83,7 @@ impl CatalogueSubject for KvstoreGo {
         plan.clients = Clients::Closed { count: 2, think_ns: (longest_ns / 4, longest_ns), timeout_ns: longest_ns / 2 };
         plan.links.clear();
         plan.network = Network { loss_ppm: 0, duplication_ppm: 0, reordering_ppm: 0, stale_ppm: 0, ..plan.network };
-        if plan.nodes <= 3 || !plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Partition { .. })) {
+        if plan.nodes <= 3 || !plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::Partition { .. }))) {
             return;
         }
         // The program needs one acknowledgement more than the majority to commit. Most clusters do not get it while a
@@ -91,10 +91,10 @@ impl CatalogueSubject for KvstoreGo {
         plan.settings.majority = Some(plan.nodes - 3);
         let isolation = |at_ns| {
             let side = NodeSet::default().with(NodeId(choice.below(plan.nodes.into()) as u8));
-            TimedFault::at(at_ns, Fault::Partition { side, for_ns: 5 * longest_ns })
+            Step::at(at_ns, Fault::new(side, Effect::Partition { peers: None }, 5 * longest_ns))
         };
         let starts = (0..).map(|number| (1 + 6 * number) * longest_ns).take_while(|at_ns| *at_ns < plan.duration_ns);
-        plan.faults = starts.map(isolation).collect();
+        plan.steps = starts.map(isolation).collect();
     }
 
     fn set_timeouts(settings: &mut Settings, timeouts: Timeouts) {

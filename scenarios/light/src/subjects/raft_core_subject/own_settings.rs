@@ -3,7 +3,7 @@
 //! They follow the rules that [`raft_core::Config`] gives for a cluster. No node is slower than the settings of the
 //! cluster, so the bounds of the healed phase hold for each.
 
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Effect, Fault, Step};
 use sim::plan::{Operation, TimedOperation};
 use sim::{Choice, NodeId, NodeSet, Plan};
 
@@ -22,18 +22,18 @@ pub(super) fn vary_nodes(plan: &mut Plan<Settings>, choice: &mut Choice) {
     // This leaves room for nodes that are much slower than others.
     let factor = if misses_change { 4 } else { *choice.pick(&[1, 1, 1, 2, 4]) };
     plan.settings.election_timeout_ms.1 *= factor;
-    if let Some(heal) = &mut plan.heal {
+    if let Some(heal) = &mut plan.recovery {
         heal.election_timeout_ns.1 *= factor;
     }
-    let upgrade = |node| TimedFault::at(0, Fault::Upgrade { nodes: NodeSet::default().with(node), down_ns: 0 });
-    plan.faults.splice(..0, NodeId::all(plan.nodes).map(upgrade));
+    let upgrade = |node| Step::at(0, Fault::new(NodeSet::default().with(node), Effect::Upgrade, 0));
+    plan.steps.splice(..0, NodeId::all(plan.nodes).map(upgrade));
 }
 
 /// Replaces the faults of a healed run by one: a voter is cut off, and misses a change of members. The new voters are
 /// that one, another first voter, and a node that had no vote. Returns false if the plan does not allow that.
 fn let_voter_miss_change(plan: &mut Plan<Settings>, choice: &mut Choice) -> bool {
     let is_change = |timed: &TimedOperation| matches!(timed.operation, Operation::ChangeMembership { .. });
-    if plan.heal.is_none() || plan.nodes < 4 || !plan.operations.iter().any(is_change) {
+    if plan.recovery.is_none() || plan.nodes < 4 || !plan.operations.iter().any(is_change) {
         return false;
     }
     let mut nodes: Vec<NodeId> = NodeId::all(plan.nodes).collect();
@@ -44,7 +44,7 @@ fn let_voter_miss_change(plan: &mut Plan<Settings>, choice: &mut Choice) -> bool
     let (at_ns, operation) =
         (plan.duration_ns / 3, Operation::ChangeMembership { voters, learners: NodeSet::default() });
     // Among other faults, the change seldom succeeds.
-    plan.faults = vec![TimedFault::at(at_ns, Fault::Partition { side, for_ns: plan.duration_ns })];
+    plan.steps = vec![Step::at(at_ns, Fault::new(side, Effect::Partition { peers: None }, plan.duration_ns))];
     plan.operations.retain(|timed| !is_change(timed));
     // There may be no leader at first.
     plan.operations.extend((0..4).map(|attempt| TimedOperation { at_ns: at_ns + attempt * at_ns / 2, operation }));

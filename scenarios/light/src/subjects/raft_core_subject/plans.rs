@@ -1,7 +1,7 @@
 //! What the catalogue needs to draw plans for `raft-core`.
 
+use sim::faults::{Aim, Effect, Fault, Moment, Step, Trigger};
 use sim::campaign::Mark;
-use sim::faults::{Aim, Fault, Moment, TimedFault, Trigger};
 use sim::plan::{Operation, Outside};
 use sim::{Choice, Clients, FaultClass, NodeSet, OperationClass, Plan, Subject};
 
@@ -143,8 +143,8 @@ impl CatalogueSubject for RaftCore {
         {
             *timeout_ns = short_timeout_ns;
         }
-        let has = |is_it: fn(&Fault) -> bool| plan.faults.iter().any(|timed| is_it(&timed.fault));
-        let may_fail = has(|it| matches!(it, Fault::StallDisk { .. })) && has(|it| matches!(it, Fault::Crash { .. }));
+        let has = |is_it: fn(&Fault) -> bool| plan.faults().any(is_it);
+        let may_fail = has(|it| matches!(it.effect, Effect::StallDisk)) && has(|it| matches!(it.effect, Effect::Crash));
         if may_fail && choice.chance_ppm(750_000) {
             add_failed_handover(plan);
         }
@@ -165,16 +165,16 @@ fn kind(name: &str) -> u8 {
 /// The disk of a leader hangs as the faults end, and the successor that it asks does not hear of that. If that leader
 /// is outside the healed set, its disk hangs for good.
 fn add_failed_handover(plan: &mut Plan<Settings>) {
-    let Some(heal) = plan.heal.as_mut().filter(|heal| heal.outside.contains(&Outside::HungDisk)) else { return };
+    let Some(heal) = plan.recovery.as_mut().filter(|heal| heal.outside.contains(&Outside::HungDisk)) else { return };
     heal.outside = vec![Outside::HungDisk];
     let timeout_ns = plan.settings.election_timeout_ms.1 * MS;
     let (at_ns, nodes, for_ns) = (plan.duration_ns.saturating_sub(3 * timeout_ns), NodeSet(1), 5 * timeout_ns);
     let asks = Moment::Sent { kind: kind("TimeoutNow") };
     for (moment, aim, fault) in [
-        (Moment::LeaderCommits, Aim::There, Fault::StallDisk { nodes, for_ns }),
-        (asks, Aim::Peer, Fault::Crash { nodes, down_ns: for_ns }),
+        (Moment::LeaderCommits, Aim::There, Fault::new(nodes, Effect::StallDisk, for_ns)),
+        (asks, Aim::Peer, Fault::new(nodes, Effect::Crash, for_ns)),
     ] {
-        plan.faults.push(TimedFault { at_ns, trigger: Some(Trigger { moment, nth: 1, after_ns: 0, aim }), fault });
+        plan.steps.push(Step::new(at_ns, Some(Trigger::new(moment, aim)), fault));
     }
 }
 
@@ -248,7 +248,7 @@ fn rival_elections_ns(plan: &Plan<Settings>) -> u64 {
     let changes_members = plan.members != NodeSet::all(plan.nodes)
         || plan.operations.iter().any(|timed| matches!(timed.operation, Operation::ChangeMembership { .. }));
     let asking = plan.settings.pre_vote.intersection(NodeSet::all(plan.nodes)).len();
-    let is_upgraded = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
+    let is_upgraded = plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::Upgrade)));
     let all_ask = asking == usize::from(plan.nodes) && !is_upgraded;
     if !changes_members || all_ask {
         return 0;

@@ -1,7 +1,7 @@
 //! Draws the system call that the faults of a round wait for.
 
 use sim::Choice;
-use sim::faults::{Calls, Fault};
+use sim::faults::{CallTrigger, Calls};
 
 use super::ELECTION_IN_TIMEOUTS;
 use crate::cluster::Description;
@@ -29,14 +29,14 @@ pub(super) enum Aim {
 
 impl Aim {
     /// The round begins with a burst of so many `requests`.
-    pub(super) fn draw(self, cluster: &Description, (requests, burst_ns): (u64, u64), choice: &mut Choice) -> Fault {
+    pub(super) fn draw(self, cluster: &Description, (requests, burst_ns): (u64, u64), choice: &mut Choice) -> CallTrigger {
         let (timeout_ns, has_facts) = (cluster.timeout.0, cluster.raft.is_some());
         let (short_ns, long_ns) = (timeout_ns / 8, draw_size(choice, timeout_ns / 4, 2 * timeout_ns - 1));
         let rare = Calls::Rare(draw_size(choice, 1, 15) as u32);
         let (calls, nth, after_burst_ns) = match (self, choice.below(8)) {
             // The wait ends within the burst, so that the round is not wasted on a server that cuts no files.
             (Self::Truncation, _) => {
-                return Fault::AtCall { calls: Calls::Cuts, nth: 1, for_ns: choice.within((burst_ns / 2, burst_ns)) };
+                return CallTrigger { calls: Calls::Cuts, nth: 1, for_ns: choice.within((burst_ns / 2, burst_ns)) };
             }
             (Self::FirstStart, 0..=3) => (Calls::Syncs, draw_size(choice, 1, 32), long_ns),
             (Self::FirstStart, _) => (Calls::Rare(1), draw_size(choice, 1, 256), long_ns),
@@ -61,6 +61,6 @@ impl Aim {
             (_, 5 | 6) => (rare, draw_size(choice, 1, 31), long_ns),
             _ => (Calls::All, choice.within((1, requests)), short_ns),
         };
-        Fault::AtCall { calls, nth: nth as u32, for_ns: burst_ns + after_burst_ns }
+        CallTrigger { calls, nth: nth as u32, for_ns: burst_ns + after_burst_ns }
     }
 }

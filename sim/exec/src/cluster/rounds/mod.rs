@@ -9,17 +9,15 @@ mod patterns;
 mod raft_patterns;
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Calls, Fault, Milestone, Shape, TimedFault};
+use sim::faults::{CallTrigger, Calls, Effect, Fault, Milestone, Shape, Step};
 use sim::plan::{Clients, Network, Plan};
-use sim::subject::NodeSet;
 use sim::{Choice, NodeId};
 
 use self::aims::Aim;
-use self::outages::{hitting, length_of, servers, takes_out_servers};
+use self::outages::{hitting, is_outage, servers, takes_out_servers};
 use self::patterns::Pattern;
 use super::dense_settings::{draw_settings, draw_size, needs_many_processes};
 use super::{Cluster, Description, Span, Start};
@@ -104,9 +102,9 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
     let requests = cluster.faults.requests.map_or(REQUESTS, u64::from);
     // Short bursts leave time for more faults. Long ones fill logs and files.
     let most_requests = if choice.below(8) == 0 { draw_size(choice, 16, 256) } else { draw_size(choice, 2, 8) };
-    let drawn = std::mem::take(&mut plan.faults);
+    let drawn = std::mem::take(&mut plan.steps);
     let groups = drawn.chunk_by(|one, other| one.at_ns == other.at_ns);
-    let groups: Vec<Vec<Fault>> = groups.map(|group| group.iter().map(|timed| timed.fault).collect()).collect();
+    let groups: Vec<Vec<Fault>> = groups.map(|group| group.iter().flat_map(Step::faults).copied().collect()).collect();
     let mut rounds = Rounds {
         cluster: &cluster,
         skips,
@@ -116,10 +114,10 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
         most_requests: (most_requests * requests / REQUESTS).max(2),
         requests_left: (requests / part).min(BYTES / u64::from(cluster.workload.value_bytes.max(1))),
         pattern: Pattern::draw(&groups.concat(), &cluster, choice),
-        has_outages: drawn.iter().any(|timed| takes_out_servers(timed.fault)),
+        has_outages: drawn.iter().flat_map(Step::faults).any(|fault| takes_out_servers(*fault)),
         groups: groups.into(),
         next_aim: (from_ns == 0 && cluster.start == Start::First).then_some(Aim::FirstStart),
-        faults: Vec::new(),
+        plan,
         choice,
     };
     let mut at_ns = from_ns;
@@ -127,14 +125,17 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
         at_ns = rounds.add(at_ns);
     }
     let ends_ns = at_ns.min(rounds.ends_ns);
-    rounds.faults.retain(|timed| timed.at_ns < ends_ns);
-    (plan.faults, plan.duration_ns) = (rounds.faults, ends_ns);
+    plan.retain_steps(&mut |step| step.at_ns < ends_ns);
+    plan.bursts.retain(|burst| burst.at_ns < ends_ns);
+    plan.duration_ns = ends_ns;
 }
 
 /// The beginning of a round, up to its faults.
 struct Strike {
-    /// The places of its faults.
-    places: Range<usize>,
+    /// The index of the step that waits for its call. Its faults are the first ones from that step on.
+    step: usize,
+    /// The number of its faults.
+    faults: usize,
     /// About when they are injected.
     at_ns: u64,
     /// When the wait for their call is over.
@@ -162,14 +163,14 @@ struct Rounds<'a> {
     groups: VecDeque<Vec<Fault>>,
     has_outages: bool,
     next_aim: Option<Aim>,
-    faults: Vec<TimedFault>,
+    plan: &'a mut Plan<Cluster>,
     choice: &'a mut Choice,
 }
 
 /// Each function that adds a part of the plan returns when that ends.
 impl Rounds<'_> {
     /// The next group whose first fault `is_wanted`, or else simply the next. With `victims`, it hits those.
-    fn take(&mut self, is_wanted: fn(Fault) -> bool, victims: Option<NodeSet>) -> Vec<Fault> {
+    fn take(&mut self, is_wanted: fn(Fault) -> bool, victims: Option<HostSet>) -> Vec<Fault> {
         let place = self.groups.iter().position(|group| is_wanted(group[0])).unwrap_or(0);
         let Some(group) = self.groups.remove(place) else { return Vec::new() };
         self.groups.push_back(group.clone());
@@ -183,29 +184,30 @@ impl Rounds<'_> {
             self.choice.within((self.most_requests / 2, self.most_requests)).min(2 + self.requests_left / clients);
         let (burst_ns, has_burst) = (requests * self.request_ns, !matches!(aim, Some(Aim::Background | Aim::Election)));
         // Each round has a wait, since shrinking knows rounds by those.
-        let no_wait = Fault::AtCall { calls: Calls::All, nth: 1, for_ns: 1 };
+        let no_wait = CallTrigger { calls: Calls::All, nth: 1, for_ns: 1 };
         let wait = aim.map_or(no_wait, |aim| aim.draw(self.cluster, (requests * clients, burst_ns), self.choice));
         if has_burst {
             self.requests_left = self.requests_left.saturating_sub(3 * requests * clients);
             self.add_burst(at_ns, burst_ns, self.think_ns);
         }
-        let aimed_ns = self.wait(Milestone::Call, at_ns, wait.lasts_ns());
-        self.faults.push(TimedFault::at(at_ns, wait));
+        let aimed_ns = self.wait(Milestone::Call, at_ns, wait.for_ns);
         // The caller takes the place of the first sender in a cut, so that must be the isolated one.
-        let isolates = faults.iter().any(|fault| matches!(fault, Fault::Cut { shape: Shape::Isolated, .. }));
-        let first = self.faults.len();
-        self.faults.extend(faults.iter().map(|fault| match aim {
-            Some(_) if isolates => TimedFault::at(at_ns, hitting(*fault, NodeSet::all(1), self.cluster)),
-            Some(_) => TimedFault::at(at_ns, *fault),
-            None => TimedFault::at(aimed_ns, *fault),
-        }));
+        let isolates = faults.iter().any(|fault| matches!(fault.effect, Effect::Cut { shape: Shape::Isolated, .. }));
+        let aimed = |fault: &Fault| if isolates { hitting(*fault, HostSet::all(1), self.cluster) } else { *fault };
+        let step = self.plan.steps.len();
+        if aim.is_some() {
+            self.plan.steps.push(Step::at_call(at_ns, wait, faults.iter().map(aimed).collect()));
+        } else {
+            self.plan.steps.push(Step::at_call(at_ns, wait, Vec::new()));
+            self.plan.steps.extend(faults.iter().map(|fault| Step::at(aimed_ns, *fault)));
+        }
         // The faults mostly strike in the first half of the burst.
         let at_ns = if self.skips { aimed_ns } else { at_ns + burst_ns / 4 };
         if has_burst {
             self.add_burst(at_ns, burst_ns / 2, self.think_ns);
         }
-        let hits_leader = matches!(wait, Fault::AtCall { calls: Calls::Sends | Calls::OfLeader, .. });
-        Strike { places: first..first + faults.len(), at_ns, aimed_ns, burst_ns, hits_leader }
+        let hits_leader = matches!(wait.calls, Calls::Sends | Calls::OfLeader);
+        Strike { step, faults: faults.len(), at_ns, aimed_ns, burst_ns, hits_leader }
     }
 
     /// Lets the other servers take over, and serve a burst.
@@ -242,19 +244,22 @@ impl Rounds<'_> {
     }
 
     fn is_outage(&self, strike: &Strike) -> bool {
-        let faults = &self.faults[strike.places.clone()];
-        !faults.is_empty() && faults.iter().all(|timed| length_of(&mut { timed.fault }).is_some())
+        let mut faults = self.plan.steps[strike.step..].iter().flat_map(Step::faults).take(strike.faults);
+        strike.faults > 0 && faults.all(is_outage)
     }
 
     fn end_outages(&mut self, strike: &Strike, at_ns: u64) {
-        for timed in &mut self.faults[strike.places.clone()] {
-            length_of(&mut timed.fault).into_iter().for_each(|ns| *ns = at_ns - strike.at_ns);
+        let faults = self.plan.steps[strike.step..].iter_mut().flat_map(Step::faults_mut).take(strike.faults);
+        for fault in faults.filter(|fault| is_outage(fault)) {
+            fault.for_ns = at_ns - strike.at_ns;
         }
     }
 
     /// Lets the plan wait for `milestone`, and returns the time at which it goes on.
     fn wait(&mut self, milestone: Milestone, at_ns: u64, for_ns: u64) -> u64 {
-        self.faults.extend(self.skips.then(|| TimedFault::at(at_ns, Fault::fast_forward(milestone, for_ns))));
+        if self.skips {
+ self.add_fault(at_ns, Fault::new(HostSet::NONE, Effect::FastForward { at: milestone }, for_ns));
+ }
         at_ns + for_ns
     }
 
@@ -266,20 +271,20 @@ impl Rounds<'_> {
     }
 
     fn add_burst(&mut self, at_ns: u64, for_ns: u64, think_ns: u64) {
-        self.add_fault(at_ns, Fault::Burst { think_ns, for_ns });
+        self.plan.add_burst(at_ns, for_ns, think_ns);
     }
 
     fn add_fault(&mut self, at_ns: u64, fault: Fault) {
-        self.faults.push(TimedFault::at(at_ns, fault));
+        self.plan.steps.push(Step::at(at_ns, fault));
     }
 
-    fn draw_server(&mut self) -> NodeSet {
-        NodeSet::default().with(NodeId(self.choice.below(servers(self.cluster).len() as u64) as u8))
+    fn draw_server(&mut self) -> HostSet {
+        HostSet::only(NodeId(self.choice.below(servers(self.cluster).len() as u64) as u8))
     }
 
     /// A pause may also hold single threads, or reorder what arrives meanwhile. Other faults stay as they are.
     fn vary(&mut self, fault: Fault) -> Fault {
-        let Fault::Pause { for_ns, .. } = fault else { return fault };
+        let Fault { effect: Effect::Pause, for_ns, .. } = fault else { return fault };
         let (nodes, choice, timeout_ns) = (self.draw_server(), &mut *self.choice, self.cluster.timeout.0);
         match (choice.below(4), self.cluster.nodes) {
             // Little happens while the only server is paused.
@@ -287,10 +292,10 @@ impl Rounds<'_> {
                 let (one_in, longest_ns) =
                     (draw_size(choice, 1, 16) as u32, draw_size(choice, SHORTEST_NS, 4 * timeout_ns));
                 let for_ns = (HOLDS_IN_A_ROW * longest_ns.max(self.request_ns)).min(4 * timeout_ns);
-                Fault::HoldThreads { nodes, one_in, longest_ns, for_ns }
+                Fault::new(nodes, Effect::HoldThreads { one_in, longest_ns }, for_ns)
             }
             (1 | 2, _) => {
-                Fault::ReorderingPause { nodes, for_ns, apart_ns: draw_size(choice, 4 * SHORTEST_NS, timeout_ns / 256) }
+                Fault::new(nodes, Effect::ReorderingPause { apart_ns: draw_size(choice, 4 * SHORTEST_NS, timeout_ns / 256) }, for_ns)
             }
             _ => fault,
         }

@@ -1,8 +1,8 @@
 //! The patterns of the rounds of a dense run. The nemesis draws faults one by one, but many bugs need two that fit
 //! together, or one that hits several servers.
 
+use sim::faults::{Effect, Fault, Milestone};
 use sim::Choice;
-use sim::faults::{Fault, Milestone};
 
 use super::aims::Aim;
 use super::outages::{cuts_servers, parts_servers, servers, spares_majority, stops_servers, takes_out_servers};
@@ -37,7 +37,7 @@ impl Pattern {
     pub(super) fn draw(faults: &[Fault], cluster: &Description, choice: &mut Choice) -> Self {
         let any = |is: fn(Fault) -> bool| usize::from(faults.iter().copied().any(is));
         let (stops, parts) = (any(stops_servers), any(parts_servers));
-        let spoils = any(|fault| matches!(fault, Fault::FailWrites { .. }));
+        let spoils = any(|fault| matches!(fault.effect, Effect::FailWrites { .. }));
         let replicated = usize::from(cluster.nodes > 1);
         let has_facts = usize::from(cluster.raft.is_some() && cluster.nodes > 2);
         let weights = [
@@ -47,7 +47,7 @@ impl Pattern {
             (Self::Lag, replicated * (1 + 6 * stops * parts)),
             (Self::Together, replicated * stops * (1 + 6 * spoils)),
             (Self::Quiet, 3 * stops),
-            (Self::Deposed, 6 * has_facts * any(|fault| matches!(fault, Fault::Pause { .. }))),
+            (Self::Deposed, 6 * has_facts * any(|fault| matches!(fault.effect, Effect::Pause))),
             (Self::Tail, 6 * has_facts * any(cuts_servers)),
             (Self::Comeback, 3 * has_facts * any(takes_out_servers)),
         ];
@@ -74,7 +74,7 @@ impl Rounds<'_> {
         };
         self.add_burst(ends_ns.saturating_sub(strike.burst_ns).max(at_ns), 2 * strike.burst_ns, self.think_ns);
         let ends_ns = ends_ns.max(strike.aimed_ns);
-        if pattern == Pattern::Recovery && !strike.places.is_empty() && self.choice.below(3) > 0 {
+        if pattern == Pattern::Recovery && strike.faults > 0 && self.choice.below(3) > 0 {
             self.next_aim = Some(Aim::Recovery);
             ends_ns
         } else if (!self.skips || !self.is_outage(&strike)) && self.choice.below(8) == 0 {
@@ -91,15 +91,15 @@ impl Rounds<'_> {
         let (timeout_ns, clients) = (self.cluster.timeout.0, u64::from(self.cluster.workload.clients()));
         let group = self.take(|_| true, (pattern == Pattern::Together).then(|| servers(self.cluster)));
         let faults: Vec<Fault> = group.into_iter().map(|fault| self.vary(fault)).collect();
-        let kills = faults.iter().any(|fault| stops_servers(*fault) && !matches!(fault, Fault::Upgrade { .. }));
+        let kills = faults.iter().any(|fault| stops_servers(*fault) && !matches!(fault.effect, Effect::Upgrade));
         let aim = self.next_aim.take().unwrap_or(match (&faults[..], self.choice.below(4)) {
             (_, 0) if kills => Aim::Truncation,
-            ([Fault::ReorderingPause { .. } | Fault::Cut { .. } | Fault::Upgrade { .. }], 0 | 1) => Aim::Leader,
+            ([Fault { effect: Effect::ReorderingPause { .. } | Effect::Cut { .. } | Effect::Upgrade, .. }], 0 | 1) => Aim::Leader,
             _ => Aim::Anything,
         });
         let strike @ Strike { at_ns, burst_ns, .. } = self.strike(at_ns, Some(aim), &faults);
-        let mut ends_ns = at_ns + faults.iter().map(|fault| fault.lasts_ns()).min().unwrap_or(0);
-        if let [Fault::HoldThreads { longest_ns, for_ns, .. }] = faults[..] {
+        let mut ends_ns = at_ns + faults.iter().map(Fault::lasts_ns).min().unwrap_or(0);
+        if let [Fault { effect: Effect::HoldThreads { longest_ns, .. }, for_ns, .. }] = faults[..] {
             // A hold matters only if requests overtake the thread.
             self.add_burst(at_ns, burst_ns + for_ns, self.think_ns.max(longest_ns / 2));
             self.requests_left = self.requests_left.saturating_sub(HOLDS_IN_A_ROW * clients);
@@ -149,7 +149,7 @@ impl Rounds<'_> {
         let at_ns = self.add_writes(at_ns);
         let faults = self.take(stops_servers, Some(servers(self.cluster).difference(one)));
         // An upgrade or an isolation has only one victim.
-        let has_one = matches!(faults[..], [Fault::Upgrade { .. } | Fault::Cut { .. } | Fault::Partition { .. }]);
+        let has_one = matches!(faults[..], [Fault { effect: Effect::Upgrade | Effect::Cut { .. } | Effect::Partition { .. }, .. }]);
         let second = self.strike(at_ns, has_one.then_some(Aim::Leader), &faults);
         let mut at_ns = second.at_ns + draw_size(self.choice, timeout_ns / 16, 2 * timeout_ns - 1);
         self.end_outages(&second, at_ns);

@@ -1,6 +1,7 @@
 //! The patterns that need the facts of Raft: who leads, who has just won, and who has caught up.
 
-use sim::faults::{Fault, Milestone};
+use sim::faults::{Effect, Fault, Milestone};
+use sim::subject::HostSet;
 
 use super::aims::Aim;
 use super::outages::{cuts_servers, parts_servers, takes_out_servers};
@@ -27,7 +28,7 @@ impl Rounds<'_> {
     pub(super) fn add_deposed(&mut self, at_ns: u64) -> (Strike, u64) {
         let (timeout_ns, one) = (self.cluster.timeout.0, self.draw_server());
         let mut faults = self.take(parts_servers, Some(one));
-        let hold = Fault::HoldCaller { nodes: one, for_ns: 0 };
+        let hold = Fault::new(one, Effect::HoldCaller, 0);
         let (held, at_ns) = if self.choice.below(2) == 0 {
             // A new leader sends no heartbeats yet, so the hold alone may depose it.
             let first = self.strike(at_ns, Some(Aim::Leader), &faults);
@@ -40,8 +41,7 @@ impl Rounds<'_> {
             let both = self.strike(at_ns, Some(Aim::Leader), &faults);
             let at_ns = self.wait_with_requests(Milestone::Write, both.at_ns + both.burst_ns, ELECTION_IN_TIMEOUTS);
             self.end_outages(&both, at_ns);
-            let places = both.places.start..both.places.start + 1;
-            (Strike { places, ..both }, at_ns + draw_size(self.choice, timeout_ns / 8, 2 * timeout_ns))
+            (Strike { faults: 1, ..both }, at_ns + draw_size(self.choice, timeout_ns / 8, 2 * timeout_ns))
         };
         let ends_ns = at_ns + 2 * held.burst_ns;
         self.end_outages(&held, ends_ns);
@@ -64,7 +64,7 @@ impl Rounds<'_> {
         self.end_outages(&strike, at_ns);
         let at_ns = at_ns + RECOVERY_IN_TIMEOUTS * timeout_ns;
         let ends_ns = self.wait(Milestone::CaughtUp, at_ns, CATCH_UP_IN_TIMEOUTS * timeout_ns);
-        self.add_fault(idle_ns, Fault::Lull { for_ns: ends_ns - idle_ns });
+        self.add_fault(idle_ns, Fault::new(HostSet::NONE, Effect::Lull, ends_ns - idle_ns));
         (strike, ends_ns)
     }
 

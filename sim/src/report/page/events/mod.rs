@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::base::NodeId;
 use crate::base::logs::Lines;
-use crate::schedule::{Effect, Injection};
+use crate::schedule::{Effect, Fault};
 use crate::subject::{RequestId, Role};
 use crate::trace::{Change, Message, Record, Request, What};
 
@@ -153,7 +153,7 @@ impl Event {
         event
     }
 
-    fn add_fault(&mut self, fault: &Injection) {
+    fn add_fault(&mut self, fault: &Fault) {
         self.lasts = Some(fault.lasts_ns());
         match fault.effect {
             // A hold gets no bar. It lasts long, and would take the row of a fault that breaks something.
@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn a_stall_names_the_nodes_that_it_struck() {
         let mut event = Event::default();
-        event.add_fault(&Injection::new(NodeSet(0b110).into(), Effect::StallDisk, 5));
+        event.add_fault(&Fault::new(NodeSet(0b110), Effect::StallDisk, 5));
         assert_eq!((event.stalls, event.lasts), (vec![1, 2], Some(5)));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Quorum;
 use crate::base::{NodeId, NodeSet};
-use crate::schedule::OutsideState;
+use crate::schedule::Outside;
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 
@@ -25,7 +25,7 @@ impl<O: Observer> Simulator<O> {
         let others = before.union(bystanders).difference(quorum);
         // Where nodes without a vote can disturb the protocol, they are cut off, except learners that have not been
         // voters.
-        let bystanders = match self.recovery.plan.outside.contains(&OutsideState::Connected) {
+        let bystanders = match self.recovery.plan.outside.contains(&Outside::Connected) {
             true => others,
             false => self.learners_among(adapter, bystanders.difference(quorum), quorum),
         };
@@ -36,7 +36,7 @@ impl<O: Observer> Simulator<O> {
             self.trace.remark(|| format!("the healthy quorum is {quorum:?} now"));
             self.links.calm(quorum.union(others).union(hung).into());
         }
-        let result = broken.iter().try_for_each(|node| self.break_for_good(adapter, node, OutsideState::CutOff));
+        let result = broken.iter().try_for_each(|node| self.break_for_good(adapter, node, Outside::CutOff));
         self.judge(result);
         true
     }

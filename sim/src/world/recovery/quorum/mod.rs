@@ -44,7 +44,7 @@ use super::stages::Operated;
 use super::status::Leadership;
 use crate::base::{NodeId, NodeSet};
 use crate::findings::Finding;
-use crate::schedule::OutsideState;
+use crate::schedule::Outside;
 use crate::subject::{AnyAdapter, Role};
 use crate::world::{Checked, Observer, Simulator};
 
@@ -54,12 +54,12 @@ const READS_FIRST_PPM: u32 = 250_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quorum {
     pub(super) members: NodeSet,
-    /// Nodes without a vote that are no members, and [work normally](OutsideState::Connected) too.
+    /// Nodes without a vote that are no members, and [work normally](Outside::Connected) too.
     bystanders: NodeSet,
-    /// Other voters that are connected and whose [disk hangs](OutsideState::HungDisk). One of them may
+    /// Other voters that are connected and whose [disk hangs](Outside::HungDisk). One of them may
     /// lead at first.
     pub(super) hung: NodeSet,
-    /// Other nodes that send, but [receive nothing](OutsideState::Deaf).
+    /// Other nodes that send, but [receive nothing](Outside::Deaf).
     deaf: NodeSet,
     /// The number of [membership changes](crate::world::view::View::membership_changes) that `members` reflects.
     membership_changes: u64,
@@ -227,7 +227,7 @@ impl<O: Observer> Simulator<O> {
     /// Whether a server outside the quorum is deaf, and whether one works normally.
     pub(crate) fn outside_servers(&self) -> (bool, bool) {
         let Quorum { deaf, bystanders, .. } = self.recovery.quorum;
-        let may_connect = self.recovery.plan.outside.contains(&OutsideState::Connected);
+        let may_connect = self.recovery.plan.outside.contains(&Outside::Connected);
         (!deaf.is_empty(), may_connect && !bystanders.is_empty())
     }
 }

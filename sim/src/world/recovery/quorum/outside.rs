@@ -2,7 +2,7 @@
 
 use super::{CHANGES_END, MEMBERS_SERVE};
 use crate::base::{HostSet, Kind, NodeId, NodeSet};
-use crate::schedule::{Effect, FaultClass, Injection, OutsideState};
+use crate::schedule::{Effect, FaultClass, Fault, Outside};
 use crate::subject::{AnyAdapter, Role};
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
@@ -40,9 +40,9 @@ impl<O: Observer> Simulator<O> {
             self.break_for_good(adapter, node, state)?;
             others.words += &format!("; {node} {state:?}");
             match state {
-                OutsideState::Connected => others.bystanders = others.bystanders.with(node),
-                OutsideState::HungDisk => others.hung = others.hung.with(node),
-                OutsideState::Deaf => others.deaf = others.deaf.with(node),
+                Outside::Connected => others.bystanders = others.bystanders.with(node),
+                Outside::HungDisk => others.hung = others.hung.with(node),
+                Outside::Deaf => others.deaf = others.deaf.with(node),
                 _ => {}
             }
         }
@@ -51,7 +51,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Draws one of the states that the plan allows, and in which `node` cannot keep the healthy quorum from
     /// recovering.
-    fn draw_state(&self, adapter: &dyn AnyAdapter, quorum: NodeSet, node: NodeId) -> OutsideState {
+    fn draw_state(&self, adapter: &dyn AnyAdapter, quorum: NodeSet, node: NodeId) -> Outside {
         let memberships = self.memberships_that_give_votes(adapter, NodeSet::all(self.cluster.schedule.nodes));
         let has_vote = memberships.iter().any(|membership| membership.is_voter(node));
         let is_learner = memberships.iter().any(|membership| membership.is_learner(node));
@@ -59,45 +59,45 @@ impl<O: Observer> Simulator<O> {
         // quorum use it too.
         let own_memberships = self.memberships_used_by(adapter, NodeSet::default().with(node));
         let is_foreign = own_memberships.iter().any(|membership| !membership.is_quorum(quorum));
-        let is_harmless = |state: &OutsideState| match state {
+        let is_harmless = |state: &Outside| match state {
             // The healthy quorum must do without the votes of all other nodes, so a voter outside must not work
             // normally. It must also elect a leader of its own.
-            OutsideState::Connected => !has_vote && !is_foreign && !self.may_lead_without_vote(node),
+            Outside::Connected => !has_vote && !is_foreign && !self.may_lead_without_vote(node),
             // What a learner sends could still make the leader turn it into a voter. Then the healthy quorum might be
             // no quorum any more. Without PreVote, its rising term would disturb every election.
-            OutsideState::Deaf => {
+            Outside::Deaf => {
                 let may_lack_pre_vote =
                     self.cluster.subject.options.infers_pre_vote && !self.cluster.rules[node].has_pre_vote;
                 !is_learner && !is_foreign && !may_lack_pre_vote
             }
             // As leader, it could still turn a learner into a voter, with the same effect.
-            OutsideState::HungDisk => {
+            Outside::HungDisk => {
                 !is_foreign && memberships.iter().all(|membership| membership.learners.is_empty())
             }
-            OutsideState::Down | OutsideState::Paused | OutsideState::CutOff | OutsideState::Mute => true,
+            Outside::Down | Outside::Paused | Outside::CutOff | Outside::Mute => true,
         };
-        let states: Vec<OutsideState> = self.recovery.plan.outside.iter().copied().filter(is_harmless).collect();
+        let states: Vec<Outside> = self.recovery.plan.outside.iter().copied().filter(is_harmless).collect();
         if self.damage_budget.gone().contains(node) {
-            return OutsideState::Down;
+            return Outside::Down;
         }
         let mut choice = self.choices.of_node(Kind::HealOutside, node);
         // Such a learner starts no elections, so it disturbs no protocol.
         if self.judges_learners()
-            && is_harmless(&OutsideState::Connected)
+            && is_harmless(&Outside::Connected)
             && !own_memberships.iter().any(|membership| membership.is_voter(node))
             && !self.learners_among(adapter, NodeSet::default().with(node), quorum).is_empty()
             && choice.chance_ppm(WORKING_LEARNER_PPM)
         {
-            return OutsideState::Connected;
+            return Outside::Connected;
         }
         if states.is_empty() {
-            return OutsideState::Down;
+            return Outside::Down;
         }
         // A hung disk matters most on a leader, and must be tried there with and without load.
         let may_hang = self.cluster.subject.progresses_under_load
             && self.current_leader() == Some(node)
-            && states.contains(&OutsideState::HungDisk);
-        if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { OutsideState::HungDisk } else { *choice.pick(&states) }
+            && states.contains(&Outside::HungDisk);
+        if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { Outside::HungDisk } else { *choice.pick(&states) }
     }
 
     /// Whether `node` may lead for good although it has no vote: it leads already, or has had a vote and may not know
@@ -127,7 +127,7 @@ impl<O: Observer> Simulator<O> {
     /// From now on, only `members` are connected. The others were harmless only while there was a leader.
     pub(in crate::world::recovery) fn shrink_quorum_to(&mut self, members: NodeSet) {
         let others = self.cluster.all().difference(members.into());
-        self.links.cut(Injection::lasting(others, Effect::Partition { peers: None }));
+        self.links.cut(Fault::lasting(others, Effect::Partition { peers: None }));
         others.iter().for_each(|node| self.lose_messages_from(node));
         let quorum = &mut self.recovery.quorum;
         (quorum.members, quorum.bystanders, quorum.hung) = (members, NodeSet::default(), NodeSet::default());
@@ -146,33 +146,33 @@ impl<O: Observer> Simulator<O> {
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
-        state: OutsideState,
+        state: Outside,
     ) -> Checked {
         let (one, all) = (HostSet::only(node), self.cluster.all());
-        let cut_off = Injection::lasting(one, Effect::Partition { peers: None });
+        let cut_off = Fault::lasting(one, Effect::Partition { peers: None });
         let cut = match state {
             // The links are cut too, so that messages under way from this node are lost. One of them could still make
             // the leader turn the node into a voter.
-            OutsideState::Down => {
+            Outside::Down => {
                 self.links.cut(cut_off);
                 return self.crash(adapter, node, FOR_GOOD);
             }
-            OutsideState::Paused => {
+            Outside::Paused => {
                 self.links.cut(cut_off);
                 self.pause(node, FOR_GOOD);
                 return Ok(());
             }
-            OutsideState::Connected => return self.recover(adapter, node),
-            OutsideState::HungDisk => {
+            Outside::Connected => return self.recover(adapter, node),
+            Outside::HungDisk => {
                 self.recover(adapter, node)?;
                 self.hang_disk(node);
                 return Ok(());
             }
-            OutsideState::CutOff => cut_off,
-            OutsideState::Mute => Injection::lasting(one, Effect::OneWayPartition { to: all }),
-            OutsideState::Deaf => Injection::lasting(all, Effect::OneWayPartition { to: one }),
+            Outside::CutOff => cut_off,
+            Outside::Mute => Fault::lasting(one, Effect::OneWayPartition { to: all }),
+            Outside::Deaf => Fault::lasting(all, Effect::OneWayPartition { to: one }),
         };
-        let class = if state == OutsideState::CutOff { FaultClass::Partition } else { FaultClass::OneWayPartition };
+        let class = if state == Outside::CutOff { FaultClass::Partition } else { FaultClass::OneWayPartition };
         self.counts[class] += 1;
         self.links.cut(cut);
         self.recover(adapter, node)

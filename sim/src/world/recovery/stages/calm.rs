@@ -7,7 +7,7 @@
 use super::settle::Settle;
 use crate::base::{About, Choice, Membership, NodeId};
 use crate::findings::Finding;
-use crate::schedule::OutsideState;
+use crate::schedule::Outside;
 use crate::subject::{AnyAdapter, RequestId, Response};
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, Traffic};
@@ -75,8 +75,8 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     let spare: Vec<NodeId> = sim.working_members(leader).filter(can_spare).collect();
     let allows = |state| sim.recovery.plan.outside.contains(&state);
     // The straggler restarts, so it needs a disk.
-    let may_crash = allows(OutsideState::Down) && sim.cluster.subject.has_disk;
-    let may_hang = allows(OutsideState::HungDisk);
+    let may_crash = allows(Outside::Down) && sim.cluster.subject.has_disk;
+    let may_hang = allows(Outside::HungDisk);
     let straggler = (!spare.is_empty()).then(|| *choice.pick(&spare)).filter(|_| may_crash || may_hang);
     let (burst, is_hung) = (*choice.pick(&BURSTS), choice.chance_ppm(333_333) && may_hang || !may_crash);
     let returns_ns = sim.cluster.now_ns + choice.within(AWAY) * timeout_ns;

@@ -2,7 +2,7 @@
 
 use super::condition::Converge;
 use crate::findings::Finding;
-use crate::subject::{AnyAdapter, ToMachine};
+use crate::subject::{AnyAdapter, MachineEvent};
 use crate::world::recovery::runner::Poll;
 use crate::world::{Observer, Simulator};
 
@@ -13,7 +13,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     sim.note_progress();
     let working = sim.recovery.working;
     sim.in_turning_point("RECOVERED: the checks begin", |sim| {
-        sim.notify_machines(adapter, working, ToMachine::Recovered)
+        sim.notify_machines(adapter, working, MachineEvent::Recovered)
     });
     match sim.watch_condition(adapter) {
         Poll::WakeAt(at_ns) => Poll::begins(Converge, at_ns),

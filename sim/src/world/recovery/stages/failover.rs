@@ -4,7 +4,7 @@ use super::settle::Settle;
 use super::stable_leader::{NO_LEADER, OTHER_SEEDS};
 use crate::base::{HostSet, NodeId};
 use crate::findings::Finding;
-use crate::schedule::OutsideState;
+use crate::schedule::Outside;
 use crate::subject::AnyAdapter;
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, ResponseKind};
@@ -76,7 +76,7 @@ impl<O: Observer> Stage<O> for Failover {
 }
 
 /// The servers that stop and their state from then on, or why there are none.
-type Minority = Result<(HostSet, OutsideState), &'static str>;
+type Minority = Result<(HostSet, Outside), &'static str>;
 
 impl<O: Observer> Simulator<O> {
     /// If the healthy quorum cannot spare its leader, another minority is broken already.
@@ -115,10 +115,10 @@ impl<O: Observer> Simulator<O> {
         while stopped.len() < size {
             stopped = stopped.with(followers.swap_remove(choice.below(followers.len() as u64) as usize));
         }
-        Ok((stopped, OutsideState::Down))
+        Ok((stopped, Outside::Down))
     }
 
-    fn stop_for_good(&mut self, adapter: &mut dyn AnyAdapter, state: OutsideState) -> Checked {
+    fn stop_for_good(&mut self, adapter: &mut dyn AnyAdapter, state: Outside) -> Checked {
         // Summaries count this as a stage. Its class of faults may not be among those of the run.
         let (counts, stopped) = (self.counts, self.recovery.stopped);
         self.trace.note_details(|details| details.stopped = stopped);

@@ -116,8 +116,7 @@ impl StageId {
 
 impl<O: Observer> Simulator<O> {
     pub(super) fn is_off(&self, stage: StageId) -> bool {
-        let without = &self.cluster.schedule.without;
-        !without.is_empty() && stage.opt_out().is_some_and(|name| without.contains(&name))
+        stage.opt_out().is_some_and(|name| self.cluster.schedule.opts_out_of(name))
     }
 
     /// True if the servers must catch up while clients are idle.

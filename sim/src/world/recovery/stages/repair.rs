@@ -3,7 +3,7 @@
 
 use crate::base::{HostSet, NodeId};
 use crate::context::RunContext;
-use crate::subject::{AnyAdapter, ToMachine};
+use crate::subject::{AnyAdapter, MachineEvent};
 use crate::trace::{Source, What};
 use crate::world::recovery::runner::Poll;
 use crate::world::{Checked, Observer, Simulator};
@@ -53,7 +53,7 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn tell_hosts_of_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         let (working, is_quiet) = (self.recovery.working, self.recovery.is_quiet);
         if self.cluster.subject.platform.ends_own_faults {
-            self.notify_machines(adapter, working, if is_quiet { ToMachine::Quiet } else { ToMachine::Healed })?;
+            self.notify_machines(adapter, working, if is_quiet { MachineEvent::Quiet } else { MachineEvent::Healed })?;
         }
         if is_quiet { Ok(()) } else { self.begin_conditions(adapter) }
     }

@@ -1,23 +1,41 @@
 //! One fault: its effect, its hosts and its length. Also how it is turned on other hosts.
 
-use super::{CutLinks, Direction, Effect, MomentTrigger, Shape, StartOrder};
-use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId};
+use super::{CutLinks, Direction, Effect, Trigger, Shape, StartOrder};
+use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
 
-/// An effect on some hosts, for some time. It undoes itself, so it can be removed without any other change.
+/// An effect on some hosts, for some time. It undoes itself, so it can be removed from a plan without any other change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Injection {
-    pub(crate) hosts: HostSet,
-    /// The only process that it hits on each machine, as an index into the roles of the
-    /// [deployment](crate::subject::Deployment::roles). On a machine without that role, it hits all processes.
-    pub(crate) role: Option<u8>,
-    pub(crate) effect: Effect,
-    /// The time until it is undone. 0 unless the effect [has a length](Effect::has_length).
-    pub(crate) for_ns: u64,
+pub struct Fault {
+    /// The hosts that it hits. If its step has a trigger, that may choose others.
+    pub hosts: HostSet,
+    /// For a kill or a pause of real servers: the only process that it hits on each machine, as an index into the
+    /// [roles](crate::subject::Deployment::roles). On a machine without that role, it hits all processes.
+    pub role: Option<u8>,
+    /// What it does.
+    pub effect: Effect,
+    /// The time until it is undone. An effect without an end, such as a step of a clock, ignores it.
+    pub for_ns: u64,
 }
 
-impl Injection {
-    pub(crate) fn new(hosts: HostSet, effect: Effect, for_ns: u64) -> Self {
-        Self { hosts, role: None, effect, for_ns }
+impl Fault {
+    /// `effect` on `hosts`, for `for_ns`. An effect that hits no hosts, such as a lull, takes [`HostSet::NONE`].
+    #[must_use]
+    pub fn new(hosts: impl Into<HostSet>, effect: Effect, for_ns: u64) -> Self {
+        Self { hosts: hosts.into(), role: None, effect, for_ns }
+    }
+
+    /// Cuts links in a cluster of up to seven nodes. The nodes in `deaf[k]` receive no messages from `NodeId(k)`.
+    #[must_use]
+    pub fn cut(shape: Shape, deaf: &[NodeSet; MAX_NODES], for_ns: u64) -> Self {
+        let senders = NodeId::all(MAX_NODES as u8).zip(deaf);
+        let mut directions = senders.map(|(from, to)| Direction { from: from.into(), to: (*to).into() });
+        Self::new(HostSet::NONE, Effect::Cut { shape, links: CutLinks::new(&mut directions) }, for_ns)
+    }
+
+    /// Cuts all links between `side` and `others`, in both directions. Further hosts still reach both.
+    #[must_use]
+    pub fn isolation(side: HostSet, others: HostSet, for_ns: u64) -> Self {
+        Self::new(HostSet::NONE, Effect::Cut { shape: Shape::Isolated, links: isolation(side, others) }, for_ns)
     }
 
     /// One that lasts until something else ends it, such as a script.
@@ -26,7 +44,8 @@ impl Injection {
     }
 
     /// How long it lasts, including the time for which hosts stay down afterwards.
-    pub(crate) fn lasts_ns(&self) -> u64 {
+    #[must_use]
+    pub fn lasts_ns(&self) -> u64 {
         if self.effect.has_length() { self.for_ns.saturating_add(self.aftermath_ns()) } else { 0 }
     }
 
@@ -80,7 +99,7 @@ impl Injection {
     }
 
     /// Turns it on `targets`, which `trigger` has chosen. `all` are the hosts of the cluster.
-    pub(crate) fn aim_at(&mut self, targets: HostSet, all: HostSet, trigger: &MomentTrigger) {
+    pub(crate) fn aim_at(&mut self, targets: HostSet, all: HostSet, trigger: &Trigger) {
         let others = all.difference(targets).difference(trigger.spared);
         let targets = targets.difference(trigger.spared);
         match &mut self.effect {
@@ -120,6 +139,30 @@ impl Injection {
         }
     }
 
+    /// Replaces each set of hosts that it names by what `hosts_of` returns for that set.
+    pub(crate) fn map_hosts(&mut self, hosts_of: &dyn Fn(HostSet) -> HostSet) {
+        self.hosts = hosts_of(self.hosts);
+        match &mut self.effect {
+            Effect::Partition { peers: Some(to) } | Effect::OneWayPartition { to } | Effect::Clog { to, .. } => {
+                *to = hosts_of(*to);
+            }
+            Effect::Cut { links, .. } => {
+                let mapped = |Direction { from, to }| Direction { from: hosts_of(from), to: hosts_of(to) };
+                let directions: Vec<Direction> = links.iter().map(mapped).collect();
+                *links = CutLinks::new(&mut directions.into_iter());
+            }
+            Effect::CrashTogether { order, .. } => {
+                let before = std::mem::replace(order, StartOrder([0; MAX_HOSTS]));
+                for named in NodeId::all(MAX_HOSTS as u8).filter(|named| before.turn_of(*named) > 0) {
+                    for host in hosts_of(named.into()).iter() {
+                        order.0[host.index()] = before.turn_of(named);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// Lets two hosts trade places.
     pub(crate) fn swap(&mut self, one: NodeId, other: NodeId) {
         let partner = |host| [(one, other), (other, one)].into_iter().find(|(from, _)| *from == host);
@@ -137,7 +180,7 @@ impl Injection {
     }
 }
 
-/// The links between two sides. A small cluster gets an entry for each sender, as in a plan.
+/// The links between two sides. A small cluster gets an entry for each sender.
 fn isolation(side: HostSet, others: HostSet) -> CutLinks {
     let both = [Direction { from: side, to: others }, Direction { from: others, to: side }];
     if side.union(others).len() > MAX_NODES {

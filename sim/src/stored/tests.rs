@@ -1,7 +1,7 @@
 //! The tapes and plans that releases have stored still say what they said then.
 //!
 //! Most of their subjects no longer exist. So a stand-in reads each file, and `NAME.expected` beside it records the
-//! schedule and the decisions that a run would get.
+//! plan and the decisions that a run would get.
 
 #[path = "../../../tests/stored/files.rs"]
 mod files;
@@ -12,10 +12,9 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::{AnyTape, Evidence, Origin};
-use crate::base::Choice;
-use crate::compat::static_name;
-use crate::plan::Plan;
+use crate::base::{Choice, static_name};
+use crate::schedule::Plan;
+use crate::tape::{AnyTape, Evidence, Origin};
 use crate::subject::{Input, Outputs, Setup, Subject, SubjectInfo};
 
 /// A subject that accepts any settings.
@@ -60,25 +59,23 @@ fn subject_of(tape: &Value) -> SubjectInfo {
     subject
 }
 
-/// The schedule of `plan`, with a line for each part. `json` is the stored form of its settings.
-fn describe_plan<Settings: Clone>(text: &mut String, plan: &Plan<Settings>, json: &Value) {
-    plan.check_faults().expect("valid faults");
-    let schedule = plan.clone().lower(json["role"].as_array().map_or(0, Vec::len));
+/// A line for each part of `plan`.
+fn describe_plan<Settings>(text: &mut String, plan: &Plan<Settings>) {
     let mut line = |name: &str, value: &dyn std::fmt::Debug| _ = writeln!(text, "{name}: {value:?}");
-    line("nodes", &schedule.nodes);
-    line("members", &schedule.members);
-    line("duration_ns", &schedule.duration_ns);
-    line("network", &schedule.network);
-    line("disk", &schedule.disk);
-    line("clock_drift_ppm", &schedule.clock_drift_ppm);
-    line("clients", &schedule.clients);
-    line("small_knobs", &schedule.small_knobs);
-    line("engine", &schedule.engine);
-    schedule.links.iter().for_each(|link| line("link", link));
-    schedule.bursts.iter().for_each(|burst| line("burst", burst));
-    schedule.steps.iter().for_each(|step| line("step", step));
-    schedule.operations.iter().for_each(|operation| line("operation", operation));
-    schedule.recovery.iter().for_each(|recovery| line("recovery", recovery));
+    line("nodes", &plan.nodes);
+    line("members", &plan.members);
+    line("duration_ns", &plan.duration_ns);
+    line("network", &plan.network);
+    line("disk", &plan.disk);
+    line("clock_drift_ppm", &plan.clock_drift_ppm);
+    line("clients", &plan.clients);
+    line("small_knobs", &plan.small_knobs);
+    line("engine", &plan.engine);
+    plan.links.iter().for_each(|link| line("link", link));
+    plan.bursts.iter().for_each(|burst| line("burst", burst));
+    plan.steps.iter().for_each(|step| line("step", step));
+    plan.operations.iter().for_each(|operation| line("operation", operation));
+    plan.recovery.iter().for_each(|recovery| line("recovery", recovery));
 }
 
 fn describe_tape(json: &str) -> String {
@@ -87,8 +84,12 @@ fn describe_tape(json: &str) -> String {
     let tape = AnyTape::from_json(&subject, json).expect("a tape");
     let settings = &stored["plan"]["settings"];
     assert_eq!(tape.plan.settings.get::<Value>(), settings);
-    let mut text = format!("scenario: {}\nseed: {:#x}\nexpects: {}\n", tape.scenario, tape.seed, tape.expects);
-    describe_plan(&mut text, &tape.plan, settings);
+    let mut text = format!("scenario: {}\nseed: {:#x}\nexpects: {}\n", tape.label(), tape.seed, tape.expects);
+    describe_plan(&mut text, &tape.plan);
+    let evidence = Evidence::read(json).expect("valid variations");
+    let rewritten = tape.to_json_with(evidence.as_ref());
+    assert_eq!(AnyTape::from_json(&subject, &rewritten).map(|it| it.typed::<StandIn>()), Ok(tape.typed::<StandIn>()));
+    assert_eq!(Evidence::read(&rewritten).as_ref(), Ok(&evidence));
     let _ = writeln!(text, "otherwise: {:?}\njitter: {:?}", tape.decisions.otherwise, tape.decisions.jitter);
     for (decision, value) in &tape.decisions.values {
         let _ = writeln!(text, "decision {}: {decision:?} = {value}", decision.in_words(subject.message_kinds));
@@ -96,11 +97,11 @@ fn describe_tape(json: &str) -> String {
     if let Ok((origin, _)) = Origin::read(json) {
         let _ = writeln!(text, "origin: {origin:?}");
     }
-    if let Some(Evidence { counts, test }) = Evidence::read(json).expect("valid variations") {
+    if let Some(Evidence { counts, test }) = evidence {
         let _ = writeln!(text, "variations: {counts:?}");
         if let Some(test) = test {
             let _ = writeln!(text, "repeats of the test: {}", test.repeats);
-            test.plan.iter().for_each(|plan| describe_plan(&mut text, plan, settings));
+            test.plan.iter().for_each(|plan| describe_plan(&mut text, plan));
         }
     }
     text
@@ -146,20 +147,20 @@ fn assert_as_recorded(kind: &str, describe: fn(&str) -> String) {
 }
 
 #[test]
-fn stored_tapes_have_their_schedules_and_decisions() {
+fn stored_tapes_have_their_plans_and_decisions() {
     assert_as_recorded("tapes", describe_tape);
 }
 
 #[test]
-fn stored_remembered_tapes_have_their_schedules_and_decisions() {
+fn stored_remembered_tapes_have_their_plans_and_decisions() {
     assert_as_recorded("remembered", describe_tape);
 }
 
 #[test]
-fn stored_plans_have_their_schedules() {
+fn stored_plans_have_their_steps() {
     assert_as_recorded("plans", |json| {
         let (plan, mut text) = (serde_json::from_str::<Plan<Value>>(json).expect("a plan"), String::new());
-        describe_plan(&mut text, &plan, &plan.settings);
+        describe_plan(&mut text, &plan);
         text
     });
 }
