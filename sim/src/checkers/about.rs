@@ -1,22 +1,27 @@
-//! What each checker is called, and what it holds a run to.
+//! What each checker is called, and which property it checks.
 
 use crate::base::{About, GROWTH};
-use crate::findings::{Code, Failure};
+use crate::findings::{Code, Failed};
 use crate::subject::SubjectInfo;
 use crate::workload;
 use crate::world::recovery::{CALM, CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
 
-/// The checkers of `sim`, and then those of `subject` itself.
+/// The checkers of `sim`, then that of the subject's workload if it has one, and then the subject's own.
 pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static About> + use<> {
-    let is_own = |own: &&About| super::ALL.iter().all(|about| about.name != own.name);
-    super::ALL.iter().chain(subject.workload.map(|_| &workload::CHECKER)).chain(subject.checkers.iter().filter(is_own))
+    let of_workload = subject.workload.map(|_| &workload::CHECKER);
+    // The subject also lists the optional checkers of `sim` that it enables. `ALL` has those already.
+    let is_own = |listed: &&About| super::ALL.iter().all(|about| about.name != listed.name);
+    let own = subject.checkers.iter().filter(is_own);
+    super::ALL.iter().chain(of_workload).chain(own)
 }
 
 /// The property that `failure` violates. `None` if no checker has found it.
-pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'static str> {
+pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failed) -> Option<&'static str> {
+    // A rule of the subject may have the same name as a checker of `sim`, so look there first.
     let own = subject.checkers.iter().filter(|_| failure.code == Code::OwnRule);
-    let property = own.chain(all_of(subject)).find(|about| about.name == failure.checker)?.property;
-    // The rules for any protocol come first in that of `liveness`.
+    let mut checkers = own.chain(all_of(subject));
+    let property = checkers.find(|about| about.name == failure.checker)?.property;
+    // The property of `liveness` has a part for any protocol, and then one for a Raft. These failures break the first.
     if failure.code.is_failure_to_recover() { property.split("; a Raft").next() } else { Some(property) }
 }
 
@@ -45,24 +50,28 @@ pub(super) const OF_SIMULATOR: &[About] = &[
     About { name: "honest_peers", property: "no server rejects a message from a peer as invalid" },
 ];
 
-/// Joins the lists in `parts` to one. `COUNT` is the number of their items.
+/// Concatenates the lists in `parts` at compile time. `COUNT` must be their total length: see [`count`].
 pub(super) const fn joined<const COUNT: usize>(parts: &[&[About]]) -> [About; COUNT] {
     let mut all = [About { name: "", property: "" }; COUNT];
-    let (mut part, mut next) = (0, 0);
+    let mut filled = 0;
+    let mut part = 0;
     while part < parts.len() {
-        let mut place = 0;
-        while place < parts[part].len() {
-            all[next] = parts[part][place];
-            (place, next) = (place + 1, next + 1);
+        let mut index = 0;
+        while index < parts[part].len() {
+            all[filled] = parts[part][index];
+            filled += 1;
+            index += 1;
         }
         part += 1;
     }
+    debug_assert!(filled == COUNT, "no placeholder is left");
     all
 }
 
-/// The number of items in all lists of `parts`.
+/// The total length of the lists in `parts`.
 pub(super) const fn count(parts: &[&[About]]) -> usize {
-    let (mut part, mut count) = (0, 0);
+    let mut count = 0;
+    let mut part = 0;
     while part < parts.len() {
         count += parts[part].len();
         part += 1;

@@ -1,6 +1,6 @@
-//! Clients are told the truth. An acknowledged command is committed at the index that the answer names, and comes after
-//! every command that was acknowledged before it was asked for. A refused command is never committed. It makes no
-//! difference whether the client still waits for the answer.
+//! Replies to clients are true. An acknowledged command is committed at the index that the reply names, and after every
+//! command that was acknowledged before the client sent it. A refused command is never committed. This also holds if
+//! the client has stopped waiting for the reply.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -26,7 +26,7 @@ pub(super) struct Acknowledged {
     open: Vec<VecDeque<OpenRequest>>,
     /// The highest log index of a command that was acknowledged.
     last_acknowledged: u64,
-    /// The refused requests, by the digests of their commands.
+    /// The requests of which all attempts were refused, by the digests of their commands.
     refused: BTreeMap<u64, (RequestId, OpenRequest)>,
 }
 
@@ -47,7 +47,7 @@ impl Acknowledged {
     /// Called when a client sends a request for the first time. `digest` is the digest of its command, and `is_write`
     /// is true if the command changes a key.
     #[inline]
-    pub(super) fn invoked(&mut self, id: RequestId, digest: u64, is_write: bool) {
+    pub(super) fn record_request(&mut self, id: RequestId, digest: u64, is_write: bool) {
         let client = usize::from(id.client);
         if self.open.len() <= client {
             self.open.resize_with(client + 1, VecDeque::new);
@@ -58,14 +58,14 @@ impl Acknowledged {
 
     /// Called when a client sends a request again, because it does not know the outcome. `digest` is the digest of the
     /// command.
-    pub(super) fn asked_again(&mut self, id: RequestId, digest: u64) {
+    pub(super) fn record_retry(&mut self, id: RequestId, digest: u64) {
         let Some(open) = self.open.get_mut(usize::from(id.client)) else { return };
         match open.binary_search_by_key(&id.number, |open| open.number) {
-            Ok(place) => open[place].attempts += 1,
+            Ok(position) => open[position].attempts += 1,
             // All earlier attempts were refused, but this one may be committed.
-            Err(place) => {
+            Err(position) => {
                 if let Some((_, refused)) = self.refused.remove(&digest) {
-                    open.insert(place, refused);
+                    open.insert(position, refused);
                 }
             }
         }
@@ -76,26 +76,26 @@ impl Acknowledged {
     /// in the log, and the subject may not say what the command does.
     ///
     /// # Errors
-    /// Where a write is not committed after all commands that were acknowledged before it was asked for.
-    pub(super) fn check_done_somewhere(&mut self, id: RequestId, committed: &[LogEntry]) -> Checked<Option<u64>> {
-        let Some(OpenRequest { digest, after, .. }) = self.remove_open(id).filter(|open| open.is_write) else {
-            return Ok(None);
-        };
+    /// If a write is not committed after all commands that were acknowledged before the client sent it.
+    pub(super) fn check_done_without_index(&mut self, id: RequestId, committed: &[LogEntry]) -> Checked<Option<u64>> {
+        let Some(OpenRequest { digest, after, is_write: true, .. }) = self.remove_open(id) else { return Ok(None) };
         let since = committed.get(after as usize..).unwrap_or_default();
-        let Some(place) = since.iter().position(|entry| entry.digest == digest) else {
+        let Some(offset) = since.iter().position(|entry| entry.digest == digest) else {
             return Err(Finding::DoneButNotCommitted { id }.boxed());
         };
-        let index = after + place as u64 + 1;
+        let index = after + offset as u64 + 1;
         self.last_acknowledged = self.last_acknowledged.max(index);
         Ok(Some(index))
     }
 
-    /// Called when one attempt of a request is refused. Returns true if there are others, which may still take effect.
-    fn has_other_attempts(&mut self, id: RequestId) -> bool {
+    /// Called when one attempt of a request is refused. Returns true if other attempts may still take effect, and
+    /// then counts one attempt less.
+    fn discount_attempt(&mut self, id: RequestId) -> bool {
         let Some(open) = self.open.get_mut(usize::from(id.client)) else { return false };
-        let Ok(place) = open.binary_search_by_key(&id.number, |open| open.number) else { return false };
-        if open[place].attempts > 1 {
-            open[place].attempts -= 1;
+        let Ok(position) = open.binary_search_by_key(&id.number, |open| open.number) else { return false };
+        debug_assert!(open[position].attempts > 0, "a request is closed when its last attempt is refused");
+        if open[position].attempts > 1 {
+            open[position].attempts -= 1;
             return true;
         }
         false
@@ -104,8 +104,8 @@ impl Acknowledged {
     /// Removes and returns a request that now has an answer.
     fn remove_open(&mut self, id: RequestId) -> Option<OpenRequest> {
         let open = self.open.get_mut(usize::from(id.client))?;
-        let place = open.binary_search_by_key(&id.number, |open| open.number).ok()?;
-        open.remove(place)
+        let position = open.binary_search_by_key(&id.number, |open| open.number).ok()?;
+        open.remove(position)
     }
 
     /// Called when a node answers that this attempt of a request has no effect and never will. `committed` is the
@@ -114,9 +114,9 @@ impl Acknowledged {
     /// Returns the digest of the command if all attempts were refused.
     ///
     /// # Errors
-    /// Where the command is committed although all attempts were refused.
+    /// If the command is committed although all attempts were refused.
     pub(super) fn check_refused(&mut self, id: RequestId, committed: &[LogEntry]) -> Checked<Option<u64>> {
-        if self.has_other_attempts(id) {
+        if self.discount_attempt(id) {
             return Ok(None);
         }
         let Some(open) = self.remove_open(id) else { return Ok(None) };
@@ -125,7 +125,7 @@ impl Acknowledged {
         // Entries up to `after` were committed before the client asked, so the command is not among them.
         let since = committed.get(after as usize..).unwrap_or_default();
         if since.iter().any(|entry| entry.digest == digest) {
-            return Err(contradicted(id));
+            return Err(refused_but_committed(id));
         }
         Ok(Some(digest))
     }
@@ -140,17 +140,18 @@ impl Acknowledged {
     /// the command has removed it from its own log.
     ///
     /// # Errors
-    /// Where `node` may still commit the command.
-    pub(super) fn check_buried(
+    /// If `node` may still commit the command.
+    pub(super) fn check_cannot_commit(
         id: RequestId,
         digest: u64,
         node: NodeId,
         log: &[LogEntry],
         committed: &[LogEntry],
     ) -> Checked {
-        let Some((first, uncommitted)) = log.split_at_checked(committed.len()) else { return Ok(()) };
+        let Some((prefix, uncommitted)) = log.split_at_checked(committed.len()) else { return Ok(()) };
         // By Log Matching, the node has all committed entries if it has the last one.
-        if first.last() != committed.last() || uncommitted.iter().all(|entry| entry.digest != digest) {
+        let has_all_committed = prefix.last() == committed.last();
+        if !has_all_committed || uncommitted.iter().all(|entry| entry.digest != digest) {
             return Ok(());
         }
         Err(Finding::RefusedButMayCommit { id, node }.boxed())
@@ -159,16 +160,16 @@ impl Acknowledged {
     /// Called when `entry` is committed. Checks that no client was told that its command would never take effect.
     ///
     /// # Errors
-    /// Where a client was told so.
+    /// If a client was told so.
     #[inline]
     pub(super) fn check_committed(&self, entry: LogEntry) -> Checked {
-        // Digests often grow with the number of the request. Then most entries need no search.
+        // A fast path. Digests often grow with the number of the request, so most are above all refused ones.
         if self.refused.last_key_value().is_none_or(|(highest, _)| *highest < entry.digest) {
             return Ok(());
         }
         match self.refused.get(&entry.digest) {
             None => Ok(()),
-            Some((id, _)) => Err(contradicted(*id)),
+            Some((id, _)) => Err(refused_but_committed(*id)),
         }
     }
 
@@ -176,12 +177,12 @@ impl Acknowledged {
     /// committed log.
     ///
     /// # Errors
-    /// Where the command is not there, or comes before a command that was acknowledged before this one was asked for.
+    /// If the command is not there, or comes before a command that was acknowledged before the client sent this one.
     pub(super) fn check_done(&mut self, id: RequestId, index: u64, committed: &[LogEntry]) -> Checked {
         let Some(OpenRequest { digest, after, .. }) = self.remove_open(id) else { return Ok(()) };
-        let entry = index.checked_sub(1).and_then(|place| committed.get(place as usize));
+        let entry = index.checked_sub(1).and_then(|offset| committed.get(offset as usize));
         if entry.is_none_or(|entry| entry.digest != digest) {
-            return Err(misplaced(id, digest, index, committed));
+            return Err(not_at_index(id, digest, index, committed));
         }
         if index <= after {
             return Err(Finding::DoneTooEarly { id, index, after }.boxed());
@@ -191,21 +192,21 @@ impl Acknowledged {
     }
 }
 
-/// The violation for a command that was acknowledged at `index`, and is not there. If the index is off by one, a second
+/// The finding for a command that was acknowledged at `index`, and is not there. If the index is off by one, a second
 /// line names the likely mistake of the subject. Only the first line is part of the signature.
 #[cold]
-fn misplaced(id: RequestId, digest: u64, index: u64, committed: &[LogEntry]) -> Box<Finding> {
+fn not_at_index(id: RequestId, digest: u64, index: u64, committed: &[LogEntry]) -> Box<Finding> {
     let mut hint = String::new();
-    let nearby = (1..).zip(committed).find(|(at, entry)| index.abs_diff(*at) == 1 && entry.digest == digest);
-    if let Some((at, _)) = nearby {
+    let is_off_by_one = |(at, entry): &(u64, &LogEntry)| index.abs_diff(*at) == 1 && entry.digest == digest;
+    if let Some((at, _)) = (1..).zip(committed).find(is_off_by_one) {
         let suspect = if at > index { "the index in Response::Done" } else { "Subject::decided or log_entry" };
         hint = format!("\nIt is at {at}. Check that {suspect} counts from 1, not from 0.");
     }
     Finding::DoneElsewhere { id, index, hint }.boxed()
 }
 
-/// The violation for a command that was refused and is committed.
-fn contradicted(id: RequestId) -> Box<Finding> {
+/// The finding for a command that was refused and is committed.
+fn refused_but_committed(id: RequestId) -> Box<Finding> {
     Finding::RefusedButCommitted { id }.boxed()
 }
 
@@ -216,33 +217,36 @@ impl Observer for Acknowledged {
     fn asked(&mut self, _: &Cluster, question: &Question) {
         let &Question { id, digest, access, is_repeated, .. } = question;
         if is_repeated {
-            self.asked_again(id, digest);
+            self.record_retry(id, digest);
         } else {
-            self.invoked(id, digest, access.is_some_and(|access| !access.is_read()));
+            let is_write = access.is_some_and(|access| !access.is_read());
+            self.record_request(id, digest, is_write);
         }
     }
 
     #[inline]
     fn committed(&mut self, _: &Cluster, _: &Change, _: u64, entry: LogEntry) -> Checked {
-        Self::check_committed(self, entry)
+        self.check_committed(entry)
     }
 
     #[inline]
     fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
-        let (id, committed) = (answered.id, cluster.view.committed.log());
+        let id = answered.id;
+        let committed = cluster.view.committed.log();
         match answered.response {
-            // Where the subject shows no log, nothing is known of what is committed.
+            // If the subject does not expose its log, the committed entries are unknown.
             Response::Done { .. } if !cluster.view.shows_log => Ok(()),
             Response::Done { index: Some(index), .. } => self.check_done(id, *index, committed),
-            Response::Done { index: None, .. } => self.check_done_somewhere(id, committed).map(|_| ()),
+            Response::Done { index: None, .. } => self.check_done_without_index(id, committed).map(|_| ()),
             Response::NotLeader { .. } | Response::NoEffect => {
                 let Some(digest) = self.check_refused(id, committed)? else { return Ok(()) };
                 for node in NodeId::all(cluster.schedule.nodes) {
                     let log = &cluster.view.nodes[node].log;
+                    // `running` lacks the node that is in the middle of its step.
                     let is_up = node == answered.node || cluster.running.contains(node);
                     // Most logs hold nothing beyond what is committed.
                     if log.len() > committed.len() && is_up {
-                        Self::check_buried(id, digest, node, log, committed)?;
+                        Self::check_cannot_commit(id, digest, node, log, committed)?;
                     }
                 }
                 Ok(())

@@ -1,5 +1,5 @@
 //! Every state machine applies the committed log: each entry once, in order (§5.3). Where the subject
-//! [promises it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
+//! [declares it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
 
 use super::About;
 use crate::base::NodeId;
@@ -20,7 +20,7 @@ pub(super) const ABOUT: &[About] = &[About {
 /// log on its disk ends at `last_durable`.
 ///
 /// # Errors
-/// Where the node has applied an entry that is not on its disk.
+/// If the node has applied an entry that is not on its disk.
 #[inline]
 pub(super) fn check_durable(node: NodeId, index: u64, last_durable: u64) -> Checked {
     if index <= last_durable {
@@ -38,7 +38,7 @@ pub(super) struct Applied {
 
 impl Applied {
     /// Adds the next entry of the committed log.
-    pub(super) fn committed(&mut self, entry: LogEntry) {
+    pub(super) fn record_committed(&mut self, entry: LogEntry) {
         let mut digest = self.after.last().copied().unwrap_or_default();
         digest.give(entry.digest);
         self.after.push(digest);
@@ -48,12 +48,13 @@ impl Applied {
     /// digest of everything that it has applied.
     ///
     /// # Errors
-    /// Where it was given anything else.
+    /// If it was given anything else.
     #[inline]
     pub(super) fn check_given(&self, node: NodeId, index: u64, digest: AppliedDigest) -> Checked {
-        let expected = index
-            .checked_sub(1)
-            .map_or(Some(AppliedDigest::default()), |place| self.after.get(place as usize).copied());
+        let expected = match index {
+            0 => Some(AppliedDigest::default()),
+            _ => self.after.get((index - 1) as usize).copied(),
+        };
         if expected == Some(digest) {
             return Ok(());
         }
@@ -70,8 +71,10 @@ impl Observer for Applied {
 
     fn snapshot_changed(&mut self, _: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         if snapshot.is_first {
-            // Only the subject knows what this snapshot contains.
-            self.after = vec![change.now.applied.unwrap_or_default(); change.now.snapshot_index as usize];
+            // The cluster starts from this snapshot, whose entries are unknown. So trust the digest that the node
+            // reports, and use it for each index in the snapshot.
+            let digest = change.now.applied.unwrap_or_default();
+            self.after = vec![digest; change.now.snapshot_index as usize];
         }
         Ok(())
     }
@@ -81,7 +84,7 @@ impl Observer for Applied {
         // This is also called for an entry that differs from the one already committed at `index`. Such an entry is
         // left out.
         if cluster.view.committed.at(index).is_none() {
-            Self::committed(self, entry);
+            self.record_committed(entry);
         }
         Ok(())
     }
@@ -89,14 +92,17 @@ impl Observer for Applied {
     #[inline]
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, now, .. } = change;
-        if let Some(digest) = now.applied.filter(|_| change.applies) {
+        if change.applies
+            && let Some(digest) = now.applied
+        {
             self.check_given(*node, now.applied_index, digest)?;
         }
         if !cluster.subject.applies_only_durable || now.applied_index <= cluster.view.nodes[*node].durable_index {
             return Ok(());
         }
         // The node may have started from a snapshot that is only in the page cache.
-        let found = cluster.view.nodes[*node].found_snapshot;
-        check_durable(*node, now.applied_index, found.max(change.adapter.disk(*node).state().last_index))
+        let found_snapshot = cluster.view.nodes[*node].found_snapshot;
+        let last_on_disk = change.adapter.disk(*node).state().last_index;
+        check_durable(*node, now.applied_index, found_snapshot.max(last_on_disk))
     }
 }

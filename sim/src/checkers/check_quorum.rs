@@ -1,9 +1,9 @@
 //! A leader that has not heard from a quorum for too long stops leading (CheckQuorum, dissertation §6.2). Its clients
 //! can then turn to a leader that has been elected since, or will be.
 //!
-//! This is judged whenever the leader handles a deadline, by the messages that were delivered to it and by its own
-//! timers. What the leader itself counts as a sign of life makes no difference. No other checker notices a leader that
-//! goes on for ever, since that violates no other property of Raft.
+//! The check runs whenever a leader has handled a deadline. It uses the messages that were delivered to the leader and
+//! the leader's timers, not the leader's own record of its contacts. No other checker notices a leader that never steps
+//! down, since that violates no other property of Raft.
 
 use std::hash::{Hash, Hasher};
 
@@ -32,8 +32,8 @@ pub(super) struct Contacts {
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Leadership {
     term: u64,
-    /// The number of the configuration among all that the node has used. Equal configurations have different numbers if
-    /// there was another one in between: meanwhile the leader did not have to hear from the members that came back.
+    /// Counts the node's changes of configuration. So a configuration gets a new number if it returns after another
+    /// one, during which the leader did not have to hear from its members.
     configuration: u64,
     /// When the node was first seen to lead this term with this configuration, in ns. It need not have heard from a
     /// quorum before.
@@ -43,7 +43,7 @@ struct Leadership {
 impl Contacts {
     /// Called when `node` receives a message from `from`. `now_ns` is the time on a clock that all nodes share.
     #[inline]
-    pub(super) fn heard(&mut self, node: NodeId, from: NodeId, now_ns: u64) {
+    pub(super) fn record_message(&mut self, node: NodeId, from: NodeId, now_ns: u64) {
         if let Some(of_node) = self.heard_ns.get_mut(node.index())
             && let Some(heard_ns) = of_node.get_mut(from.index())
         {
@@ -57,8 +57,8 @@ impl Contacts {
     /// `membership` is the configuration that the node uses, and `configuration` its number among all that it has used.
     ///
     /// # Errors
-    /// Where the node has led since before that time, and has not heard from a quorum since.
-    pub(super) fn check_goes_on(
+    /// If the node has led since before that time, and has not heard from a quorum since.
+    pub(super) fn check_still_leads(
         &mut self,
         node: NodeId,
         term: u64,
@@ -66,20 +66,21 @@ impl Contacts {
         silent_since_ns: u64,
         now_ns: u64,
     ) -> Checked {
-        let (Some(leadership), Some(heard_ns)) =
-            (self.leaderships.get_mut(node.index()), self.heard_ns.get(node.index()))
-        else {
-            return Ok(());
-        };
+        let Some(leadership) = self.leaderships.get_mut(node.index()) else { return Ok(()) };
+        let heard_ns = &self.heard_ns[node.index()];
         let since_ns = match *leadership {
             Some(before) if (before.term, before.configuration) == (term, configuration) => before.since_ns,
-            _ => leadership.insert(Leadership { term, configuration, since_ns: now_ns }).since_ns,
+            _ => {
+                *leadership = Some(Leadership { term, configuration, since_ns: now_ns });
+                now_ns
+            }
         };
+        // A new term or configuration gets a whole timeout.
         if since_ns >= silent_since_ns {
             return Ok(());
         }
         let is_present = |other: &NodeId| *other == node || heard_ns[other.index()] >= silent_since_ns;
-        let present = NodeId::all(MAX_NODES as u8).filter(is_present).fold(NodeSet::default(), NodeSet::with);
+        let present: NodeSet = NodeId::all(MAX_NODES as u8).filter(is_present).collect();
         if membership.is_quorum(present) {
             return Ok(());
         }
@@ -94,25 +95,28 @@ impl Contacts {
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Checker {
-    /// `None` in runs in which no leader has to stop leading.
+    /// `None` if no node uses CheckQuorum in this run, or if the timers of the nodes cannot be checked.
     contacts: Option<Box<Contacts>>,
-    /// True once a node has started, and with it was decided whether `contacts` are needed.
+    /// True once the first node has started. That is when the checker decides whether it needs `contacts`.
     is_prepared: bool,
 }
 
-/// The hash ignores everything: a search has no times to judge by.
+/// `explore` compares states by this hash, and checks no times. So the hash is empty.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
-        if !std::mem::replace(&mut self.is_prepared, true) && cluster.knows_timers() {
+        let is_first_start = !self.is_prepared;
+        self.is_prepared = true;
+        if is_first_start && cluster.knows_timers() {
             let schedule = &cluster.schedule;
             let has_check_quorum = |node| cluster.rules[node].check_quorum_ns.is_some();
+            // An upgrade may switch CheckQuorum on.
             let upgrades = schedule.has(|effect| *effect == Effect::Upgrade);
-            let may_give_up = upgrades || NodeId::all(schedule.nodes).any(has_check_quorum);
-            self.contacts = may_give_up.then(Box::default);
+            let may_step_down = upgrades || NodeId::all(schedule.nodes).any(has_check_quorum);
+            self.contacts = may_step_down.then(Box::default);
         }
         Ok(())
     }
@@ -125,7 +129,7 @@ impl Observer for Checker {
     #[inline]
     fn taken_up(&mut self, cluster: &Cluster, from: NodeId, node: NodeId) {
         if let Some(contacts) = &mut self.contacts {
-            contacts.heard(node, from, cluster.moment(node));
+            contacts.record_message(node, from, cluster.moment(node));
         }
     }
 
@@ -137,9 +141,10 @@ impl Observer for Checker {
         }
         let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
         let Some(silent_since_ns) = cluster.moment_before(node, check_quorum_ns) else { return Ok(()) };
-        // A leader may use one timer for this and for the end of a transfer, so each transfer starts the time anew.
+        // A leader may use one timer for CheckQuorum and for the end of a transfer. So each transfer restarts the
+        // timeout, as a new configuration does.
         let changes = cluster.view.nodes[node].configuration + cluster.view.asked_transfers.len() as u64;
-        let membership = (changes, cluster.membership_of(node));
-        contacts.check_goes_on(node, seen.term_and_vote.term, membership, silent_since_ns, cluster.moment(node))
+        let configuration = (changes, cluster.membership_of(node));
+        contacts.check_still_leads(node, seen.term_and_vote.term, configuration, silent_since_ns, cluster.moment(node))
     }
 }

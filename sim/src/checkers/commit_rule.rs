@@ -20,7 +20,7 @@ pub(super) const ABOUT: &[About] =
 /// its commit index to `index`. The entry there is of `entry_term`.
 ///
 /// # Errors
-/// Where the entry is of another term than `term`.
+/// If the entry is of another term than `term`.
 #[inline]
 pub(super) fn check_leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) -> Checked {
     if entry_term == term {
@@ -40,12 +40,14 @@ impl Observer for Checker {
             return Ok(());
         }
         let index = change.now.commit_index;
-        // A new leader may have been a follower when its commit index moved.
+        let log = &cluster.view.nodes[change.node].log;
+        let Some(entry) = index.checked_sub(1).and_then(|offset| log.get(offset as usize)) else { return Ok(()) };
+        // The leader may have learned of this commit from another node, and not counted replicas. A new leader can have
+        // done so as a follower, earlier in the same step.
         let may_have_learned = change.is_elected || cluster.subject.learns_commits_while_leading;
-        match index.checked_sub(1).and_then(|place| cluster.view.nodes[change.node].log.get(place as usize)) {
-            Some(entry) if may_have_learned && cluster.view.committed.at(index) == Some(*entry) => Ok(()),
-            Some(entry) => check_leader_committed(change.node, change.term(), index, entry.term),
-            None => Ok(()),
+        if may_have_learned && cluster.view.committed.at(index) == Some(*entry) {
+            return Ok(());
         }
+        check_leader_committed(change.node, change.term(), index, entry.term)
     }
 }

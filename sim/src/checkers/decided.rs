@@ -20,7 +20,8 @@ const NAME: &str = "decided";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "nodes decide only commands that clients sent (validity), decide the same command at each position (agreement), and never revoke a decision",
+    property: "nodes decide only commands that clients sent (validity), decide the same command at each position \
+               (agreement), and never revoke a decision",
 }];
 
 /// Remembers the sequence, and how much of it each node has shown.
@@ -34,6 +35,7 @@ pub(super) struct Decided {
     asked: BTreeSet<u64>,
 }
 
+/// The element of `shown` for `node`. The list grows as needed.
 fn shown_by(shown: &mut Vec<u64>, node: NodeId) -> &mut u64 {
     shown.resize(shown.len().max(node.index() + 1), 0);
     &mut shown[node.index()]
@@ -41,12 +43,12 @@ fn shown_by(shown: &mut Vec<u64>, node: NodeId) -> &mut u64 {
 
 impl Decided {
     /// Called when a client asks for the command with this digest.
-    pub(super) fn asked(&mut self, digest: u64) {
+    pub(super) fn record_request(&mut self, digest: u64) {
         self.asked.insert(digest);
     }
 
     /// Called when `node` starts or restarts. It then counts as having shown nothing.
-    pub(super) fn started(&mut self, node: NodeId) {
+    pub(super) fn record_start(&mut self, node: NodeId) {
         *shown_by(&mut self.shown, node) = 0;
     }
 
@@ -56,11 +58,11 @@ impl Decided {
     }
 
     /// Called after each step of `node`. Checks what it has decided from the position `from` on, which is `digests`.
-    /// `from` is a position that the node has shown before, or the one after these. Returns the part of the sequence
+    /// `from` is a position that the node has shown before, or the next one. Returns the part of the sequence
     /// that no node had decided before.
     ///
     /// # Errors
-    /// Where the node shows less than before, where a node has decided something else at one of the positions, or where
+    /// If the node shows less than before, if a node has decided something else at one of the positions, or if
     /// no client has asked for one of the commands.
     pub(super) fn check_shows(
         &mut self,
@@ -69,12 +71,16 @@ impl Decided {
         digests: impl Iterator<Item = u64>,
     ) -> Checked<&[(u64, NodeId)]> {
         let known = self.sequence.len();
+        debug_assert!((1..=known as u64 + 1).contains(&from), "positions count from 1, and the sequence has no gaps");
+        // The last position that the node shows.
         let mut end = from - 1;
         for digest in digests {
             end += 1;
             match self.sequence.get(end as usize - 1) {
                 Some(&(decided, _)) if decided == digest => {}
-                Some(&(decided, by)) => return Err(disagrees(node, end, digest, (decided, by))),
+                Some(&(decided, by)) => {
+                    return Err(Finding::DecidesOtherwise { node, digest, index: end, other: by, decided }.boxed());
+                }
                 None if digest == LogEntry::NO_COMMAND || self.asked.contains(&digest) => {
                     self.sequence.push((digest, node));
                 }
@@ -92,24 +98,22 @@ impl Decided {
     }
 }
 
-/// The violation for a `node` that has decided `digest` at `index`, where the node `by` had decided `decided`.
-fn disagrees(node: NodeId, index: u64, digest: u64, (decided, by): (u64, NodeId)) -> Box<Finding> {
-    Finding::DecidesOtherwise { node, digest, index, other: by, decided }.boxed()
-}
-
 pub(super) use Decided as Checker;
 
 impl Decided {
     /// Checks again everything that `node` has decided, from the first position on. Called when the node crashes, and
     /// at the end of the run.
     fn audit(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
-        if cluster.subject.shows_decided { self.check_shows(node, 1, subject.decided(1)).map(|_| ()) } else { Ok(()) }
+        if cluster.subject.shows_decided {
+            self.check_shows(node, 1, subject.decided(1))?;
+        }
+        Ok(())
     }
 }
 
 impl Observer for Decided {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
-        Self::started(self, start.node);
+        self.record_start(start.node);
         Ok(())
     }
 
@@ -122,7 +126,7 @@ impl Observer for Decided {
     }
 
     fn decides(&mut self, _: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
-        // The last position that the node has shown is checked again. So it is noticed at once if the node has lost it.
+        // Start at the last position that the node has shown, to notice at once if the node has lost it.
         let from = self.shown(node).max(1);
         self.check_shows(node, from, subject.decided(from)).map(|_| ())
     }
@@ -130,7 +134,7 @@ impl Observer for Decided {
     #[inline]
     fn asked(&mut self, cluster: &Cluster, question: &Question) {
         if cluster.subject.shows_decided {
-            Self::asked(self, question.digest);
+            self.record_request(question.digest);
         }
     }
 }

@@ -49,7 +49,7 @@ impl Durability {
     /// entry is still on a quorum of the disks. `disk` is the disk now, and `committed` the committed log.
     ///
     /// # Errors
-    /// Where too few disks are left that have the last committed entry.
+    /// If too few disks are left that have the last committed entry.
     #[inline(always)]
     pub(super) fn check_disk_changed(
         &mut self,
@@ -58,24 +58,22 @@ impl Durability {
         disk: &dyn AnyDisk,
         committed: &CommittedLog,
     ) -> Checked {
-        if self.loses_last(node, first, disk, committed) {
-            self.check(self.last, self.last_under, self.holders(self.last))
-        } else {
-            Ok(())
+        if !self.loses_last(node, first, disk, committed) {
+            return Ok(());
         }
+        check_on_quorum(self.last, self.last_under, self.holders(self.last))
     }
 
     /// Called when the disk of `node` is destroyed, so that the node never starts again. Checks that the last committed
-    /// entry is still on a quorum of the disks. `in_force` are the configurations by which the other nodes may decide
-    /// from now on.
+    /// entry is still on a quorum of the disks. `in_force` are the configurations that the other nodes may still use.
     ///
-    /// The configuration by which the last entry was committed may not be among them. In some protocols a change is in
-    /// force only once it is applied. Then the entry that ends a joint configuration is committed by the joint one, and
-    /// after that the old voters may leave. In that case it is enough if a quorum of each configuration in force has
-    /// the entry: no election can do without one of these nodes.
+    /// The configuration that committed the last entry may not be among them. In some protocols a change takes effect
+    /// only once it is applied. There, a joint configuration commits the entry that ends it, and then the old voters
+    /// may leave. In that case it is enough if a quorum of each configuration in `in_force` has the entry, since every
+    /// election then involves one of these nodes.
     ///
     /// # Errors
-    /// Where too few disks are left that have the last committed entry.
+    /// If too few disks are left that have the last committed entry.
     pub(super) fn check_disk_gone(
         &mut self,
         node: NodeId,
@@ -87,20 +85,20 @@ impl Durability {
             return Ok(());
         }
         let holders = self.holders(self.last);
-        let is_over = !in_force.contains(&self.last_under);
-        if is_over && !in_force.is_empty() && in_force.iter().all(|membership| membership.is_quorum(holders)) {
+        let is_replaced = !in_force.contains(&self.last_under);
+        if is_replaced && !in_force.is_empty() && in_force.iter().all(|membership| membership.is_quorum(holders)) {
             return Ok(());
         }
-        self.check(self.last, self.last_under, holders)
+        check_on_quorum(self.last, self.last_under, holders)
     }
 
     /// Updates `held` after the log on the disk of `node` has changed from the index `first` on. Returns true if the
     /// disk has lost the last committed entry. Otherwise the entry is still on a quorum.
     #[inline]
     fn loses_last(&mut self, node: NodeId, first: u64, disk: &dyn AnyDisk, committed: &CommittedLog) -> bool {
-        let held = &mut self.held[node];
-        let before = *held;
-        *held = before.min(first - 1);
+        let before = self.held[node];
+        // Only the entries before `first` are unchanged. The others must be compared again.
+        self.held[node] = before.min(first - 1);
         self.update_held(node, disk, committed);
         before >= self.last && self.held[node] < self.last
     }
@@ -110,14 +108,17 @@ impl Durability {
     /// The caller must first bring `held` up to date.
     ///
     /// # Errors
-    /// Where the disks that have this entry are no quorum.
+    /// If the disks that have this entry are no quorum.
     pub(super) fn check_committed(&mut self, index: u64, under: &[Membership]) -> Checked {
         let holders = self.holders(index);
-        let under = under.iter().find(|under| under.is_quorum(holders)).or(under.first()).copied().unwrap_or_default();
+        let with_quorum = under.iter().find(|membership| membership.is_quorum(holders));
+        // Without a quorum in any of them, the finding names the first.
+        let under = with_quorum.or(under.first()).copied().unwrap_or_default();
         if index > self.last {
-            (self.last, self.last_under) = (index, under);
+            self.last = index;
+            self.last_under = under;
         }
-        self.check(index, under, holders)
+        check_on_quorum(index, under, holders)
     }
 
     /// Looks for further committed entries on the disk of `node`, after those that it is known to have.
@@ -132,30 +133,31 @@ impl Durability {
     /// The nodes whose disks have the committed log up to `index`.
     #[inline]
     fn holders(&self, index: u64) -> NodeSet {
-        let bits = self.held.first(self.nodes).iter().rev();
-        NodeSet(bits.fold(0, |bits, held| bits << 1 | u8::from(*held >= index)))
+        // Bit `n` of a `NodeSet` stands for node `n`. Each node is shifted in at bit 0, so the last node goes first.
+        // This runs for every commit, and needs no branch.
+        let last_node_first = self.held.first(self.nodes).iter().rev();
+        NodeSet(last_node_first.fold(0, |bits, held| (bits << 1) | u8::from(*held >= index)))
     }
+}
 
-    /// Checks that the disks of `holders`, which have the entry at `index`, are a quorum of the configuration `under`,
-    /// by which the entry was committed.
-    ///
-    /// # Errors
-    /// Where `holders` are no quorum.
-    #[inline]
-    fn check(&self, index: u64, under: Membership, holders: NodeSet) -> Checked {
-        if under.is_quorum(holders) {
-            return Ok(());
-        }
-        Err(not_durable(index, under, holders))
+/// Checks that the disks of `holders`, which have the entry at `index`, are a quorum of the configuration `under`, by
+/// which the entry was committed.
+#[inline]
+fn check_on_quorum(index: u64, under: Membership, holders: NodeSet) -> Checked {
+    if under.is_quorum(holders) {
+        return Ok(());
     }
+    Err(not_durable(index, under, holders))
 }
 
 pub(super) use Durability as Checker;
 
+/// The finding for a committed entry that is only on the disks of `holding`.
 #[cold]
 fn not_durable(index: u64, membership: Membership, holding: NodeSet) -> Box<Finding> {
     let share = |voters: NodeSet| (holding.intersection(voters).len() as u64, voters.len() as u64);
-    let ((holders, voters), (old_holders, old_voters)) = (share(membership.voters), share(membership.outgoing));
+    let (holders, voters) = share(membership.voters);
+    let (old_holders, old_voters) = share(membership.outgoing);
     match membership.is_joint() {
         true => Finding::NotDurableInJoint { index, holders, voters, old_holders, old_voters, membership }.boxed(),
         false => Finding::NotDurable { index, holders, voters, membership }.boxed(),
@@ -184,23 +186,29 @@ impl Observer for Durability {
     #[inline]
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
-        let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);
-        if !is_claimed || !cluster.shows_disks(change.adapter) {
+        // A follower that only repeats a known commit says nothing new about the disks.
+        let decides_commit = change.moves_commit && (change.commits_first || now.role == Role::Leader);
+        if !decides_commit || !cluster.shows_disks(change.adapter) {
             return Ok(());
         }
         let latest = now.membership.unwrap_or(cluster.view.everyone);
         let under = [latest, before.membership.unwrap_or(latest)];
         change.adapter.update_held(cluster.view.committed.log(), &mut self.held);
+        // The disk of a lone voter may follow later. `lone_commit_written` checks it then.
         if change.commits_alone {
             return Ok(());
         }
-        if before.membership.is_some() || now.membership.is_none() {
+        let has_just_started = before.membership.is_none() && now.membership.is_some();
+        if !has_just_started {
             return self.check_committed(now.commit_index, &under);
         }
-        // The node has just started. A crash may have hidden the step of the commit, and a change of members after it.
+        // A crash may have hidden the step of the commit, and a membership change after it. So any configuration that
+        // the node has had may have committed the entry.
         let configurations = &cluster.view.configurations;
         let logged = configurations.logged(change.node).iter().rev().map(|(_, membership)| *membership);
-        let under = Vec::from_iter([latest].into_iter().chain(logged).chain(configurations.base(change.node)));
+        let mut under = vec![latest];
+        under.extend(logged);
+        under.extend(configurations.base(change.node));
         self.check_committed(now.commit_index, &under)
     }
 
@@ -210,6 +218,8 @@ impl Observer for Durability {
     }
 
     fn lone_commit_lost(&mut self, last: u64) {
-        NodeId::all(self.nodes).for_each(|node| self.held[node] = self.held[node].min(last));
+        for node in NodeId::all(self.nodes) {
+            self.held[node] = self.held[node].min(last);
+        }
     }
 }

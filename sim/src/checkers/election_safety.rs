@@ -38,7 +38,7 @@ pub(super) struct ElectionSafety {
     unproven: Vec<(u64, NodeId)>,
 }
 
-/// The hash ignores the order in which candidates got their first votes.
+/// `explore` compares states by this hash. It ignores the order in which candidates got their first votes.
 impl Hash for ElectionSafety {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.leaders.hash(hasher);
@@ -51,9 +51,12 @@ impl Hash for ElectionSafety {
 
 impl ElectionSafety {
     /// Called when the vote of `voter` for `candidate` in `term` is durable.
-    pub(super) fn vote_durable(&mut self, voter: NodeId, term: u64, candidate: NodeId) {
-        self.unproven.retain(|known| voter != candidate || *known != (term, candidate));
+    pub(super) fn record_durable_vote(&mut self, voter: NodeId, term: u64, candidate: NodeId) {
+        if voter == candidate {
+            self.unproven.retain(|known| *known != (term, candidate));
+        }
         let candidates = self.votes.entry(term).or_default();
+        // A disk holds one vote. If it had another one in this term, that is overwritten.
         for (_, voters) in candidates.iter_mut() {
             *voters = voters.without(voter);
         }
@@ -61,14 +64,22 @@ impl ElectionSafety {
             Some((_, voters)) => *voters = voters.with(voter),
             None => candidates.push((candidate, NodeSet::default().with(voter))),
         }
+        debug_assert!(candidates.iter().filter(|(_, voters)| voters.contains(voter)).count() <= 1, "one vote per term");
     }
 
-    /// Called when `node` leads `term`, for protocols whose disks do not show votes. Checks that no other node has led
-    /// it.
+    /// The voters whose votes for `candidate` in `term` are durable.
+    fn durable_voters(&self, candidate: NodeId, term: u64) -> NodeSet {
+        let Some(candidates) = self.votes.get(&term) else { return NodeSet::default() };
+        let found = candidates.iter().find(|(known, _)| *known == candidate);
+        found.map_or(NodeSet::default(), |(_, voters)| *voters)
+    }
+
+    /// Called when `node` leads `term`. Checks that no other node has led it. This is the only rule for protocols whose
+    /// disks do not show votes.
     ///
     /// # Errors
-    /// Where another node leads this term, or has led it at any time.
-    pub(super) fn check_sole_leader(&mut self, node: NodeId, term: u64) -> Checked {
+    /// If another node leads this term, or has led it at any time.
+    pub(super) fn check_one_leader(&mut self, node: NodeId, term: u64) -> Checked {
         let first = *self.leaders.entry(term).or_insert(node);
         if first == node { Ok(()) } else { Err(Finding::TwoLeaders { term, first, second: node }.boxed()) }
     }
@@ -77,11 +88,10 @@ impl ElectionSafety {
     /// vote for itself need not be durable yet.
     ///
     /// # Errors
-    /// Where another node leads this term, or has led it at any time.
+    /// If another node leads this term, or has led it at any time.
     pub(super) fn check_lone_leader(&mut self, node: NodeId, term: u64) -> Checked {
-        self.check_sole_leader(node, term)?;
-        let mut candidates = self.votes.get(&term).into_iter().flatten();
-        if !candidates.any(|(known, voters)| *known == node && voters.contains(node)) {
+        self.check_one_leader(node, term)?;
+        if !self.durable_voters(node, term).contains(node) {
             self.unproven.push((term, node));
         }
         Ok(())
@@ -89,9 +99,9 @@ impl ElectionSafety {
 
     /// Called when `node` starts or restarts. If it led terms as the only voter, and its vote was not durable, it
     /// counts as if it had never led them. Returns these terms.
-    pub(super) fn started(&mut self, node: NodeId) -> Vec<u64> {
-        let forgotten: Vec<_> =
-            self.unproven.extract_if(.., |(_, leader)| *leader == node).map(|(term, _)| term).collect();
+    pub(super) fn record_start(&mut self, node: NodeId) -> Vec<u64> {
+        let unproven = self.unproven.extract_if(.., |(_, leader)| *leader == node);
+        let forgotten: Vec<_> = unproven.map(|(term, _)| term).collect();
         for term in &forgotten {
             self.leaders.remove(term);
         }
@@ -101,7 +111,7 @@ impl ElectionSafety {
     /// Called when `node` appends an entry of `term` to its log.
     ///
     /// # Errors
-    /// Where another node leads the term as the only voter, and its vote is not durable. After a crash, that node could
+    /// If another node leads the term as the only voter, and its vote is not durable. After a crash, that node could
     /// lead the same term again.
     #[inline]
     pub(super) fn check_entry_received(&self, node: NodeId, term: u64) -> Checked {
@@ -114,7 +124,7 @@ impl ElectionSafety {
     /// Called when the leader of `term` commits an entry.
     ///
     /// # Errors
-    /// Where it leads as the only voter, and its vote is not durable. After a crash, it could lead the same term again.
+    /// If it leads as the only voter, and its vote is not durable. After a crash, it could lead the same term again.
     #[inline]
     pub(super) fn check_entry_committed(&self, term: u64) -> Checked {
         match self.unproven.iter().find(|(known, _)| *known == term) {
@@ -127,12 +137,11 @@ impl ElectionSafety {
     /// `membership`, which the node uses, has voted for the node.
     ///
     /// # Errors
-    /// Where another node leads this term, or has led it at any time, or where the durable votes for `node` are no
+    /// If another node leads this term, or has led it at any time, or if the durable votes for `node` are no
     /// quorum.
     pub(super) fn check_leader(&mut self, node: NodeId, term: u64, membership: Membership) -> Checked {
-        self.check_sole_leader(node, term)?;
-        let voters = self.votes.get(&term).and_then(|candidates| candidates.iter().find(|(known, _)| *known == node));
-        let voters = voters.map(|(_, voters)| *voters).unwrap_or_default();
+        self.check_one_leader(node, term)?;
+        let voters = self.durable_voters(node, term);
         if !membership.is_quorum(voters) {
             return Err(Finding::TooFewDurableVotes { node, term, voters: voters.into(), membership }.boxed());
         }
@@ -150,7 +159,7 @@ pub(super) use ElectionSafety as Checker;
 
 impl Observer for ElectionSafety {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
-        Self::started(self, start.node);
+        self.record_start(start.node);
         Ok(())
     }
 
@@ -160,16 +169,18 @@ impl Observer for ElectionSafety {
         if let Claim::Promises(Promise::Vote { term, candidate }) = claim
             && adapter.disk(node).state().term_and_vote.is_some_and(|durable| durable.term > term)
         {
-            self.vote_durable(node, term, candidate);
+            self.record_durable_vote(node, term, candidate);
         }
         Ok(())
     }
 
-    // A follower may pass on what its leader has sent, and a candidate may have won in this step.
+    /// `node` sends a leader's message, and did not lead before this step. That is allowed for a candidate, which may
+    /// have just won, and for a follower that forwards the message of an existing leader.
     fn claims_to_lead(&mut self, cluster: &Cluster, node: NodeId, term: u64) -> Checked {
-        let (role, own) = (cluster.seen(node).role, cluster.seen(node).term_and_vote);
-        let is_bystander = role == Role::Follower && own.term == term && own.voted_for != Some(node);
-        if is_bystander && !self.leaders.contains_key(&term) {
+        let role = cluster.seen(node).role;
+        let own = cluster.seen(node).term_and_vote;
+        let cannot_have_won = role == Role::Follower && own.term == term && own.voted_for != Some(node);
+        if cannot_have_won && !self.leaders.contains_key(&term) {
             return Err(Finding::FollowerActsAsLeader { node, term }.boxed());
         }
         Ok(())
@@ -177,7 +188,7 @@ impl Observer for ElectionSafety {
 
     fn vote_written(&mut self, _: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
         if let Some(candidate) = durable.voted_for {
-            self.vote_durable(node, durable.term, candidate);
+            self.record_durable_vote(node, durable.term, candidate);
         }
         Ok(())
     }
@@ -187,9 +198,11 @@ impl Observer for ElectionSafety {
         if !change.is_elected || change.resumes {
             return Ok(());
         }
-        let (node, term, membership) = (change.node, change.term(), cluster.view.won_by(change));
+        let node = change.node;
+        let term = change.term();
+        let membership = cluster.view.won_by(change);
         if change.adapter.disk(node).state().term_and_vote.is_none() {
-            return self.check_sole_leader(node, term);
+            return self.check_one_leader(node, term);
         }
         let is_alone = membership.is_quorum(NodeSet::default().with(node));
         if is_alone && !cluster.subject.leads_only_by_durable_votes {
@@ -205,7 +218,10 @@ impl Observer for ElectionSafety {
 
     #[inline]
     fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Checked {
-        let is_due = change.now.role == Role::Leader && !change.commits_alone;
-        if is_due { self.check_entry_committed(change.term()) } else { Ok(()) }
+        // A lone voter may commit in its memory. `lone_commits` checks that no other node or client sees that.
+        if change.now.role != Role::Leader || change.commits_alone {
+            return Ok(());
+        }
+        self.check_entry_committed(change.term())
     }
 }

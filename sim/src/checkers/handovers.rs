@@ -4,7 +4,7 @@
 //! A server without a vote would do nothing, while the leader accepts no proposals. A server that lacks entries may
 //! lose the election after all servers have moved to its term, or win it and remove these entries from the other logs.
 //! A leader that has lost its own vote is an exception: it must step down in favour of a voter, and cannot wait until
-//! that one has everything.
+//! that voter has the whole log.
 //!
 //! The message may wait for a write, while the leader gives up the transfer and appends more. So it is enough if the
 //! server has the log that the leader had when it was asked for the transfer.
@@ -25,7 +25,7 @@ pub(super) const ABOUT: &[About] = &[About {
 /// Checks that `leader` asks only a voter to campaign. It asks `to`, and uses the configuration `membership`.
 ///
 /// # Errors
-/// Where `to` has no vote in this configuration.
+/// If `to` has no vote in this configuration.
 pub(super) fn check_to_voter(leader: NodeId, to: NodeId, membership: Membership) -> Checked {
     if membership.is_voter(to) {
         return Ok(());
@@ -37,7 +37,7 @@ pub(super) fn check_to_voter(leader: NodeId, to: NodeId, membership: Membership)
 /// entries up to `acknowledged` in this term. The leader's log ends at `last_index`.
 ///
 /// # Errors
-/// Where `to` has not acknowledged the whole log.
+/// If `to` has not acknowledged the whole log.
 pub(super) fn check_asked(leader: NodeId, to: NodeId, last_index: u64, acknowledged: u64) -> Checked {
     if acknowledged >= last_index {
         return Ok(());
@@ -45,16 +45,17 @@ pub(super) fn check_asked(leader: NodeId, to: NodeId, last_index: u64, acknowled
     Err(Finding::EarlyHandover { leader, last: last_index, to, acknowledged }.boxed())
 }
 
-/// Checks both rules by what `node`, which hands `term` over to `to`, has shown last.
+/// Checks both rules for a transfer from `node`, the leader of `term`, to `to`. Uses the last state that `node` showed.
 #[cold]
-fn check(cluster: &Cluster, node: NodeId, term: u64, to: NodeId) -> Checked {
+fn check_transfer(cluster: &Cluster, node: NodeId, term: u64, to: NodeId) -> Checked {
     let membership = cluster.membership_of(node);
     // A leader that has lost its vote steps down at once.
     if !membership.is_voter(node) {
         return Ok(());
     }
     let acknowledged = cluster.view.nodes[to].acknowledged.in_term(term);
-    let was_right = |&(asked_in, voter, last): &_| (asked_in, voter) == (term, to) && acknowledged >= last;
+    // It is enough if `to` has the log that the leader had when an operator asked for this transfer.
+    let was_right = |&(asked_in, voter, last): &_| asked_in == term && voter == to && acknowledged >= last;
     if cluster.view.asked_transfers.iter().any(was_right) {
         return Ok(());
     }
@@ -65,8 +66,8 @@ fn check(cluster: &Cluster, node: NodeId, term: u64, to: NodeId) -> Checked {
 /// The checker.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(super) struct Checker {
-    /// The sender, the term and the target of each handover that is wrong by the state before the current step. The
-    /// step may have changed the configuration first, so the state after it decides.
+    /// The sender, the term and the target of each transfer that looks wrong in the state before the current step. The
+    /// step may have changed the configuration first, so these are checked again when it ends.
     doubtful: Vec<(NodeId, u64, NodeId)>,
 }
 
@@ -78,7 +79,7 @@ impl Observer for Checker {
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::HandsOver { term, to } = claim
-            && check(cluster, node, term, to).is_err()
+            && check_transfer(cluster, node, term, to).is_err()
         {
             self.doubtful.push((node, term, to));
         }
@@ -91,6 +92,6 @@ impl Observer for Checker {
             return Ok(());
         }
         let mut own = self.doubtful.extract_if(.., |(sender, ..)| *sender == node);
-        own.try_for_each(|(node, term, to)| check(cluster, node, term, to))
+        own.try_for_each(|(node, term, to)| check_transfer(cluster, node, term, to))
     }
 }

@@ -12,7 +12,8 @@ use crate::subject::{AnyAdapter, Claim};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
 
-/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft with PreVote that goes on during its writes.
+/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft that uses PreVote and handles inputs while
+/// its writes are in progress.
 ///
 /// A disk hangs if it lacks a term that its server has had for more than the longest
 /// [election timeout](crate::Subject::election_timeout_ns). The only voter and the target of a transfer may still
@@ -34,7 +35,7 @@ pub(super) struct Checker {
     asked_for: PerNode<u64>,
 }
 
-/// The hash ignores everything: a search has no times to judge by.
+/// `explore` compares states by this hash, and checks no times. So the hash is empty.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -53,11 +54,16 @@ impl Observer for Checker {
     }
 
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-        let (node, term, rules) = (change.node, change.term(), &cluster.rules[change.node]);
-        let is_checked = cluster.keeps_time && rules.has_pre_vote && change.is_new_term();
-        let Some((_, longest_ns)) = rules.election_timeout_ns.filter(|_| is_checked) else { return Ok(()) };
+        let node = change.node;
+        let term = change.term();
+        let rules = &cluster.rules[node];
+        if !cluster.keeps_time || !rules.has_pre_vote || !change.is_new_term() {
+            return Ok(());
+        }
+        let Some((_, longest_ns)) = rules.election_timeout_ns else { return Ok(()) };
         let (earlier, since_ns) = self.entered[node];
         if earlier <= cluster.view.nodes[node].durable.term {
+            // The disk has caught up. From now on, measure how long it lacks the new term.
             self.entered[node] = (term, cluster.local_ns(node));
             return Ok(());
         }
@@ -65,6 +71,7 @@ impl Observer for Checker {
         // In a run that plays a tape, a node may notice its deadline a little early.
         let hangs = waited_ns > longest_ns.saturating_add(cluster.early_ns)
             && change.adapter.disk(node).state().term_and_vote.is_some();
+        // It campaigns on its own initiative, and is not the only voter.
         let disrupts = change.now.term_and_vote.voted_for == Some(node)
             && term > self.asked_for[node]
             && !cluster.membership_of(node).is_quorum(NodeSet::default().with(node));

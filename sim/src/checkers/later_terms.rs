@@ -1,11 +1,13 @@
-//! A server that hears of a later term adopts it (§5.1; Figure 2, rules for all servers). Otherwise a deposed leader goes on.
+//! A server that hears of a later term adopts it (§5.1; Figure 2, rules for all servers). Otherwise a deposed leader
+//! keeps leading.
 
 use super::About;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::world::{Checked, Cluster, Observer};
 
-/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs [`Outputs::hears_term`](crate::Outputs::hears_term).
+/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs
+/// [`Outputs::hears_term`](crate::Outputs::hears_term).
 pub const LATER_TERMS: About =
     About { name: "later_terms", property: "a server adopts a later term that it finds in any request or reply" };
 

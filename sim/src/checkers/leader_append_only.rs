@@ -15,7 +15,7 @@ pub(super) const ABOUT: &[About] =
 /// `changed_from` on. Before that, the log ended at `last_before`.
 ///
 /// # Errors
-/// Where an entry has changed that was there before.
+/// If an entry has changed that was there before.
 pub(super) fn check_log_changed(node: NodeId, term: u64, last_before: u64, changed_from: u64) -> Checked {
     if changed_from > last_before {
         return Ok(());

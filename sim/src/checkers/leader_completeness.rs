@@ -36,7 +36,7 @@ impl LeaderCompleteness {
     /// earlier terms. `committed` is the committed log.
     ///
     /// # Errors
-    /// Where the log lacks an entry that was committed in an earlier term.
+    /// If the log lacks an entry that was committed in an earlier term.
     pub(super) fn check_elected(
         &mut self,
         node: NodeId,
@@ -44,12 +44,14 @@ impl LeaderCompleteness {
         log: &[LogEntry],
         committed: &[LogEntry],
     ) -> Checked {
-        let end = (log.len() as u64, log.last().map_or(0, |entry| entry.term));
+        let last_term = log.last().map_or(0, |entry| entry.term);
+        let end = (log.len() as u64, last_term);
         self.leaders.insert(term, (node, end));
         self.latest_leader = self.latest_leader.max(term);
+        // The last commit of the earlier terms.
         let Some((&earlier, &index)) = self.committed.range(..term).next_back() else { return Ok(()) };
-        let place = (index - 1) as usize;
-        if log.get(place) == committed.get(place) {
+        let offset = (index - 1) as usize;
+        if log.get(offset) == committed.get(offset) {
             return Ok(());
         }
         Err(Finding::ElectedWithoutEntry { node, term, index, earlier }.boxed())
@@ -59,7 +61,7 @@ impl LeaderCompleteness {
     /// are all entries that logs have had.
     ///
     /// # Errors
-    /// Where a leader of a later term lacks the entry. That leader was elected before anyone knew that the entry is
+    /// If a leader of a later term lacks the entry. That leader was elected before anyone knew that the entry is
     /// committed.
     pub(super) fn check_committed(&mut self, term: u64, index: u64, entry: LogEntry, logs: &LogLinks) -> Checked {
         // The usual case: the entry is committed in the latest term, and no later term has a leader.
@@ -71,13 +73,16 @@ impl LeaderCompleteness {
             *known = index.max(*known);
             return Ok(());
         }
+        // The entry counts as committed in this term and in all later ones.
         let before = self.committed.range(..=term).next_back().map_or(0, |(_, index)| *index);
         self.committed.insert(term, index.max(before));
         for known in self.committed.range_mut(term..).map(|(_, known)| known) {
             *known = (*known).max(index);
         }
+        // Each leader of a later term must have had the entry at its election. `leaders` is sorted by term.
         let (Ok(first) | Err(first)) = self.leaders.find_index(&(term + 1));
-        for (&later, &(node, end)) in (first..).map_while(|place| self.leaders.get_indexed(place)) {
+        let later_leaders = (first..).map_while(|position| self.leaders.get_indexed(position));
+        for (&later, &(node, end)) in later_leaders {
             if !logs.holds(end, (index, entry.term)) {
                 return Err(Finding::CommittedWithoutLeader { index, term, node, later }.boxed());
             }
@@ -90,7 +95,9 @@ pub(super) use LeaderCompleteness as Checker;
 
 impl Observer for LeaderCompleteness {
     fn lone_commit_lost(&mut self, last: u64) {
-        self.committed.values_mut().for_each(|index| *index = last.min(*index));
+        for index in self.committed.values_mut() {
+            *index = last.min(*index);
+        }
         if last == 0 {
             self.committed.clear();
         }
@@ -98,6 +105,7 @@ impl Observer for LeaderCompleteness {
 
     fn snapshot_changed(&mut self, _: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         if snapshot.is_first {
+            // The cluster starts from this snapshot, so its entries count as committed before the first term.
             self.committed.insert(0, change.now.snapshot_index);
         }
         Ok(())
@@ -114,6 +122,6 @@ impl Observer for LeaderCompleteness {
 
     #[inline]
     fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
-        Self::check_committed(self, change.term(), index, entry, &cluster.view.links)
+        self.check_committed(change.term(), index, entry, &cluster.view.links)
     }
 }

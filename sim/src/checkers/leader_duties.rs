@@ -1,10 +1,11 @@
-//! Duties of a leader whose neglect does harm only in rare runs. So they are checked where they are neglected.
+//! Three duties of a leader. Neglecting one does visible harm only in rare runs, so they are checked directly.
 //!
-//! - It makes a learner a voter by itself only once the learner has caught up (dissertation §4.2.1). At the least, the learner
-//!   must have the entry that added it, and an entry of the leader's term.
-//! - It leaves a joint configuration as soon as that is committed (§4.3). Under load, it cannot wait for a pause.
-//! - It holds no lease after it has asked another server to campaign (§6.4.1). That request may arrive at any later time, and
-//!   voters do not ignore such a candidate.
+//! - It makes a learner a voter by itself only once the learner has caught up (dissertation §4.2.1). At the least, the
+//!   learner must have the entry that added it, and an entry of the leader's term.
+//! - It leaves a joint configuration as soon as that is committed (§4.3). It must not wait until it is idle, which may
+//!   never happen under load.
+//! - It holds no lease after it has asked another server to campaign (§6.4.1). That request may arrive at any later
+//!   time, and voters do not ignore such a candidate.
 
 use std::hash::{Hash, Hasher};
 
@@ -16,7 +17,7 @@ use crate::world::facts::Change;
 use crate::world::{Appended, Checked, Cluster, Observer};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS). Its rules need `claim`, `log_membership` and
-/// `lease_vouchers`. Promotions are not judged while an operation is open, so call `end_operation`. A subject whose
+/// `lease_vouchers`. Promotions are not checked while an operation is open, so call `end_operation`. A subject whose
 /// operators end joint configurations sets [`REDIRECTS_JOINT_CHANGES`](crate::Subject::REDIRECTS_JOINT_CHANGES).
 pub const LEADER_DUTIES: About = About {
     name: "leader_duties",
@@ -30,48 +31,59 @@ pub(super) const ABOUT: &[About] = &[LEADER_DUTIES];
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Checker {
     /// By node: the last term in which it has asked another one to campaign, or 0.
-    handed_over_in: PerNode<u64>,
+    transferred_in: PerNode<u64>,
 }
 
-/// The hash ignores handovers, so that they do not add to the states of a search.
+/// `explore` compares states by this hash. It ignores transfers, which would only multiply the states.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// Fails if the subject has asked for this checker.
+/// Returns `finding` as an error if the subject has enabled this checker.
 #[cold]
-fn neglects(cluster: &Cluster, finding: Finding) -> Checked {
+fn fail_if_enabled(cluster: &Cluster, finding: Finding) -> Checked {
     match cluster.subject.asks_for(LEADER_DUTIES) {
         true => Err(finding.boxed()),
         false => Ok(()),
     }
 }
 
-/// A leader has appended the configuration `next`, which no operator has asked for.
+/// Called when a leader appends the configuration `next` without a request from an operator. Checks that each learner
+/// that becomes a voter has caught up.
 #[cold]
 fn check_promotions(cluster: &Cluster, change: &Change, next: Membership) -> Checked {
-    let (node, term, view) = (change.node, change.term(), &cluster.view);
+    let node = change.node;
+    let term = change.term();
+    let view = &cluster.view;
     let Some(before) = view.configurations.in_force(node) else { return Ok(()) };
     let first_of_term = view.nodes[node].log.partition_point(|entry| entry.term < term) as u64 + 1;
     for learner in cluster.members(before.learners.intersection(next.voters)) {
-        let as_learner = view.configurations.logged(node).iter().rev().take_while(|(_, it)| it.is_learner(learner));
-        let needed = as_learner.last().map_or(0, |(added_at, _)| *added_at);
-        // The log may have lost the entry that added it, and then has only later configurations.
-        let is_first = view.configurations.logged(node).first().is_some_and(|(index, _)| *index == needed);
-        let was_there = is_first && view.configurations.base(node).is_none_or(|base| base.is_learner(learner));
-        let needed = first_of_term.max(if was_there { 0 } else { needed });
+        let needed = first_of_term.max(added_at(cluster, node, learner));
         let has = view.nodes[learner].acknowledged.in_term(term);
+        // Without `makes_promises`, the subject does not report acknowledgements.
         if has < needed && view.makes_promises {
-            return neglects(cluster, Finding::EarlyPromotion { node, learner, has, needed });
+            return fail_if_enabled(cluster, Finding::EarlyPromotion { node, learner, has, needed });
         }
     }
     Ok(())
 }
 
+/// The index of the entry in the log of `leader` that added `learner`. 0 if the log does not have that entry.
+fn added_at(cluster: &Cluster, leader: NodeId, learner: NodeId) -> u64 {
+    let configurations = &cluster.view.configurations;
+    let logged = configurations.logged(leader);
+    let as_learner = logged.iter().rev().take_while(|(_, membership)| membership.is_learner(learner));
+    let earliest = as_learner.last().map_or(0, |(index, _)| *index);
+    // If that is the first configuration in the log, the learner may have been added before the log begins.
+    let is_first = logged.first().is_some_and(|(index, _)| *index == earliest);
+    let was_added_before = is_first && configurations.base(leader).is_none_or(|base| base.is_learner(learner));
+    if was_added_before { 0 } else { earliest }
+}
+
 impl Observer for Checker {
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::HandsOver { term, .. } = claim {
-            self.handed_over_in[node] = term;
+            self.transferred_in[node] = term;
         }
         Ok(())
     }
@@ -79,10 +91,10 @@ impl Observer for Checker {
     #[inline(always)]
     fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked {
         let term = now.term_and_vote.term;
-        if self.handed_over_in[node] != term || subject.lease_vouchers(cluster.local_ns(node)).is_empty() {
+        if self.transferred_in[node] != term || subject.lease_vouchers(cluster.local_ns(node)).is_empty() {
             return Ok(());
         }
-        neglects(cluster, Finding::LeaseAfterHandover { node, term })
+        fail_if_enabled(cluster, Finding::LeaseAfterHandover { node, term })
     }
 
     #[inline]
@@ -97,8 +109,9 @@ impl Observer for Checker {
 
     #[inline(always)]
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-        let (node, now) = (change.node, change.now);
-        // A step that has appended other entries may leave the joint configuration to the next commit.
+        let Change { node, now, .. } = *change;
+        // The leader has committed a joint configuration, and has appended nothing in this step. If it has appended
+        // other entries, it may leave the joint configuration at its next commit.
         if change.moves_commit
             && now.membership.is_some_and(Membership::is_joint)
             && now.role == Role::Leader
@@ -106,7 +119,7 @@ impl Observer for Checker {
             && !cluster.subject.redirects_joint_changes
             && cluster.view.configurations.joint_at(node).is_some_and(|index| index <= now.commit_index)
         {
-            return neglects(cluster, Finding::StaysJoint { node });
+            return fail_if_enabled(cluster, Finding::StaysJoint { node });
         }
         Ok(())
     }

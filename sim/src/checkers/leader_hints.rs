@@ -16,7 +16,7 @@ pub(super) const ABOUT: &[About] =
 /// `node`.
 ///
 /// # Errors
-/// Where the node names itself and does not lead.
+/// If the node names itself and does not lead.
 pub(super) fn check_named(node: NodeId, role: Role, leader: NodeId) -> Checked {
     if leader != node || role == Role::Leader {
         return Ok(());

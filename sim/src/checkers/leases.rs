@@ -1,4 +1,4 @@
-//! A leader with a lease answers reads without asking other servers. The lease rests on their promise (dissertation
+//! A leader with a lease answers reads without asking other servers. The lease relies on their promise (dissertation
 //! §6.4.1): a server that has answered a message of the leader ignores candidates for the shortest election timeout.
 //!
 //! Two things are wrong: a lease that lasts longer than this leader stickiness, and a vote that breaks the promise.
@@ -23,7 +23,7 @@ pub(super) const ABOUT: &[About] = &[About {
 /// promised `leader` to ignore candidates while its lease lasts. They are empty if there is no lease.
 ///
 /// # Errors
-/// Where the voter is one of them.
+/// If the voter is one of them.
 pub(super) fn check_voted(voter: NodeId, candidate: NodeId, term: u64, leader: NodeId, vouchers: NodeSet) -> Checked {
     if !vouchers.contains(voter) {
         return Ok(());
@@ -32,10 +32,10 @@ pub(super) fn check_voted(voter: NodeId, candidate: NodeId, term: u64, leader: N
 }
 
 /// Checks that the lease by which `leader` has answered a read ends before `voter` stops ignoring candidates.
-/// `vouchers` are the nodes on whose promise the lease will rest at that time.
+/// `vouchers` are the nodes whose promises the lease will still rely on at that time.
 ///
 /// # Errors
-/// Where the voter is one of them: the lease lasts too long.
+/// If the voter is one of them: the lease lasts too long.
 pub(super) fn check_outlasts(leader: NodeId, voter: NodeId, vouchers: NodeSet) -> Checked {
     if !vouchers.contains(voter) {
         return Ok(());
@@ -57,17 +57,18 @@ impl Observer for Checker {
             }
             // The voter itself is being stepped, and so does not count as running.
             let Some(subject) = cluster.node(adapter, leader) else { continue };
-            check_voted(node, candidate, term, leader, subject.lease_vouchers(cluster.local_ns(leader)))?;
+            let vouchers = subject.lease_vouchers(cluster.local_ns(leader));
+            check_voted(node, candidate, term, leader, vouchers)?;
         }
         Ok(())
     }
 
-    /// If a leader answers a read by its lease, the lease must end before any node on whose promise it rests listens to
-    /// candidates again. Each node measures this time by its own clock.
+    /// If a leader answers a read by its lease, the lease must end before any voter that it relies on may vote again.
+    /// Each node measures this time by its own clock.
     #[inline]
     fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let leader = answered.node;
-        // Ticks do not tell when a voter listens again.
+        // For a voter that counts ticks, the end of its stickiness cannot be converted to a time.
         let is_timed = cluster.keeps_time && cluster.subject.options.tick_ns.is_none();
         if !answered.is_read || !is_timed || cluster.seen(leader).role != Role::Leader {
             return Ok(());
@@ -76,6 +77,7 @@ impl Observer for Checker {
         for voter in cluster.members(vouchers_at(cluster.now_ns)).filter(|voter| *voter != leader) {
             let Some(stickiness_ns) = cluster.stickiness_ns(voter) else { continue };
             let Some(until_ns) = cluster.view.leader_contacts.lasts_until(voter, stickiness_ns) else { continue };
+            // Convert the end of the stickiness from the voter's clock to the simulator's time.
             let over_ns = cluster.clocks[voter].world_ns(until_ns).max(cluster.now_ns);
             check_outlasts(leader, voter, vouchers_at(over_ns))?;
         }

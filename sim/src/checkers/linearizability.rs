@@ -17,13 +17,14 @@ pub(super) const ABOUT: &[About] = &[
     About { name: "exactly_once", property: "a retried request takes effect once, and gets the same reply" },
 ];
 
+/// The checker. The history has all that it needs.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Checker {
     /// The number of keys that were too costly to check.
     pub(super) keys_left_open: u64,
 }
 
-/// The hash ignores everything: the history is judged at the end of a run, which a search does not have.
+/// `explore` compares states by this hash, and checks no histories. So the hash is empty.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -40,7 +41,7 @@ impl Observer for Checker {
             match judgement {
                 Judgement::Linearizable => {}
                 Judgement::LeftOpen(keys) => self.keys_left_open += keys,
-                Judgement::Violated(violation, shown_at) => return Some((violation, shown_at)),
+                Judgement::Violated(finding, shown_at) => return Some((finding, shown_at)),
             }
         }
         None

@@ -3,9 +3,10 @@
 //!
 //! A leader fulfils both if it confirms its leadership after the read has arrived. The checker compares the answer with
 //! the state of the whole cluster, so it notices a wrong answer even if its value is not stale. The
-//! [history](crate::history::History) judges the values.
+//! [history](crate::History) checks the values.
 //!
-//! If followers may [relay reads](crate::Options::relays_reads), the rule is about the server that has read its state.
+//! If followers may [relay reads](crate::Options::relays_reads), the rule applies to the server whose state machine
+//! has produced the answer.
 
 use std::hash::{Hash, Hasher};
 
@@ -36,23 +37,24 @@ pub(super) struct LinearizableReads {
 struct OpenRead {
     /// The number of committed entries.
     committed: u64,
-    /// The latest term that had had a leader.
+    /// The latest term with a leader.
     led: u64,
 }
 
 impl LinearizableReads {
     /// Called when a read arrives at a node. `committed` is the number of committed entries, and `led` the latest term
     /// that has had a leader.
-    pub(super) fn arrived(&mut self, id: RequestId, committed: u64, led: u64) {
+    pub(super) fn record_arrival(&mut self, id: RequestId, committed: u64, led: u64) {
         let read = OpenRead { committed, led };
-        match self.place_of(id) {
-            Ok(place) => self.open[place].1 = read,
-            Err(place) => self.open.insert(place, (id, read)),
+        match self.position_of(id) {
+            Ok(position) => self.open[position].1 = read,
+            Err(position) => self.open.insert(position, (id, read)),
         }
+        debug_assert!(self.open.is_sorted_by_key(|(id, _)| *id));
     }
 
     /// The position of read `id` in the list, or the position at which to insert it.
-    fn place_of(&self, id: RequestId) -> Result<usize, usize> {
+    fn position_of(&self, id: RequestId) -> Result<usize, usize> {
         self.open.binary_search_by_key(&id, |(id, _)| *id)
     }
 
@@ -63,8 +65,8 @@ impl LinearizableReads {
     /// If the node has not applied every entry that was committed when the read arrived. Also if it leads a term, and a
     /// later term already had a leader when the read arrived.
     pub(super) fn check_served(&self, node: NodeId, id: RequestId, applied: u64, leads: Option<u64>) -> Checked {
-        let Ok(place) = self.place_of(id) else { return Ok(()) };
-        let (_, open) = self.open[place];
+        let Ok(position) = self.position_of(id) else { return Ok(()) };
+        let (_, open) = self.open[position];
         if applied < open.committed {
             return Err(Finding::ReadBeforeApplied { node, applied, committed: open.committed }.boxed());
         }
@@ -75,9 +77,9 @@ impl LinearizableReads {
     }
 
     /// Called when read `id` is answered. It is then forgotten.
-    pub(super) fn ended(&mut self, id: RequestId) {
-        if let Ok(place) = self.place_of(id) {
-            self.open.remove(place);
+    pub(super) fn forget(&mut self, id: RequestId) {
+        if let Ok(position) = self.position_of(id) {
+            self.open.remove(position);
         }
     }
 }
@@ -90,7 +92,8 @@ pub(super) struct Checker {
     relays: Option<Box<Relays>>,
 }
 
-/// The hash ignores the ways that an answer can have taken, so that they do not add to the states of a search.
+/// `explore` compares states by this hash. It ignores the paths of relayed answers, which would only multiply the
+/// states.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.reads.hash(hasher);
@@ -98,11 +101,14 @@ impl Hash for Checker {
 }
 
 impl Checker {
-    /// True if a node that may not serve a read itself can have relayed it. `leads` is the term that it leads now.
+    /// Called when a node answers a read that it must not serve from its own state. True if it can have relayed the
+    /// answer of another server. `leads` is the term that it leads now.
     #[cold]
     fn may_be_relayed(&self, cluster: &Cluster, answered: &Answered<'_>, leads: Option<u64>) -> bool {
-        let (Some(relays), Ok(place)) = (&self.relays, self.reads.place_of(answered.id)) else { return false };
-        let (_, OpenRead { committed, led }) = self.reads.open[place];
+        let Some(relays) = &self.relays else { return false };
+        let Ok(position) = self.reads.position_of(answered.id) else { return false };
+        let (_, OpenRead { committed, led }) = self.reads.open[position];
+        // Only a follower relays. A node that was elected after the read arrived was one until then.
         let has_followed = leads.is_none_or(|term| term > led);
         has_followed && relays.can_explain(cluster, answered, committed)
     }
@@ -140,7 +146,7 @@ impl Observer for Checker {
     #[inline]
     fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
         if arrival.is_read && cluster.is_server(arrival.node) {
-            self.reads.arrived(arrival.id, cluster.view.committed.durable_index(), cluster.view.latest_led);
+            self.reads.record_arrival(arrival.id, cluster.view.committed.durable_index(), cluster.view.latest_led);
             if let Some(relays) = &mut self.relays {
                 relays.arrived(cluster, arrival);
             }
@@ -168,7 +174,7 @@ impl Observer for Checker {
             }
         }
         if is_read {
-            self.reads.ended(id);
+            self.reads.forget(id);
             if let Some(relays) = &mut self.relays {
                 relays.ended(node, id);
             }

@@ -21,13 +21,14 @@ pub(super) const ABOUT: &[About] = &[About {
                reports its log and each change of it correctly",
 }];
 
-/// Checks that two logs have the same at `index`. `node` has `link`, and another log has had `known`, which is of the
-/// same term.
+/// Checks that two logs have the same entry at `index`, and the same term before it. `node` has `link`, and another log
+/// has had `known`, which is of the same term.
 ///
 /// # Errors
-/// Where the two differ.
+/// If the two differ.
 #[inline]
 pub(super) fn check_same_link(node: NodeId, index: u64, link: Link, known: Link) -> Checked {
+    debug_assert_eq!(link.entry.term, known.entry.term, "the caller looks `known` up by index and term");
     let at = (index, link.entry.term);
     rules::same_entry(node, at, (link.entry.digest, known.entry.digest))?;
     rules::same_predecessor(node, at, (link.previous_term, known.previous_term))
@@ -37,7 +38,7 @@ pub(super) fn check_same_link(node: NodeId, index: u64, link: Link, known: Link)
 /// last, and `shown` the one that it shows now.
 ///
 /// # Errors
-/// Where the two differ.
+/// If the two differ.
 #[inline]
 pub(super) fn check_unchanged(node: NodeId, index: u64, entry: LogEntry, shown: Option<LogEntry>) -> Checked {
     if shown == Some(entry) {
@@ -49,7 +50,7 @@ pub(super) fn check_unchanged(node: NodeId, index: u64, entry: LogEntry, shown: 
 /// Returns `shown`, the entry that `node` shows at `index` of its log. The log ends at `last`.
 ///
 /// # Errors
-/// Where the node shows no entry there.
+/// If the node shows no entry there.
 #[inline]
 pub(super) fn check_present(node: NodeId, index: u64, last: u64, shown: Option<LogEntry>) -> Checked<LogEntry> {
     shown.ok_or_else(|| Finding::MissingEntry { node, last, index }.boxed())
@@ -81,10 +82,11 @@ impl Observer for Checker {
             return Ok(());
         }
         self.has_missed_entries = true;
-        // `snapshots` objects to a snapshot of unknown entries.
+        // The missing entries are in a snapshot. The checker `snapshots` reports that.
         if recorded < change.now.snapshot_index {
             return Ok(());
         }
+        // The node shows no entry at the next index, so this fails.
         check_present(change.node, recorded + 1, change.now.last_index, None).map(|_| ())
     }
 

@@ -17,17 +17,18 @@ pub(super) const ABOUT: &[About] = &[];
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Checker {
-    /// Each put with its value and its digest, the latest last.
+    /// The request, the value and the digest of each put, in the order in which clients sent them.
     puts: Vec<(RequestId, Value, u64)>,
 }
 
-/// The hash ignores the order of requests, so that it does not add to the states of a search.
+/// `explore` compares states by this hash. It ignores the order of requests, which would only multiply the states.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Checker {
-    /// The index of the entry of `lone` whose put is acknowledged or read.
+    /// If this reply acknowledges or returns a put that is committed only in the memory of the lone voter, returns the
+    /// index of that put.
     #[cold]
     fn exposed_by(&self, cluster: &Cluster, lone: &LoneCommit, answered: &Answered<'_>) -> Option<u64> {
         let Response::Done { answer, .. } = answered.response else { return None };
@@ -35,10 +36,11 @@ impl Checker {
             Outcome::Found(found) => self.puts.iter().rfind(|(_, value, _)| found == Some(*value))?,
             _ => self.puts.iter().rfind(|(id, ..)| *id == answered.id)?,
         };
-        let (durable, rest) = cluster.view.committed.log().split_at(lone.durable as usize);
-        let place = rest.iter().position(|entry| entry.digest == *digest)?;
-        // A forwarded put can be in the log twice.
-        durable.iter().all(|entry| entry.digest != *digest).then_some(lone.durable + place as u64 + 1)
+        let (durable, in_memory) = cluster.view.committed.log().split_at(lone.durable as usize);
+        let offset = in_memory.iter().position(|entry| entry.digest == *digest)?;
+        // A forwarded put can be in the log twice. It is enough if one copy is durable.
+        let is_durable = durable.iter().any(|entry| entry.digest == *digest);
+        if is_durable { None } else { Some(lone.durable + offset as u64 + 1) }
     }
 }
 
@@ -56,7 +58,8 @@ impl Observer for Checker {
     fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         match &cluster.view.committed.lone {
             Some(lone) if !change.commits_alone && change.now.commit_index > lone.durable => {
-                Err(lone.exposed(change.now.commit_index.min(cluster.view.committed.last_index())).boxed())
+                let index = change.now.commit_index.min(cluster.view.committed.last_index());
+                Err(lone.exposed(index).boxed())
             }
             _ => Ok(()),
         }
@@ -65,6 +68,9 @@ impl Observer for Checker {
     #[inline]
     fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let Some(lone) = &cluster.view.committed.lone else { return Ok(()) };
-        self.exposed_by(cluster, lone, answered).map_or(Ok(()), |index| Err(lone.exposed(index).boxed()))
+        match self.exposed_by(cluster, lone, answered) {
+            Some(index) => Err(lone.exposed(index).boxed()),
+            None => Ok(()),
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! Counts how often runs reach rare states in which bugs are often found ([`Mark`]). It never returns a violation.
+//! Counts how often a run reaches each coverage goal of Raft ([`Mark`]): rare states in which bugs are often found. It
+//! never returns a finding.
 
 use super::About;
 use crate::base::{Membership, NodeId};
@@ -13,7 +14,7 @@ pub(super) const ABOUT: &[About] = &[];
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(super) struct Checker {
     pub(super) counts: MarkCounts,
-    /// Whether the step under way commits an entry of an earlier term.
+    /// True if the current step commits an entry of an earlier term.
     commits_older: bool,
 }
 
@@ -24,7 +25,7 @@ impl Observer for Checker {
         if is_deposed && before.last_index > cluster.view.committed.last_index() {
             self.counts[Mark::DeposedWithTail] += 1;
         }
-        // A new leader may end the change of members in the step that elects it. So the configuration before that step
+        // A new leader may end the membership change in the step that elects it. So the configuration before that step
         // counts.
         if change.is_elected && before.membership.or(now.membership).is_some_and(Membership::is_joint) {
             self.counts[Mark::ElectedWhileJoint] += 1;
@@ -34,6 +35,7 @@ impl Observer for Checker {
 
     fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         let Change { node, before, now, .. } = change;
+        // Count only a snapshot from a leader, not the one that the node has found on its disk.
         if !snapshot.is_installed || now.snapshot_index <= cluster.view.nodes[*node].found_snapshot {
             return Ok(());
         }
@@ -41,7 +43,8 @@ impl Observer for Checker {
             self.counts[Mark::InstalledWhileJoint] += 1;
         }
         let committed = cluster.view.committed.last_index();
-        if NodeId::all(cluster.schedule.nodes).any(|node| cluster.view.configurations.open(node, committed).is_some()) {
+        let has_uncommitted_change = |node| cluster.view.configurations.open(node, committed).is_some();
+        if NodeId::all(cluster.schedule.nodes).any(has_uncommitted_change) {
             self.counts[Mark::InstalledDuringChange] += 1;
         }
         Ok(())
@@ -62,6 +65,7 @@ impl Observer for Checker {
 
     #[inline]
     fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
+        // A leader appends the end of a joint configuration that the leader of another term has begun.
         if appended.known.is_none()
             && let Some(membership) = appended.membership
             && change.now.role == Role::Leader
@@ -91,7 +95,7 @@ impl Observer for Checker {
             self.counts[Mark::OlderEntriesCommitted] += 1;
         }
         let Change { node, before, now, .. } = change;
-        // The leader may step down in the same step.
+        // Has a leader committed its own removal? It may step down in the same step, so its role before counts.
         let leads = before.role == Role::Leader && !change.is_new_term();
         let leaves = |membership: Membership| !membership.voters.contains(*node) && !membership.is_joint();
         let is_left_out = now.membership.is_some_and(leaves);

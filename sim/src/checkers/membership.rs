@@ -32,7 +32,7 @@ impl Configurations {
     /// Checks that this may follow the last configuration in the node's log. The entry is at `index`.
     ///
     /// # Errors
-    /// Where this configuration must not follow the last one in the node's log.
+    /// If this configuration must not follow the last one in the node's log.
     pub(super) fn check_appended(&self, node: NodeId, index: u64, membership: Membership) -> Checked {
         match self.in_force(node) {
             Some(before) if !may_follow(before, membership) => {
@@ -47,7 +47,7 @@ impl Configurations {
     /// of `committed_term`.
     ///
     /// # Errors
-    /// Where an earlier change of voters is not committed, or where the leader has not committed an entry of its own
+    /// If an earlier change of voters is not committed, or if the leader has not committed an entry of its own
     /// term yet.
     pub(super) fn check_proposed(
         &self,
@@ -56,7 +56,10 @@ impl Configurations {
         membership: Membership,
         (committed, committed_term): (u64, u64),
     ) -> Checked {
-        let Some(before) = self.in_force(node).filter(|before| is_change(*before, membership)) else { return Ok(()) };
+        let Some(before) = self.in_force(node) else { return Ok(()) };
+        if !is_change(before, membership) {
+            return Ok(());
+        }
         if let Some(pending) = self.pending_change(node, committed) {
             return Err(Finding::SecondOpenChange { node, membership, index, pending }.boxed());
         }
@@ -88,7 +91,7 @@ impl Configurations {
     /// committed.
     ///
     /// # Errors
-    /// Where the last configuration in its log is committed and gives it no vote. It must have stepped down then
+    /// If the last configuration in its log is committed and gives it no vote. It must have stepped down then
     /// (dissertation §4.2.2).
     #[inline]
     pub(super) fn check_leads(&self, node: NodeId, committed: u64) -> Checked {
@@ -100,28 +103,29 @@ impl Configurations {
         }
     }
 
-    /// Compares all configurations in the log of `node`, except those that its snapshot has replaced, with what was
-    /// recorded. For an index after `snapshot_index`, `told` returns the configuration that the entry holds, as the
-    /// node says now.
+    /// Called at the end of a run. Checks that the entries in the log of `node` still hold the configurations that were
+    /// recorded. Entries up to `snapshot_index` are left out. `told` asks the node for the configuration at an index.
     ///
     /// # Errors
-    /// Where a configuration has changed.
-    pub(super) fn check_audit(
+    /// If a configuration has changed.
+    pub(super) fn check_unchanged(
         &self,
         node: NodeId,
         snapshot_index: u64,
         told: impl Fn(u64) -> Option<Membership>,
     ) -> Checked {
-        let logged = self.logged(node).iter();
-        logged
-            .filter(|(index, _)| *index > snapshot_index)
-            .try_for_each(|(index, membership)| check_same_configuration(node, *index, *membership, told(*index)))
+        for &(index, membership) in self.logged(node) {
+            if index > snapshot_index {
+                check_same_configuration(node, index, membership, told(index))?;
+            }
+        }
+        Ok(())
     }
 
     /// Called when the entry of `term` at `index` is committed, as the next one in the committed log.
     ///
     /// # Errors
-    /// Where it holds a configuration that must not follow the last committed one.
+    /// If it holds a configuration that must not follow the last committed one.
     #[inline]
     pub(super) fn check_committed(&self, index: u64, term: u64) -> Checked {
         let Some(membership) = self.known_at(index, term) else { return Ok(()) };
@@ -136,7 +140,7 @@ impl Configurations {
     /// Called when `node` uses the configuration `shown`. Checks that this is the last one in its log.
     ///
     /// # Errors
-    /// Where the last configuration in its log is another one.
+    /// If the last configuration in its log is another one.
     pub(super) fn check_used(&self, node: NodeId, shown: Membership) -> Checked {
         match self.in_force(node) {
             Some(last) if last != shown => Err(Finding::UsesOtherConfiguration { node, used: shown, last }.boxed()),
@@ -149,8 +153,8 @@ impl Configurations {
 /// own log. `only_members` is true if the protocol promises that only voters of this configuration campaign.
 ///
 /// # Errors
-/// Where the node is a learner, or is no voter although `only_members` is true.
-pub(super) fn check_stands(node: NodeId, membership: Membership, only_members: bool) -> Checked {
+/// If the node is a learner, or is no voter although `only_members` is true.
+pub(super) fn check_may_campaign(node: NodeId, membership: Membership, only_members: bool) -> Checked {
     if membership.is_learner(node) {
         return Err(Finding::LearnerCampaigns { node, membership }.boxed());
     }
@@ -160,7 +164,8 @@ pub(super) fn check_stands(node: NodeId, membership: Membership, only_members: b
     Ok(())
 }
 
-/// Checks the configuration that `node` shows `now`, in a Raft whose changes take effect when they are applied.
+/// For a Raft whose changes take effect when they are applied. Checks that `node` uses the last configuration that it
+/// has applied, or a later one that is committed.
 #[cold]
 fn check_applied(configurations: &Configurations, node: NodeId, now: &Observation) -> Checked {
     // A node that joins may start without any member.
@@ -169,7 +174,11 @@ fn check_applied(configurations: &Configurations, node: NodeId, now: &Observatio
     if configurations.is_empty() || allowed().any(|committed| committed == used) {
         return Ok(());
     }
-    allowed().last().map_or(Ok(()), |applied| Err(Finding::UsesUnappliedConfiguration { node, used, applied }.boxed()))
+    // The latest comes first, so the last one is the configuration at the applied index.
+    match allowed().last() {
+        Some(applied) => Err(Finding::UsesUnappliedConfiguration { node, used, applied }.boxed()),
+        None => Ok(()),
+    }
 }
 
 fn is_campaigning(node: &Observation) -> bool {
@@ -180,7 +189,7 @@ fn is_campaigning(node: &Observation) -> bool {
 /// `told`.
 ///
 /// # Errors
-/// Where the two differ.
+/// If the two differ.
 pub(super) fn check_same_configuration(
     node: NodeId,
     index: u64,
@@ -207,11 +216,17 @@ fn may_follow(before: Membership, after: Membership) -> bool {
     if after.voters.is_empty() {
         return false;
     }
+    // A node that joins may start without any member.
+    if before.voters.is_empty() || !is_change(before, after) {
+        return true;
+    }
     match (before.is_joint(), after.is_joint()) {
-        _ if before.voters.is_empty() || !is_change(before, after) => true,
         (false, false) => {
-            before.voters.difference(after.voters).len() + after.voters.difference(before.voters).len() <= 1
+            let removed = before.voters.difference(after.voters);
+            let added = after.voters.difference(before.voters);
+            removed.len() + added.len() <= 1
         }
+        // A joint configuration begins with the current voters as its old ones, and ends with its new ones.
         (false, true) => after.outgoing == before.voters,
         (true, false) => after.voters == before.voters,
         (true, true) => false,
@@ -228,25 +243,28 @@ pub(super) fn keeps_one_half(before: Membership, after: Membership) -> bool {
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Checker {
-    /// By node: the number of [changes](Configurations::changes) up to which the node is known to use the last
-    /// configuration in its log.
+    /// By node: the value of [`Configurations::changes`] when its configuration was last checked.
     checked: PerNode<u64>,
-    /// The candidates that are handling a deadline, and those of them that have sent a message.
+    /// The candidates that are handling a deadline.
     woken: NodeSet,
-    have_spoken: NodeSet,
+    /// Those of `woken` that have sent a message in this step.
+    have_sent: NodeSet,
 }
 
-/// The hash ignores when a node was last checked.
+/// `explore` compares states by this hash. The fields only say when to check, so the hash is empty.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Checker {
-    /// Returns true if `node` is a candidate that has sent a message at its deadline.
+    /// Called when `node` has handled a deadline, or restarts. Returns true if it was a candidate, and has sent a
+    /// message in that step.
     fn end_deadline(&mut self, node: NodeId) -> bool {
-        let has_spoken = self.have_spoken.contains(node);
-        (self.woken, self.have_spoken) = (self.woken.without(node), self.have_spoken.without(node));
-        has_spoken
+        let has_sent = self.have_sent.contains(node);
+        self.woken = self.woken.without(node);
+        self.have_sent = self.have_sent.without(node);
+        debug_assert!(self.have_sent.is_within(self.woken));
+        has_sent
     }
 }
 
@@ -268,11 +286,12 @@ impl Observer for Checker {
     #[inline(always)]
     fn speaks(&mut self, _: &Cluster, from: NodeId, _: NodeId) {
         if !self.woken.is_empty() && self.woken.contains(from) {
-            self.have_spoken = self.have_spoken.with(from);
+            self.have_sent = self.have_sent.with(from);
         }
     }
 
-    /// A new round of pre-votes changes neither role nor term.
+    /// A new round of pre-votes changes neither role nor term, so `log_recorded` misses it. It shows only as a
+    /// candidate that sends messages at its deadline.
     #[inline]
     fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Checked {
         let now = cluster.seen(node);
@@ -282,7 +301,7 @@ impl Observer for Checker {
             && let Some(membership) = now.membership
             && !cluster.view.configurations.may_be_needed(node, now.commit_index)
         {
-            return check_stands(node, membership, cluster.subject.only_members_campaign);
+            return check_may_campaign(node, membership, cluster.subject.only_members_campaign);
         }
         Ok(())
     }
@@ -299,14 +318,15 @@ impl Observer for Checker {
         }
         let Some(membership) = membership else { return Ok(()) };
         if change.now.role == Role::Leader && change.term() == entry.term {
-            let place = (index, entry.term);
-            let mut committed = committed_position(change.now, &cluster.view.nodes[change.node].log, place);
-            // A change that waits to be applied is itself committed in this term, before it takes effect.
-            // In term 1, no earlier leader can have begun another change.
+            let position = (index, entry.term);
+            let log = &cluster.view.nodes[change.node].log;
+            let (committed, mut committed_term) = committed_position(change.now, log, position);
+            // In two cases the leader need not commit an entry of its term first. A change that waits to be applied is
+            // itself such an entry. And in term 1, no earlier leader can have begun another change.
             if cluster.subject.options.applies_members || entry.term == 1 {
-                committed.1 = entry.term;
+                committed_term = entry.term;
             }
-            configurations.check_proposed(change.node, place, membership, committed)?;
+            configurations.check_proposed(change.node, position, membership, (committed, committed_term))?;
         }
         if cluster.subject.redirects_joint_changes
             && configurations.in_force(change.node).is_some_and(|before| keeps_one_half(before, membership))
@@ -319,16 +339,21 @@ impl Observer for Checker {
     #[inline]
     fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Some(membership) = change.now.membership else { return Ok(()) };
-        let (node, configurations) = (change.node, &cluster.view.configurations);
-        // A node may learn during its campaign that its removal is committed. It need not give up before its next timeout.
+        let node = change.node;
+        let configurations = &cluster.view.configurations;
+        // A node may learn during its campaign that its removal is committed. It need not give up before its next
+        // timeout.
         let begins = change.before.role != change.now.role || change.is_new_term();
-        let stands = change.is_elected && !change.resumes || begins && is_campaigning(change.now);
-        if stands && !configurations.may_be_needed(node, change.now.commit_index) {
-            check_stands(node, membership, cluster.subject.only_members_campaign)?;
+        let campaigns = (change.is_elected && !change.resumes) || (begins && is_campaigning(change.now));
+        if campaigns && !configurations.may_be_needed(node, change.now.commit_index) {
+            check_may_campaign(node, membership, cluster.subject.only_members_campaign)?;
         }
-        // Where no log holds a configuration, the subject keeps its configuration elsewhere.
-        let is_unchecked = stands || change.reconfigures;
-        if !configurations.decide_quorums() || !is_unchecked && self.checked[node] == configurations.changes() {
+        // The logs do not decide if they hold no configuration, or if a change takes effect only when it is applied.
+        if !configurations.decide_quorums() {
+            return Ok(());
+        }
+        let needs_check = campaigns || change.reconfigures || self.checked[node] != configurations.changes();
+        if !needs_check {
             return Ok(());
         }
         self.checked[node] = configurations.changes();
@@ -364,7 +389,7 @@ impl Observer for Checker {
 
     fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         let snapshot_index = cluster.seen(node).snapshot_index;
-        cluster.view.configurations.check_audit(node, snapshot_index, |index| subject.log_membership(index))
+        cluster.view.configurations.check_unchanged(node, snapshot_index, |index| subject.log_membership(index))
     }
 }
 
@@ -376,6 +401,6 @@ fn committed_position(leader: &Observation, log: &[LogEntry], (index, term): (u6
     if committed >= index {
         return (index - 1, term);
     }
-    let entry = committed.checked_sub(1).and_then(|place| log.get(place as usize));
+    let entry = committed.checked_sub(1).and_then(|offset| log.get(offset as usize));
     (committed, entry.map_or(0, |entry| entry.term))
 }

@@ -12,7 +12,6 @@
 
 mod about;
 mod acknowledged;
-mod advice;
 mod applied;
 mod check_quorum;
 mod commit_rule;
@@ -56,6 +55,7 @@ mod steady_leader;
 mod stranded_requests;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 pub use crate::base::checker_names::About;
 pub use crate::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
@@ -69,7 +69,7 @@ pub use leader_duties::LEADER_DUTIES;
 pub(crate) use opting_out::to_switch_off;
 pub use stranded_requests::STRANDED_REQUESTS;
 
-use self::advice::Adviser;
+use self::warnings::Warnings;
 use crate::base::{Fingerprint, NodeId};
 use crate::findings::Finding;
 use crate::subject::{
@@ -86,7 +86,7 @@ use crate::world::{
     SnapshotChange, Start, VoteRequest,
 };
 
-/// Implements each fact by telling it to the `$checkers`.
+/// Implements each method of [`Observer`] by calling it on all `$checkers`. `with_facts!` supplies the list of methods.
 macro_rules! tell_all {
     ($checkers:tt $($(#[$attribute:meta])* $fact:ident($($name:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
         $($(#[$attribute])*
@@ -96,14 +96,14 @@ macro_rules! tell_all {
     };
 }
 
-/// Tells one fact to each checker. Returns the first violation of a checker that is not switched off.
+/// Calls the method `$fact` on each checker. If the method can fail, returns the first finding that ends the run.
 macro_rules! tell {
     ($all:ident, [$($checker:ident)*], $fact:ident, $arguments:tt) => {{
         $(tell!(@one $all.$checker, $fact, $arguments);)*
     }};
     ($all:ident, [$($checker:ident)*], $fact:ident, $arguments:tt -> $result:ty) => {{
-        $(if let Err(violation) = tell!(@one $all.$checker, $fact, $arguments) {
-            $all.judge(violation)?;
+        $(if let Err(finding) = tell!(@one $all.$checker, $fact, $arguments) {
+            $all.fail_unless_tolerated(finding)?;
         })*
         Ok(())
     }};
@@ -112,45 +112,48 @@ macro_rules! tell {
     };
 }
 
-/// Makes the type that has all checkers. Each fact is told to them in the order of this list. If a step breaks several
-/// rules at once, the first violation is reported.
+/// Declares [`Checkers`], with one field for each module in the list. The checkers are called in the order of the list.
+/// So if a step breaks several rules at once, the earliest checker reports it.
 macro_rules! checkers {
     ($($checker:ident)*) => {
         /// All checkers of a run.
         #[derive(Clone, Debug, Default)]
         pub(crate) struct Checkers {
             $($checker: $checker::Checker,)*
-            /// The names of checkers whose violations are ignored.
+            /// The names of checkers whose findings are ignored.
             off: Vec<&'static str>,
-            adviser: Adviser,
+            warnings: Warnings,
         }
 
-        const PARTS: &[&[About]] = &[$($checker::ABOUT,)* about::OF_SIMULATOR];
+        /// The properties of each checker, and those that the simulator checks itself.
+        const PROPERTIES: &[&[About]] = &[$($checker::ABOUT,)* about::OF_SIMULATOR];
 
         impl Observer for Checkers {
             with_facts!(tell_all [$($checker)*]);
 
             fn judge_run(&mut self, cluster: &Cluster, history: &History) -> Option<(Box<Finding>, Stamp)> {
-                $(if let Some((violation, at)) = Observer::judge_run(&mut self.$checker, cluster, history)
-                    && let Err(violation) = self.judge(violation)
+                $(if let Some((finding, at)) = Observer::judge_run(&mut self.$checker, cluster, history)
+                    && let Err(finding) = self.fail_unless_tolerated(finding)
                 {
-                    return Some((violation, at));
+                    return Some((finding, at));
                 })*
                 None
             }
 
             fn tolerates(&mut self, finding: &Finding) -> bool {
-                self.ignores(finding.checker()) || self.adviser.keep(finding)
+                self.ignores(finding.checker()) || self.warnings.keep(finding)
             }
 
             fn ignores(&self, checker: &str) -> bool {
-                // A failing node has the name of a fault class, and opting out of that must not hide it.
-                self.off.contains(&checker) && checker != crate::schedule::FaultClass::Crash.name()
-                    || self.has_missed_entries() && NEED_ALL_ENTRIES.contains(&checker)
+                // `crash` names both a fault class and the failure of a node that panics. Opting out of the fault
+                // must not hide the failure.
+                let is_off = self.off.contains(&checker) && checker != crate::schedule::FaultClass::Crash.name();
+                is_off || (self.has_missed_entries() && NEED_ALL_ENTRIES.contains(&checker))
             }
         }
 
-        /// The number of each checker as a part of [`Checkers`].
+        /// The bit of each checker in a set of [`Parts`]. With such sets, `explore` copies and hashes only the
+        /// checkers that an event has changed.
         #[expect(non_camel_case_types)]
         enum Part {
             $($checker,)*
@@ -219,7 +222,8 @@ checkers! {
     invariant
 }
 
-/// These checkers would blame a node for entries that the view has missed, so they are ignored from then on.
+/// The checkers that need every log entry. Once the view of the cluster has missed one, they would raise false alarms,
+/// so their findings are ignored.
 pub(crate) const NEED_ALL_ENTRIES: &[&str] = &[
     "acknowledged",
     "applied",
@@ -233,26 +237,27 @@ pub(crate) const NEED_ALL_ENTRIES: &[&str] = &[
     "snapshots",
 ];
 
-/// All checkers, with the property that each holds a run to.
-pub const ALL: &[About] = &about::joined::<{ about::count(PARTS) }>(PARTS);
+/// All checkers, each with the property that it checks.
+pub const ALL: &[About] = &about::joined::<{ about::count(PROPERTIES) }>(PROPERTIES);
 
 impl Checkers {
-    /// All checkers. Violations of those in `off` are ignored.
+    /// All checkers. The findings of those in `off` are ignored.
     pub(crate) fn of(subject: &SubjectInfo, off: &[&'static str]) -> Self {
-        Self { off: off.to_vec(), adviser: Adviser::of(subject), ..Self::default() }
+        Self { off: off.to_vec(), warnings: Warnings::of(subject), ..Self::default() }
     }
 
-    /// Passes a violation on, unless its checker is switched off or it is advice.
+    /// Returns `finding` as an error, unless its checker is switched off or it is only a warning.
     #[cold]
-    fn judge(&mut self, violation: Box<Finding>) -> Checked {
-        if self.tolerates(&violation) { Ok(()) } else { Err(violation) }
+    fn fail_unless_tolerated(&mut self, finding: Box<Finding>) -> Checked {
+        if self.tolerates(&finding) { Ok(()) } else { Err(finding) }
     }
 
+    /// The warnings so far, for the report on the run of `seed`.
     pub(crate) fn advice(&self, seed: u64) -> Vec<Advice> {
-        self.adviser.found(seed).collect()
+        self.warnings.found(seed).collect()
     }
 
-    /// True once the checkers that [`NEED_ALL_ENTRIES`] are ignored.
+    /// True once the view has missed a log entry. The checkers in [`NEED_ALL_ENTRIES`] are then ignored.
     pub(crate) fn has_missed_entries(&self) -> bool {
         self.log_matching.has_missed_entries
     }
@@ -262,12 +267,12 @@ impl Checkers {
         self.linearizability.keys_left_open
     }
 
-    /// The number of puts that were committed again, and that a state machine was seen to skip.
+    /// The number of duplicate puts in the committed log that a state machine was seen to skip.
     pub(crate) fn skipped_puts(&self) -> u64 {
         self.repeated_puts.skipped
     }
 
-    /// How often each [rare state](crate::trace::marks) was reached.
+    /// How often each [coverage goal](crate::trace::marks) was reached.
     pub(crate) fn marks(&self) -> &MarkCounts {
         &self.marks.counts
     }

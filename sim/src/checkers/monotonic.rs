@@ -17,7 +17,7 @@ pub(super) const ABOUT: &[About] = &[
 /// Checks that the term of `node` never falls while it runs. It has changed from `before` to `now`.
 ///
 /// # Errors
-/// Where the term has fallen.
+/// If the term has fallen.
 pub(super) fn check_term(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
@@ -28,7 +28,7 @@ pub(super) fn check_term(node: NodeId, before: u64, now: u64) -> Checked {
 /// Checks that the term on the disk of `node` never falls. It has changed from `before` to `now`.
 ///
 /// # Errors
-/// Where the term has fallen.
+/// If the term has fallen.
 pub(super) fn check_term_on_disk(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
@@ -40,7 +40,7 @@ pub(super) fn check_term_on_disk(node: NodeId, before: u64, now: u64) -> Checked
 /// has `durable`.
 ///
 /// # Errors
-/// Where the term on the disk is higher.
+/// If the term on the disk is higher.
 pub(super) fn check_term_after_restart(node: NodeId, durable: u64, found: u64) -> Checked {
     if found >= durable {
         return Ok(());
@@ -51,7 +51,7 @@ pub(super) fn check_term_after_restart(node: NodeId, durable: u64, found: u64) -
 /// Checks that the commit index of `node` never falls while it runs. It has changed from `before` to `now`.
 ///
 /// # Errors
-/// Where the commit index has fallen.
+/// If the commit index has fallen.
 #[inline]
 pub(super) fn check_commit(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
@@ -64,7 +64,7 @@ pub(super) fn check_commit(node: NodeId, before: u64, now: u64) -> Checked {
 /// to `now`.
 ///
 /// # Errors
-/// Where the index has fallen.
+/// If the index has fallen.
 #[inline]
 pub(super) fn check_applied(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {

@@ -7,10 +7,10 @@ use crate::schedule::{FaultClass, PlanError};
 use crate::subject::SubjectInfo;
 use crate::world::recovery::optional_stages;
 
-/// Returns the same `names`.
+/// Validates the `names` of checkers, fault classes, recovery stages and parts of plans. Returns static copies.
 ///
 /// # Errors
-/// If there is nothing of such a name, or it cannot be switched off.
+/// If a name is unknown, or names a checker that cannot be switched off.
 pub(crate) fn to_switch_off(subject: &SubjectInfo, names: &[&str]) -> Result<Vec<&'static str>, PlanError> {
     let others = || optional_stages().chain(PARTS_OF_PLANS).map(|about| about.name);
     let find = |name: &&str| {
@@ -26,5 +26,6 @@ pub(crate) fn to_switch_off(subject: &SubjectInfo, names: &[&str]) -> Result<Vec
             )),
         }
     };
-    names.iter().map(find).collect::<Result<_, _>>().map_err(|problem| PlanError { field: "without", problem })
+    let found: Result<Vec<_>, String> = names.iter().map(find).collect();
+    found.map_err(|problem| PlanError { field: "without", problem })
 }

@@ -16,13 +16,13 @@ const NAME: &str = "pre_vote";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "with PreVote, a server starts an election only with pre-votes from a quorum for that term, or in a leadership transfer",
+    property: "with PreVote, a server starts an election only with pre-votes from a quorum for that term, or in a \
+               leadership transfer",
 }];
 
-/// For each candidate, the answers of voters are remembered for this many terms. One would not be enough: a node may
-/// lose its latest term in a crash, and then ask about an earlier one again. That may be a much earlier one, if it
-/// skips terms.
-const REMEMBERED: usize = 64;
+/// The number of terms for which the pre-votes of a candidate are kept. One is not enough: a node may lose its latest
+/// term in a crash, and then ask about an earlier one again. If it skips terms, that can be a much earlier one.
+const MAX_TERMS: usize = 64;
 
 /// Remembers which nodes would vote for which candidate.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
@@ -30,7 +30,7 @@ pub(super) struct PreVotes {
     candidates: [Support; MAX_NODES],
 }
 
-/// Why a node may campaign.
+/// The pre-votes and transfers that allow one node to campaign.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 struct Support {
     /// True if the node uses PreVote.
@@ -38,60 +38,62 @@ struct Support {
     /// The latest terms for which the node was granted pre-votes, in ascending order, each with the voters that granted
     /// them.
     voters: Vec<(u64, NodeSet)>,
-    /// The voters whose pre-votes for earlier terms have reached the node, and the term that was its next one then.
+    /// The next term of the node, and the voters whose pre-votes for an earlier term have reached it instead. They do
+    /// not count, but they explain the mistake if the node campaigns.
     late: (u64, NodeSet),
     /// The latest term whose leader has told the node to campaign.
-    handed_over: Option<u64>,
+    transfer_term: Option<u64>,
 }
 
 impl PreVotes {
-    /// Called when `node` starts or restarts. `asks_first` is true if it uses PreVote. Answers that voters gave before
-    /// a crash still count, since they may arrive only now.
-    pub(super) fn started(&mut self, node: NodeId, has_pre_vote: bool) {
+    /// Records whether `node` uses PreVote, which can change with a restart. Pre-votes from before a crash still count,
+    /// since they may arrive after it.
+    pub(super) fn set_pre_vote(&mut self, node: NodeId, has_pre_vote: bool) {
         if let Some(support) = self.candidates.get_mut(node.index()) {
             support.has_pre_vote = has_pre_vote;
         }
     }
 
     /// Called when `voter` says that it would vote for `candidate` in `term`.
-    pub(super) fn would_vote(&mut self, voter: NodeId, candidate: NodeId, term: u64) {
+    pub(super) fn record_pre_vote(&mut self, voter: NodeId, candidate: NodeId, term: u64) {
         let Some(support) = self.candidates.get_mut(candidate.index()) else { return };
         match support.voters.binary_search_by_key(&term, |(term, _)| *term) {
-            Ok(place) => support.voters[place].1 = support.voters[place].1.with(voter),
-            Err(place) => support.voters.insert(place, (term, NodeSet::default().with(voter))),
+            Ok(position) => support.voters[position].1 = support.voters[position].1.with(voter),
+            Err(position) => support.voters.insert(position, (term, NodeSet::default().with(voter))),
         }
-        if support.voters.len() > REMEMBERED {
+        if support.voters.len() > MAX_TERMS {
             support.voters.remove(0);
         }
+        debug_assert!(support.voters.len() <= MAX_TERMS);
     }
 
     /// Called when the leader of `term` asks `node` to campaign.
-    pub(super) fn handed_over(&mut self, node: NodeId, term: u64) {
+    pub(super) fn record_transfer(&mut self, node: NodeId, term: u64) {
         if let Some(support) = self.candidates.get_mut(node.index()) {
-            support.handed_over = support.handed_over.max(Some(term));
+            support.transfer_term = support.transfer_term.max(Some(term));
         }
     }
 
     /// True if the leader of the term right before `term` has asked `node` to campaign.
     fn is_asked_to(&self, node: NodeId, term: u64) -> bool {
-        let handed_over = self.candidates.get(node.index()).and_then(|support| support.handed_over);
-        // That leader may hand over at any time, even if it has been deposed since.
-        handed_over.is_some_and(|led| led < term && term - led == 1)
+        let transfer_term = self.candidates.get(node.index()).and_then(|support| support.transfer_term);
+        // That leader may start a transfer at any time, even if it has been deposed since.
+        transfer_term.is_some_and(|led| led < term && term - led == 1)
     }
 
     /// Called when `node` begins `term` as a candidate. Checks that it was allowed to. It uses the configuration
     /// `membership`.
     ///
     /// # Errors
-    /// Where the node uses PreVote, no leader has asked it to campaign, and no quorum has said that it would vote for
+    /// If the node uses PreVote, no leader has asked it to campaign, and no quorum has said that it would vote for
     /// it in `term`.
     pub(super) fn check_campaigns(&self, node: NodeId, term: u64, membership: Membership) -> Checked {
         let Some(support) = self.candidates.get(node.index()) else { return Ok(()) };
         if !support.has_pre_vote || self.is_asked_to(node, term) {
             return Ok(());
         }
-        let place = support.voters.binary_search_by_key(&term, |(term, _)| *term);
-        let voters = place.map_or(NodeSet::default(), |place| support.voters[place].1);
+        let position = support.voters.binary_search_by_key(&term, |(term, _)| *term);
+        let voters = position.map_or(NodeSet::default(), |position| support.voters[position].1);
         if membership.is_quorum(voters.with(node)) {
             return Ok(());
         }
@@ -111,26 +113,29 @@ pub(super) use PreVotes as Checker;
 impl Observer for PreVotes {
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         match claim {
-            Claim::WouldVote { term, candidate } => self.would_vote(node, candidate, term),
-            Claim::HandsOver { term, to } => self.handed_over(to, term),
+            Claim::WouldVote { term, candidate } => self.record_pre_vote(node, candidate, term),
+            Claim::HandsOver { term, to } => self.record_transfer(to, term),
             Claim::Promises(_) => {}
         }
         Ok(())
     }
 
     fn got_pre_vote(&mut self, candidate: NodeId, voter: NodeId, term: u64) {
-        self.would_vote(voter, candidate, term);
+        self.record_pre_vote(voter, candidate, term);
     }
 
     fn got_old_pre_vote(&mut self, candidate: NodeId, voter: NodeId, term: u64) {
         let (late_for, late) = &mut self.candidates[candidate.index()].late;
-        *late = if *late_for == term { *late } else { NodeSet::default() }.with(voter);
-        *late_for = term;
+        if *late_for != term {
+            *late_for = term;
+            *late = NodeSet::default();
+        }
+        *late = late.with(voter);
     }
 
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, before, now, .. } = change;
-        // A node may show the role `Candidate` while it only asks for pre-votes. Its term and vote then stay as they are.
+        // A node may show the role `Candidate` while it only asks for pre-votes. It then keeps its term and vote.
         let only_asks = before.role != Role::PreCandidate && before.term_and_vote == now.term_and_vote;
         let votes_for_itself = now.term_and_vote.voted_for == Some(*node) && before.term_and_vote != now.term_and_vote;
         let is_new_role = before.role != Role::Candidate && !only_asks;
@@ -138,8 +143,8 @@ impl Observer for PreVotes {
         if !begins {
             return Ok(());
         }
-        // The node may have shown only since its start that it has PreVote.
-        Self::started(self, *node, cluster.rules[*node].has_pre_vote);
+        // Read this now and not at the start, since a node may reveal only later that it uses PreVote.
+        self.set_pre_vote(*node, cluster.rules[*node].has_pre_vote);
         self.check_campaigns(change.node, change.term(), cluster.membership_of(change.node))
     }
 }

@@ -26,9 +26,9 @@ impl Acknowledgements {
     /// leader's up to `match_index`. `self` is what the follower has acknowledged.
     ///
     /// # Errors
-    /// Where the follower has acknowledged less in this term.
+    /// If the follower has acknowledged less in this term.
     #[inline]
-    pub(super) fn check_back(&self, leader: NodeId, term: u64, follower: NodeId, match_index: u64) -> Checked {
+    pub(super) fn check_covers(&self, leader: NodeId, term: u64, follower: NodeId, match_index: u64) -> Checked {
         let said = self.in_term(term);
         if match_index <= said {
             return Ok(());
@@ -41,24 +41,23 @@ impl Acknowledgements {
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(super) struct ProgressOrder {
     term: u64,
-    /// By follower: its match index and its next index. `(0, 0)` if nothing was observed, since a next index is at
-    /// least 1.
+    /// By follower: its match index and its next index. `(0, 0)` means that nothing was observed, since a next
+    /// index is at least 1.
     followers: PerNode<(u64, u64)>,
 }
 
 impl ProgressOrder {
-    /// Forgets what was observed of all followers except these, because the leader has no others. If one of them comes
-    /// back later, it counts as new.
-    fn dismissed_all_but(&mut self, followers: NodeSet) {
-        for node in (0..).map(NodeId).take(MAX_NODES).filter(|node| !followers.contains(*node)) {
+    /// Forgets the progress of all nodes except `followers`. If one of the others comes back later, it counts as new.
+    fn forget_all_but(&mut self, followers: NodeSet) {
+        for node in NodeId::all(MAX_NODES as u8).filter(|node| !followers.contains(*node)) {
             self.followers[node] = (0, 0);
         }
     }
 
     /// Called when the leader begins to use the configuration `membership`. Forgets followers that are not members of
     /// it.
-    pub(super) fn configured(&mut self, membership: Membership) {
-        self.dismissed_all_but(membership.members());
+    pub(super) fn record_configuration(&mut self, membership: Membership) {
+        self.forget_all_but(membership.members());
     }
 
     /// Checks that the match index `matched`, which `leader` has for `follower` in `term`, has not fallen. Records it,
@@ -91,14 +90,15 @@ pub(super) fn check_next(leader: NodeId, follower: NodeId, matched: u64, next: u
 /// Remembers what every leader knows about its followers.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Checker {
-    /// `None` for a node that has not led since its start, so that a search has less to compare and hash.
+    /// `None` for a node that has not led since its start, so that `explore` has less to compare and hash.
     leaders: PerNode<Option<Box<ProgressOrder>>>,
-    /// The followers whose progress a leader has changed in a step.
+    /// A reused buffer: each follower whose progress has changed in the current step, with its match and next index.
     changed: Vec<(NodeId, u64, u64)>,
-    /// By leader: the nodes whose progress it follows.
+    /// By leader: the nodes whose progress it tracks.
     followers: PerNode<NodeSet>,
 }
 
+/// `explore` compares states by this hash. It ignores the buffer.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (&self.leaders, &self.followers).hash(hasher);
@@ -131,22 +131,23 @@ impl Observer for Checker {
                 check_next(node, follower, match_index, next_index)?;
             }
             if cluster.view.makes_promises && match_index != known {
-                cluster.view.nodes[follower].acknowledged.check_back(node, term, follower, match_index)?;
+                cluster.view.nodes[follower].acknowledged.check_covers(node, term, follower, match_index)?;
             }
         }
         if self.followers[node] != followers {
             self.followers[node] = followers;
-            order.dismissed_all_but(followers);
+            order.forget_all_but(followers);
         }
         Ok(())
     }
 
     #[inline]
     fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Checked {
-        if let Some(membership) = change.now.membership.filter(|_| change.reconfigures)
+        if change.reconfigures
+            && let Some(membership) = change.now.membership
             && let Some(order) = &mut self.leaders[change.node]
         {
-            order.configured(membership);
+            order.record_configuration(membership);
         }
         Ok(())
     }

@@ -23,7 +23,7 @@ pub(super) const ABOUT: &[About] = &[About {
 /// and `term_now` is the node's term in memory. `latest_led` is the latest term that is known to have had a leader.
 ///
 /// # Errors
-/// Where the disk does not hold what the node has promised.
+/// If the disk does not hold what the node has promised.
 #[inline(always)]
 pub(super) fn check_promise(
     node: NodeId,
@@ -42,27 +42,28 @@ pub(super) fn check_promise(
             Err(Finding::VoteNotDurable { node, candidate, term }.boxed())
         }
         Promise::Log { term, index } => {
-            // By Log Matching, the entry at `index` stands for all entries before it. So does a snapshot.
-            //
-            // A later leader may have replaced this entry in memory, or removed it because its own log is shorter. Then
-            // memory does not tell any more which entry was acknowledged, and any entry on the disk will do. The
-            // message is only late, as if the network had delayed it. Once the disk is in a later term too, it may have
-            // followed that leader and lack the entry. That does no harm: if the entry were committed, that leader
-            // would have it. The later leader's entry at that index may be of an earlier term than the replaced one.
+            // A later leader may have replaced or removed this entry in memory. Its own entry there can be of a later
+            // or of an earlier term. Memory then no longer tells which entry was acknowledged, so any entry on the disk
+            // is accepted. The message is only late, as if the network had delayed it.
             let is_superseded = match entry {
-                Some(entry) => entry.term > term || entry.term < term && term_now.min(latest_led) > term,
+                Some(entry) => entry.term > term || (entry.term < term && term_now.min(latest_led) > term),
                 None => term_now > term,
             };
             let is_acknowledged = |held: LogEntry| is_superseded || Some(held) == entry;
+            // By Log Matching, the entry at `index` implies all entries before it. So does a snapshot.
             let is_held = index <= snapshot_index || disk.entry(index).is_some_and(is_acknowledged);
-            if durable.term >= term && is_held || durable.term > term && is_superseded {
+            // Once the disk is in a later term too, it may have followed that leader and lack the entry. That does no
+            // harm: if the entry were committed, that leader would have it.
+            let follows_later_leader = durable.term > term && is_superseded;
+            if (durable.term >= term && is_held) || follows_later_leader {
                 return Ok(());
             }
-            let (durable, last) = (durable.term, last_index);
-            let held = (index > snapshot_index && entry.is_some()).then(|| disk.entry(index)).flatten();
+            let held = if index > snapshot_index && entry.is_some() { disk.entry(index) } else { None };
             let disk = match held.filter(|held| !is_acknowledged(*held)) {
-                Some(held) => Finding::DiskHasOtherEntry { durable, last, index, held: held.term },
-                None => Finding::DiskIsBehind { durable, last },
+                Some(held) => {
+                    Finding::DiskHasOtherEntry { durable: durable.term, last: last_index, index, held: held.term }
+                }
+                None => Finding::DiskIsBehind { durable: durable.term, last: last_index },
             };
             Err(Finding::AcknowledgedNotDurable { node, index, term, disk: disk.boxed() }.boxed())
         }
@@ -84,20 +85,21 @@ impl Observer for Checker {
         subject: &dyn AnyNode,
         disk: &dyn AnyDisk,
     ) -> Checked {
-        // Where a snapshot has replaced the entry in memory, the disk may still hold it. It is the committed one.
+        // If a snapshot has replaced the entry in memory, the disk may still hold it. It is the committed one.
         let entry = match index {
             0 => None,
             _ => subject.log_entry(index).or_else(|| cluster.view.committed.at(index)),
         };
         let promise = Promise::Log { term, index };
-        // The step is not observed yet, and may have written a later term.
+        // The view does not have the result of this step yet. If the step has written a later term, the disk shows it.
         let view = &cluster.view.nodes[node];
         let term_now = view.seen.term_and_vote.term.max(view.durable.term);
         check_promise(node, promise, entry, (term_now, cluster.view.latest_led), disk)
     }
 
     fn asks_for_votes(&mut self, node: NodeId, candidacy: Candidacy, disk: &dyn AnyDisk) -> Checked {
-        let (Candidacy { term, last: (last_term, last) }, state) = (candidacy, disk.state());
+        let Candidacy { term, last: (last_term, last) } = candidacy;
+        let state = disk.state();
         let is_held = last <= state.snapshot_index || disk.entry(last).is_some_and(|entry| entry.term >= last_term);
         match state.term_and_vote {
             Some(durable) if durable.term < term && !is_held => {
@@ -109,12 +111,7 @@ impl Observer for Checker {
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(promise) = claim else { return Ok(()) };
-        check_promise(
-            node,
-            promise,
-            None,
-            (cluster.seen(node).term_and_vote.term, cluster.view.latest_led),
-            adapter.disk(node),
-        )
+        let term_now = cluster.seen(node).term_and_vote.term;
+        check_promise(node, promise, None, (term_now, cluster.view.latest_led), adapter.disk(node))
     }
 }

@@ -8,17 +8,19 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::{About, Change};
+use super::About;
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{Observation, RequestId, Response, Role};
+use crate::world::facts::Change;
 use crate::world::{Answered, Arrival, Checked, Cluster, Envelope, Observer};
 
 const NAME: &str = "read_confirmation";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a leader serves a read that bypasses the log only under a lease, or after a quorum has acknowledged a message sent after the read arrived (ReadIndex)",
+    property: "a leader serves a read that bypasses the log only under a lease, or after a quorum has acknowledged a \
+               message sent after the read arrived (ReadIndex)",
 }];
 
 /// Remembers which messages of a node each other node has received and answered. Times are numbers that never decrease,
@@ -30,9 +32,10 @@ pub(super) struct Confirmations {
     /// `answered[node][peer]`: the send time of the latest message from `node` that `peer` has answered. Every later
     /// message from `peer` to `node` counts as an answer.
     answered: [[u64; MAX_NODES]; MAX_NODES],
-    /// For each message in flight: its send time, and the send time of the latest message in the opposite direction
+    /// By slot of a message in flight: its send time, and the send time of the latest message in the opposite direction
     /// that had arrived by then.
     in_flight: Vec<(u64, u64)>,
+    /// The reads that leaders have not answered yet.
     reads: Vec<OpenRead>,
 }
 
@@ -43,41 +46,42 @@ struct OpenRead {
     leader: NodeId,
     term: u64,
     /// When the read arrived.
-    came: u64,
+    arrived: u64,
     /// The leader's configuration at that time.
     membership: Membership,
 }
 
 impl Confirmations {
-    /// Called when `from` sends a message to `to`, in the event with the number `now`. `place` identifies the message
+    /// Called when `from` sends a message to `to`, in the event with the number `now`. `slot` identifies the message
     /// until it arrives.
     #[inline(never)]
-    pub(super) fn sent(&mut self, place: u32, from: NodeId, to: NodeId, now: u64) {
-        let place = place as usize;
-        if place >= self.in_flight.len() {
-            self.in_flight.resize(place + 1, (0, 0));
+    pub(super) fn record_sent(&mut self, slot: u32, from: NodeId, to: NodeId, now: u64) {
+        let slot = slot as usize;
+        if slot >= self.in_flight.len() {
+            self.in_flight.resize(slot + 1, (0, 0));
         }
-        self.in_flight[place] = (now, self.received[from.index()][to.index()]);
+        self.in_flight[slot] = (now, self.received[from.index()][to.index()]);
     }
 
-    /// Called when the message that `place` identifies arrives.
+    /// Called when the message that `slot` identifies arrives.
     #[inline]
-    pub(super) fn arrived(&mut self, place: u32, from: NodeId, to: NodeId) {
-        let Some(&(sent, answers)) = self.in_flight.get(place as usize) else { return };
+    pub(super) fn record_delivery(&mut self, slot: u32, from: NodeId, to: NodeId) {
+        let Some(&(sent, answers)) = self.in_flight.get(slot as usize) else { return };
         let received = &mut self.received[to.index()][from.index()];
+        *received = sent.max(*received);
         let answered = &mut self.answered[to.index()][from.index()];
-        (*received, *answered) = (sent.max(*received), answers.max(*answered));
+        *answered = answers.max(*answered);
     }
 
     /// Called when a read arrives at `leader`, in the event with the number `now`. The leader leads `term` and uses the
     /// configuration `membership`.
-    pub(super) fn read_came(&mut self, id: RequestId, leader: NodeId, term: u64, now: u64, membership: Membership) {
+    pub(super) fn record_read(&mut self, id: RequestId, leader: NodeId, term: u64, now: u64, membership: Membership) {
         // The leader no longer answers reads that arrived in an earlier term. If they stayed in the list, it would
         // grow.
         self.reads.retain(|read| read.leader != leader || read.term >= term);
         // If a client repeats a read, the first attempt counts, since the leader may answer any of them.
         if !self.reads.iter().any(|read| (read.id, read.leader, read.term) == (id, leader, term)) {
-            self.reads.push(OpenRead { id, leader, term, came: now, membership });
+            self.reads.push(OpenRead { id, leader, term, arrived: now, membership });
         }
     }
 
@@ -96,11 +100,8 @@ impl Confirmations {
             return Ok(());
         };
         let answered = &self.answered[leader.index()];
-        let confirmed = (0..)
-            .map(NodeId)
-            .take(MAX_NODES)
-            .filter(|node| *node == leader || answered[node.index()] >= read.came)
-            .fold(NodeSet::default(), NodeSet::with);
+        let has_confirmed = |node: &NodeId| *node == leader || answered[node.index()] >= read.arrived;
+        let confirmed: NodeSet = NodeId::all(MAX_NODES as u8).filter(has_confirmed).collect();
         if membership.is_quorum(confirmed) {
             return Ok(());
         }
@@ -108,7 +109,7 @@ impl Confirmations {
     }
 
     /// Called when read `id` is answered. It is then forgotten.
-    pub(super) fn ended(&mut self, id: RequestId) {
+    pub(super) fn forget(&mut self, id: RequestId) {
         self.reads.retain(|read| read.id != id);
     }
 }
@@ -120,7 +121,7 @@ pub(super) struct Checker {
     confirmations: Option<Box<Confirmations>>,
 }
 
-/// The hash ignores everything: in a search, this checker judges no reads.
+/// `explore` compares states by this hash. This checker is not active there, so the hash is empty.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -134,14 +135,14 @@ impl Observer for Checker {
     #[inline]
     fn sent(&mut self, _: &Cluster, envelope: &Envelope, event: u64) {
         if let Some(confirmations) = &mut self.confirmations {
-            confirmations.sent(envelope.place, envelope.from, envelope.to, event);
+            confirmations.record_sent(envelope.place, envelope.from, envelope.to, event);
         }
     }
 
     #[inline]
     fn delivered(&mut self, _: &Cluster, envelope: &Envelope) {
         if let Some(confirmations) = &mut self.confirmations {
-            confirmations.arrived(envelope.place, envelope.from, envelope.to);
+            confirmations.record_delivery(envelope.place, envelope.from, envelope.to);
         }
     }
 
@@ -153,18 +154,22 @@ impl Observer for Checker {
         let confirmations = self.confirmations.get_or_insert_default();
         let &Arrival { node, id, at, .. } = arrival;
         if let Some(term) = led_term(cluster.seen(node)) {
-            confirmations.read_came(id, node, term, at.event, cluster.membership_of(node));
+            confirmations.record_read(id, node, term, at.event, cluster.membership_of(node));
         }
     }
 
-    /// The configuration may change back before the answer, so a comparison at that time is not enough.
+    /// Exempts the open reads of a leader whose configuration changes. `check_answered` compares configurations too,
+    /// but misses one that has changed back.
     #[inline(always)]
     fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
         if change.reconfigures
             && let Some(confirmations) = &mut self.confirmations
         {
-            // Any answer confirms a read of time 0. It stays in the list, since its client may repeat it.
-            confirmations.reads.iter_mut().filter(|read| read.leader == change.node).for_each(|read| read.came = 0);
+            // A read that arrived at time 0 counts as confirmed by all nodes. It stays in the list, so that a retry
+            // does not count as a new read.
+            for read in confirmations.reads.iter_mut().filter(|read| read.leader == change.node) {
+                read.arrived = 0;
+            }
         }
         Ok(())
     }
@@ -172,13 +177,16 @@ impl Observer for Checker {
     #[inline]
     fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let &Answered { node, id, response, is_read, .. } = answered;
-        let Some(confirmations) = self.confirmations.as_mut().filter(|_| is_read) else { return Ok(()) };
+        if !is_read {
+            return Ok(());
+        }
+        let Some(confirmations) = &mut self.confirmations else { return Ok(()) };
         if let Response::Done { index: None, .. } = response
             && let Some(term) = led_term(cluster.seen(node))
         {
             confirmations.check_answered(id, node, term, cluster.membership_of(node))?;
         }
-        confirmations.ended(id);
+        confirmations.forget(id);
         Ok(())
     }
 }

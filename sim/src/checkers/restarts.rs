@@ -2,8 +2,8 @@
 //! does not show its log ([`Disk::log_entry`](crate::Disk::log_entry)).
 //!
 //! Only the protocol itself can read such a disk. So the checker starts a copy of each node from its disk, as after a
-//! crash at this moment, and reads the log of the copy. In the same way, a node that [promises](super::promises) its vote must
-//! still know the term.
+//! crash at this moment, and reads the log of the copy. In the same way, a node that [promises](super::promises) its
+//! vote must still know the term.
 
 use super::About;
 use crate::base::logs::OutsideNodes;
@@ -31,8 +31,9 @@ impl Observer for Checker {
     #[inline]
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
-        let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);
-        if !is_claimed || !applies(cluster, change.adapter) {
+        // A follower that only repeats a known commit says nothing new about the disks.
+        let decides_commit = change.moves_commit && (change.commits_first || now.role == Role::Leader);
+        if !decides_commit || !is_needed(cluster, change.adapter) {
             return Ok(());
         }
         let latest = now.membership.unwrap_or(cluster.view.everyone);
@@ -41,10 +42,12 @@ impl Observer for Checker {
         if latest.voters.len() < 2 {
             return Ok(());
         }
-        let (mut holders, mut has_any_log) = (NodeSet::default(), false);
+        let mut holders = NodeSet::default();
+        let mut has_any_log = false;
+        // Starting a copy is slow, so stop as soon as a quorum has the entry.
         for node in NodeId::all(cluster.view.servers) {
             if self.held[node] < now.commit_index
-                && let Some(copy) = Copy::of(cluster, change.adapter, node)
+                && let Some(copy) = AfterRestart::of(cluster, change.adapter, node)
             {
                 has_any_log |= copy.last_index > 0;
                 self.held[node] = self.held[node].max(copy.held);
@@ -57,27 +60,31 @@ impl Observer for Checker {
                 return Ok(());
             }
         }
-        // A protocol without a disk begins anew after a crash, as another server.
+        // A protocol without a disk restarts empty, as a new server.
         if !has_any_log {
             return Ok(());
         }
-        let (index, known, voters) = (now.commit_index, holders.intersection(latest.voters).len(), latest.voters.len());
-        Err(Finding::LostInCrash { index, holders: known as u64, voters: voters as u64 }.boxed())
+        let holders = holders.intersection(latest.voters).len() as u64;
+        let voters = latest.voters.len() as u64;
+        Err(Finding::LostInCrash { index: now.commit_index, holders, voters }.boxed())
     }
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
-        let copy = applies(cluster, adapter).then(|| Copy::of(cluster, adapter, node)).flatten();
-        // Without any log, the protocol may have no disk.
-        let Some(Copy { term: known, .. }) = copy.filter(|copy| copy.last_index > 0 && copy.term < term) else {
+        if !is_needed(cluster, adapter) {
             return Ok(());
-        };
-        Err(Finding::VoteLostInCrash { node, candidate, term, known }.boxed())
+        }
+        let Some(copy) = AfterRestart::of(cluster, adapter, node) else { return Ok(()) };
+        // If the copy has no log, the protocol may have no disk.
+        if copy.last_index == 0 || copy.term >= term {
+            return Ok(());
+        }
+        Err(Finding::VoteLostInCrash { node, candidate, term, known: copy.term }.boxed())
     }
 }
 
 /// True if nodes may restart, and only a copy of a node can read its disk.
-fn applies(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
+fn is_needed(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
     !cluster.is_searched
         && !cluster.shows_disks(adapter)
         && (cluster.schedule.disk.loses || cluster.schedule.has(loses_memory))
@@ -89,7 +96,7 @@ fn loses_memory(effect: &Effect) -> bool {
 }
 
 /// What a node would know if it had crashed just now.
-struct Copy {
+struct AfterRestart {
     term: u64,
     /// The last index of its log.
     last_index: u64,
@@ -97,18 +104,21 @@ struct Copy {
     held: u64,
 }
 
-impl Copy {
-    /// `None` if the node would not start, or shows no log.
+impl AfterRestart {
+    /// Starts a copy of `node` from its disk, and reads its state. `None` if it does not start, or shows no log.
     fn of(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> Option<Self> {
         // The run goes on without the copy, so it must use up no random numbers or faults, and show no log lines.
-        let _apart = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
-        let mut copy = Some(adapter.start_copy(cluster.setup(node, Choices::new(0).plan())).ok()?);
-        let known = copy.as_deref_mut().and_then(|copy| Self::known_to(cluster, copy));
+        let _isolation = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
+        let setup = cluster.setup(node, Choices::new(0).plan());
+        let mut copy = Some(adapter.start_copy(setup).ok()?);
+        let known = copy.as_deref_mut().and_then(|copy| Self::read_from(cluster, copy));
+        // Drop the copy here, so that a panic in its destructor does not end the run.
         ignore_panic(&mut || copy = None);
         known
     }
 
-    fn known_to(cluster: &Cluster, copy: &mut dyn AnyNode) -> Option<Self> {
+    /// Compares the log of `copy` with the committed log. `None` if it shows no state.
+    fn read_from(cluster: &Cluster, copy: &mut dyn AnyNode) -> Option<Self> {
         let shown = copy.observe()?;
         let committed = cluster.view.committed.log();
         let mut held = shown.snapshot_index.min(committed.len() as u64);

@@ -1,7 +1,7 @@
 //! State machines that have applied the same entries are in the same state. So they are deterministic, and a snapshot
 //! contains their whole state (§2, §7).
 //!
-//! [`applied`](super::applied) checks that they have applied the same entries. If their states differ all the same, a
+//! [`applied`](super::applied) checks that they have applied the same entries. If their states still differ, a
 //! state machine depends on something else, such as a clock or the order of a hash map, or a snapshot leaves something
 //! out.
 
@@ -32,7 +32,7 @@ impl SameState {
     /// and `digest` is the digest of its state.
     ///
     /// # Errors
-    /// Where another node had another state after the same entries, or the node itself had one before a crash.
+    /// If another node had another state after the same entries, or the node itself had one before a crash.
     pub(super) fn check_shown(&mut self, node: NodeId, index: u64, digest: u64) -> Checked {
         let (first, by) = *self.after.entry(index).or_insert((digest, node));
         if first == digest {

@@ -1,11 +1,13 @@
 //! Leader stickiness: a server that has just heard from a leader ignores candidates for a while (end of §6;
-//! dissertation §4.2.3). It does not vote for them, does not say that it would, and does not take up their terms. So
+//! dissertation §4.2.3). It does not vote for them, does not say that it would, and does not adopt their terms. So
 //! servers that cannot hear the leader do not depose it, and leases can rely on it.
 //!
-//! This is judged by the messages that were delivered to the voter and by those that it sends, whatever the voter
-//! itself remembers. A leader counts only if it was heard before the candidate's request, since the answer may have
-//! waited for a write. A vote for a candidate that the leader has asked to campaign is allowed. So is one after the
-//! voter has learned of a later term, unless leases rely on it. A restarted server may repeat the vote on its disk.
+//! The checker uses the messages that the voter receives and sends, not the voter's own memory. A leader counts only if
+//! the voter heard it before the candidate's request, since the reply may have waited for a write. A voter may still:
+//!
+//! - vote for a candidate that the leader has asked to campaign;
+//! - vote after it has learned of a later term, unless leases rely on its stickiness;
+//! - repeat the vote on its disk after a restart.
 
 use super::About;
 use crate::base::NodeId;
@@ -18,7 +20,8 @@ const NAME: &str = "silence";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "leader stickiness: a server that recently heard from a leader grants no vote or pre-vote, and does not adopt the term of a candidate; with leases, this also holds after a restart",
+    property: "leader stickiness: a server that recently heard from a leader grants no vote or pre-vote, and does not \
+               adopt the term of a candidate; with leases, this also holds after a restart",
 }];
 
 /// What a voter does for a candidate that it should ignore.
@@ -28,8 +31,8 @@ pub(super) enum Listens {
     Votes,
     /// It says that it would vote for the candidate.
     WouldVote,
-    /// It takes up the candidate's term.
-    TakesUpTerm,
+    /// It adopts the candidate's term.
+    AdoptsTerm,
 }
 
 impl LeaderContacts {
@@ -37,7 +40,7 @@ impl LeaderContacts {
     /// for `stickiness_ns` after it has heard from a leader. `local_ns` is the time on its own clock.
     ///
     /// # Errors
-    /// Where this time is not over. The voter may vote for itself: when it may campaign depends on its election timeout
+    /// If this time is not over. The voter may vote for itself: when it may campaign depends on its election timeout
     /// alone.
     pub(super) fn check_listens(
         &self,
@@ -48,22 +51,24 @@ impl LeaderContacts {
         local_ns: u64,
         stickiness_ns: u64,
     ) -> Checked {
-        let is_own = candidate == voter;
-        match self.broken_by(voter, term, local_ns, stickiness_ns).filter(|_| !is_own) {
+        if candidate == voter {
+            return Ok(());
+        }
+        match self.broken_by(voter, term, local_ns, stickiness_ns) {
             None => Ok(()),
-            Some(led) => Err(check_breach(voter, candidate, term, how, led)),
+            Some(led) => Err(listens_too_soon(voter, candidate, term, how, led)),
         }
     }
 }
 
-/// The violation for a `voter` that does not ignore `candidate` in `term`, although it has just heard from the leader
+/// The finding for a `voter` that does not ignore `candidate` in `term`, although it has just heard from the leader
 /// of term `led`.
 #[cold]
-pub(super) fn check_breach(voter: NodeId, candidate: NodeId, term: u64, how: Listens, led: u64) -> Box<Finding> {
+pub(super) fn listens_too_soon(voter: NodeId, candidate: NodeId, term: u64, how: Listens, led: u64) -> Box<Finding> {
     let answer = match how {
         Listens::Votes => Finding::VotesInSilence { candidate, term },
         Listens::WouldVote => Finding::WouldVoteInSilence { candidate, term },
-        Listens::TakesUpTerm => Finding::TakesTermInSilence { term, candidate },
+        Listens::AdoptsTerm => Finding::TakesTermInSilence { term, candidate },
     };
     Finding::ListensTooSoon { voter, answer: answer.boxed(), led }.boxed()
 }
@@ -79,9 +84,16 @@ impl Observer for Checker {
             Claim::WouldVote { term, candidate } => (term, candidate, Listens::WouldVote),
             _ => return Ok(()),
         };
-        let Some(stickiness_ns) = cluster.stickiness_ns(node).filter(|_| cluster.knows_timers()) else { return Ok(()) };
-        let asked = cluster.view.open_votes.behind(node, claim);
-        if cluster.timer_ns(node) >= asked.map_or_else(|| cluster.sticks_until_ns(node), |asked| asked.free_from_ns) {
+        let Some(stickiness_ns) = cluster.stickiness_ns(node) else { return Ok(()) };
+        if !cluster.knows_timers() {
+            return Ok(());
+        }
+        // If the request is known, only the leaders that the voter heard before it count.
+        let free_from_ns = match cluster.view.open_votes.behind(node, claim) {
+            Some(request) => request.free_from_ns,
+            None => cluster.sticks_until_ns(node),
+        };
+        if cluster.timer_ns(node) >= free_from_ns {
             return Ok(());
         }
         let contacts = &cluster.view.leader_contacts;
@@ -92,7 +104,7 @@ impl Observer for Checker {
         let &VoteRequest { voter, candidate, candidacy, must_stick_to, .. } = request;
         match must_stick_to {
             Some(led) if cluster.seen(voter).term_and_vote.term == candidacy.term => {
-                Err(check_breach(voter, candidate, candidacy.term, Listens::TakesUpTerm, led))
+                Err(listens_too_soon(voter, candidate, candidacy.term, Listens::AdoptsTerm, led))
             }
             _ => Ok(()),
         }

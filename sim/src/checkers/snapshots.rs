@@ -21,7 +21,7 @@ pub(super) const ABOUT: &[About] = &[About {
 /// first `before` entries. Now it begins after one of the first `now`.
 ///
 /// # Errors
-/// Where the new snapshot has fewer entries.
+/// If the new snapshot has fewer entries.
 pub(super) fn check_replaced(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
@@ -34,10 +34,10 @@ pub(super) fn check_replaced(node: NodeId, before: u64, now: u64) -> Checked {
 /// committed log.
 ///
 /// # Errors
-/// Where the snapshot has entries that are not committed, or where its last entry has another term in the committed
+/// If the snapshot has entries that are not committed, or if its last entry has another term in the committed
 /// log.
 pub(super) fn check_installed(node: NodeId, index: u64, last_term: Option<u64>, committed: &[LogEntry]) -> Checked {
-    let Some(last) = index.checked_sub(1).and_then(|place| committed.get(place as usize)) else {
+    let Some(last) = index.checked_sub(1).and_then(|offset| committed.get(offset as usize)) else {
         return Err(Finding::SnapshotBeyondCommit { node, index, committed: committed.len() as u64 }.boxed());
     };
     match last_term {
@@ -52,8 +52,8 @@ pub(super) fn check_installed(node: NodeId, index: u64, last_term: Option<u64>, 
 /// snapshot. The log had the last of these entries, and ended at `last_before`. Now it ends at `last`.
 ///
 /// # Errors
-/// Where the entries after the snapshot are gone (Figure 13, step 6).
-pub(super) fn check_followed(node: NodeId, index: u64, last_before: u64, last: u64) -> Checked {
+/// If the entries after the snapshot are gone (Figure 13, step 6).
+pub(super) fn check_keeps_tail(node: NodeId, index: u64, last_before: u64, last: u64) -> Checked {
     // In the same step, a leader may have replaced the entries after the snapshot by others.
     if last_before <= index || last > index {
         return Ok(());
@@ -65,7 +65,7 @@ pub(super) fn check_followed(node: NodeId, index: u64, last_before: u64, last: u
 /// entries. Its state machine has applied the first `applied`.
 ///
 /// # Errors
-/// Where the snapshot has replaced entries that the state machine has not applied.
+/// If the snapshot has replaced entries that the state machine has not applied.
 #[inline]
 pub(super) fn check_applied(node: NodeId, index: u64, applied: u64) -> Checked {
     if index <= applied {
@@ -79,7 +79,7 @@ pub(super) fn check_applied(node: NodeId, index: u64, applied: u64) -> Checked {
 /// entries up to `acknowledged`.
 ///
 /// # Errors
-/// Where the snapshot has fewer entries than before, or where acknowledged entries are gone.
+/// If the snapshot has fewer entries than before, or if acknowledged entries are gone.
 pub(super) fn check_on_disk(node: NodeId, before: u64, now: u64, last: u64, acknowledged: u64) -> Checked {
     if now < before {
         return Err(Finding::DurableSnapshotFalls { node, before, now }.boxed());
@@ -94,7 +94,7 @@ pub(super) fn check_on_disk(node: NodeId, before: u64, now: u64, last: u64, ackn
 /// `found` entries, and the one on its disk has the first `durable`.
 ///
 /// # Errors
-/// Where the snapshot on the disk has more entries.
+/// If the snapshot on the disk has more entries.
 pub(super) fn check_restarted(node: NodeId, durable: u64, found: u64) -> Checked {
     if found >= durable {
         return Ok(());
@@ -102,10 +102,16 @@ pub(super) fn check_restarted(node: NodeId, durable: u64, found: u64) -> Checked
     Err(Finding::RestartsFromOlderSnapshot { node, found, durable }.boxed())
 }
 
-/// False if no leader can have counted the copy of the entry at `index` that the node of `change` had.
+/// True if a leader may have counted this node's copy of the entry at `index` towards a commit: the node has committed
+/// or acknowledged the entry, or has led since the entry's term. Also true if that is unknown.
 fn is_relied_on(cluster: &Cluster, change: &Change, index: u64) -> bool {
-    let (node, view) = (change.node, &cluster.view);
-    let Some(entry) = view.nodes[node].log.get(index as usize - 1).filter(|_| view.makes_promises) else { return true };
+    let node = change.node;
+    let view = &cluster.view;
+    // Without `makes_promises`, the subject does not report acknowledgements.
+    if !view.makes_promises {
+        return true;
+    }
+    let Some(entry) = view.nodes[node].log.get(index as usize - 1) else { return true };
     index <= change.before.commit_index
         || index <= view.nodes[node].acknowledged.since_term(entry.term)
         || view.leaders.iter().any(|(term, leader)| *term >= entry.term && *leader == node)
@@ -129,13 +135,15 @@ impl Observer for Checker {
         let Change { node, before, now, .. } = change;
         let index = now.snapshot_index;
         check_replaced(*node, before.snapshot_index, index)?;
+        // A leader may compact entries that it commits in this very step. The committed log does not have them yet.
         let log = if snapshot.is_own { &cluster.view.nodes[*node].log } else { cluster.view.committed.log() };
         check_installed(*node, index, snapshot.last_term, log)?;
         if snapshot.is_installed {
             self.is_installing[*node] = true;
             return Ok(());
         }
-        match check_followed(*node, index, before.last_index, now.last_index) {
+        match check_keeps_tail(*node, index, before.last_index, now.last_index) {
+            // Dropping entries that no leader has counted loses no commit, so it has a milder finding.
             Err(_) if !is_relied_on(cluster, change, index + 1) => {
                 Err(Finding::SnapshotDropsSpareLog { node: *node, last: before.last_index, index }.boxed())
             }
@@ -163,12 +171,14 @@ impl Observer for Checker {
 
     #[inline]
     fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Checked {
-        let (disk, view) = (change.state, &cluster.view.nodes[node]);
+        let disk = change.state;
+        let view = &cluster.view.nodes[node];
         let snapshot = disk.snapshot_index;
         if snapshot == view.durable_snapshot {
             return Ok(());
         }
         let term = disk.term_and_vote.unwrap_or_default().term;
+        // A fault has removed acknowledged entries from the disk in this term.
         let is_excused = view.lost_log_in == Some(term);
         let acknowledged = if is_excused { 0 } else { view.acknowledged.in_term(term) };
         check_on_disk(node, view.durable_snapshot, snapshot, disk.last_index, acknowledged)
@@ -181,7 +191,7 @@ mod tests {
 
     #[test]
     fn the_rule_covers_a_node_that_goes_back_to_an_older_snapshot() {
-        assert_eq!(check_replaced(NodeId(0), 10, 5).expect_err("a violation").checker(), ABOUT[0].name);
+        assert_eq!(check_replaced(NodeId(0), 10, 5).expect_err("a finding").checker(), ABOUT[0].name);
         assert!(ABOUT[0].property.contains("never replaces a newer snapshot"));
     }
 }

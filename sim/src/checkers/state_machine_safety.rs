@@ -24,7 +24,7 @@ pub(super) const ABOUT: &[About] = &[About {
 /// now ends at `last`.
 ///
 /// # Errors
-/// Where the node has removed some of these entries.
+/// If the node has removed some of these entries.
 #[inline]
 pub(super) fn check_kept(node: NodeId, committed: u64, last: u64) -> Checked {
     if committed <= last {
@@ -37,7 +37,7 @@ pub(super) fn check_kept(node: NodeId, committed: u64, last: u64) -> Checked {
 /// it has committed, and of the last one in its log.
 ///
 /// # Errors
-/// Where `applied <= committed <= last` does not hold.
+/// If `applied <= committed <= last` does not hold.
 #[inline]
 pub(super) fn check_indexes(node: NodeId, applied: u64, committed: u64, last: u64) -> Checked {
     if applied <= committed && committed <= last {
@@ -47,9 +47,10 @@ pub(super) fn check_indexes(node: NodeId, applied: u64, committed: u64, last: u6
 }
 
 /// Checks that `entry`, which `node` has committed at `index`, is the entry `known`, which was committed there before.
+/// `earlier` describes that earlier commit for the finding.
 ///
 /// # Errors
-/// Where the two differ.
+/// If the two differ.
 pub(super) fn check_same_entry(
     node: NodeId,
     index: u64,

@@ -1,15 +1,15 @@
 //! A healthy leader stays in office. If it hears from a quorum, and its disk and its clock work, it does not step down
-//! by itself, and it does not help others to depose it: it refuses pre-votes. Otherwise the cluster would have no leader
-//! for an election, again and again, and no other property of Raft would be violated.
+//! by itself, and it does not help others to depose it: it refuses pre-votes. Otherwise the cluster would have no
+//! leader for an election, again and again, and no other property of Raft would be violated.
 //!
-//! This is judged by the answers that were delivered to the leader, whatever it counts itself.
+//! The checker uses the replies that were delivered to the leader, not the leader's own record of them.
 
 use std::hash::{Hash, Hasher};
 
 use super::About;
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
-use crate::schedule::{Action, Effect, Engine, Outside, RecoveryPhase, Step};
+use crate::schedule::{Action, Effect, Engine, OutsideState, RecoveryPhase, Step};
 use crate::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -18,7 +18,8 @@ const NAME: &str = "steady_leader";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a leader in contact with a quorum, with a working disk and clock, does not step down and rejects pre-votes",
+    property: "a leader in contact with a quorum, with a working disk and clock, does not step down and rejects \
+               pre-votes",
 }];
 
 /// Remembers when the followers of each leader last answered it.
@@ -35,10 +36,10 @@ impl Default for Answers {
 }
 
 impl Answers {
-    /// Called when `leader` receives an answer of `follower`, which follows it in `term`. `now_ns` is the time on a clock
-    /// that all nodes share.
+    /// Called when `leader` receives an answer of `follower`, which follows it in `term`. `now_ns` is the time on a
+    /// clock that all nodes share.
     #[inline]
-    pub(super) fn followed(&mut self, leader: NodeId, follower: NodeId, term: u64, now_ns: u64) {
+    pub(super) fn record_answer(&mut self, leader: NodeId, follower: NodeId, term: u64, now_ns: u64) {
         if let Some(of_leader) = self.answered.get_mut(leader.index())
             && let Some(answered) = of_leader.get_mut(follower.index())
         {
@@ -50,13 +51,14 @@ impl Answers {
     /// `membership` has answered it since `since_ns`.
     ///
     /// # Errors
-    /// Where a quorum has answered it since then.
+    /// If a quorum has answered it since then.
     pub(super) fn check_steps_down(&self, leader: NodeId, term: u64, membership: Membership, since_ns: u64) -> Checked {
         let Some(answered) = self.answered.get(leader.index()) else { return Ok(()) };
         let is_present = |node: &NodeId| {
-            *node == leader || matches!(answered[node.index()], (of, at_ns) if of == term && at_ns >= since_ns)
+            let (answered_in, at_ns) = answered[node.index()];
+            *node == leader || (answered_in == term && at_ns >= since_ns)
         };
-        let present = NodeId::all(MAX_NODES as u8).filter(is_present).fold(NodeSet::default(), NodeSet::with);
+        let present: NodeSet = NodeId::all(MAX_NODES as u8).filter(is_present).collect();
         if !membership.is_voter(leader) || !membership.is_quorum(present) {
             return Ok(());
         }
@@ -65,36 +67,28 @@ impl Answers {
     }
 }
 
-/// Checks that `leader` does not tell `candidate` that it would vote for it. It has led before this step, and leads after
-/// it.
-///
-/// # Errors
-/// Always.
-#[cold]
-fn would_vote(leader: NodeId, candidate: NodeId) -> Checked {
-    Err(Finding::LeaderWouldVote { leader, candidate }.boxed())
-}
-
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Checker {
-    /// `None` in runs in which no leader steps down by itself.
+    /// `None` if the timers of the nodes cannot be checked in this run.
     answers: Option<Box<Answers>>,
     /// Nodes whose disk or clock may give them another reason to step down.
     excused: NodeSet,
     /// The highest term that any node has shown.
     highest_term: u64,
-    /// By leader: the candidate that it has told in this step that it would vote for it.
+    /// By leader: the candidate to which it has granted a pre-vote in this step. That is a finding if it still leads
+    /// after the step.
     would_vote_for: PerNode<Option<NodeId>>,
+    /// True once the first node has started. That is when the checker fills in `answers` and `excused`.
     is_prepared: bool,
 }
 
-/// The hash ignores everything: a search has no times to judge by.
+/// `explore` compares states by this hash, and checks no times. So the hash is empty.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// The nodes whose disk or clock this step may affect.
+/// The nodes whose disk or clock this step of the plan may affect.
 fn weakened_by(step: &Step) -> NodeSet {
     let weakens = |effect: &Effect| {
         effect.breaks_clocks()
@@ -102,7 +96,7 @@ fn weakened_by(step: &Step) -> NodeSet {
     };
     let faults = step.faults().iter().filter(|fault| weakens(&fault.effect));
     faults.fold(NodeSet::default(), |all, fault| match step.action {
-        // Its trigger may choose any node.
+        // This fault chooses its target during the run, so it may hit any node.
         Action::OnMoment(..) => NodeSet::all(MAX_NODES as u8),
         Action::Now(_) | Action::OnCall(..) => all.union(fault.hosts.narrow()),
     })
@@ -110,7 +104,9 @@ fn weakened_by(step: &Step) -> NodeSet {
 
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
-        if !std::mem::replace(&mut self.is_prepared, true) && cluster.knows_timers() {
+        let is_first_start = !self.is_prepared;
+        self.is_prepared = true;
+        if is_first_start && cluster.knows_timers() {
             let weakened = cluster.schedule.steps.iter().map(weakened_by);
             self.excused = weakened.fold(NodeSet::default(), NodeSet::union);
             self.answers = Some(Box::default());
@@ -121,15 +117,15 @@ impl Observer for Checker {
     #[inline]
     fn followed(&mut self, cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64) {
         if let Some(answers) = &mut self.answers {
-            answers.followed(leader, follower, term, cluster.moment(leader));
+            answers.record_answer(leader, follower, term, cluster.moment(leader));
         }
     }
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::WouldVote { candidate, .. } = claim {
             let is_asked = cluster.seen(node).role == Role::Leader && candidate != node;
-            let refuses = cluster.rules[node].stickiness.is_some();
-            self.would_vote_for[node] = (is_asked && refuses).then_some(candidate);
+            let must_refuse = cluster.rules[node].stickiness.is_some();
+            self.would_vote_for[node] = (is_asked && must_refuse).then_some(candidate);
         }
         Ok(())
     }
@@ -138,30 +134,34 @@ impl Observer for Checker {
     fn leads(&mut self, _: &Cluster, node: NodeId, _: &Observation, _: &dyn AnyNode) -> Checked {
         match self.would_vote_for[node].take() {
             None => Ok(()),
-            Some(candidate) => would_vote(node, candidate),
+            Some(candidate) => Err(Finding::LeaderWouldVote { leader: node, candidate }.boxed()),
         }
     }
 
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-        let (node, before, now) = (change.node, change.before, change.now);
+        let Change { node, before, now, .. } = *change;
         self.would_vote_for[node] = None;
         // Only a node that has had a later term can have told the leader of one.
         let is_deposed = change.is_new_term() && self.highest_term > before.term_and_vote.term;
         self.highest_term = self.highest_term.max(change.term());
         let steps_down = before.role == Role::Leader && now.role != Role::Leader && !is_deposed;
-        let Some(answers) = self.answers.as_deref().filter(|_| steps_down && !self.excused.contains(node)) else {
+        if !steps_down || self.excused.contains(node) {
             return Ok(());
-        };
+        }
+        let Some(answers) = &self.answers else { return Ok(()) };
         let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
         // In the recovery phase, the disk of a leader outside the healthy quorum may hang.
-        let hangs = |heal: &RecoveryPhase| heal.outside.contains(&Outside::HungDisk);
+        let hangs = |recovery: &RecoveryPhase| recovery.outside.contains(&OutsideState::HungDisk);
         if cluster.now_ns >= cluster.schedule.duration_ns && cluster.schedule.recovery.as_ref().is_some_and(hangs) {
             return Ok(());
         }
-        // A leader whose writes take so long may take its disk for a stalled one. Under random priorities, a write can take any time.
-        if cluster.schedule.disk.write_ns.1 >= check_quorum_ns / 2 || cluster.schedule.engine != Engine::Time {
+        // If a write can take half the CheckQuorum timeout, the leader may conclude that its disk has stalled. Under
+        // random priorities, a write can take any time.
+        let (_, longest_write_ns) = cluster.schedule.disk.write_ns;
+        if longest_write_ns >= check_quorum_ns / 2 || cluster.schedule.engine != Engine::Time {
             return Ok(());
         }
+        // Only replies within half the timeout count, so a leader that steps down a little early passes.
         let Some(since_ns) = cluster.moment_before(node, check_quorum_ns / 2) else { return Ok(()) };
         let term = before.term_and_vote.term;
         // It may have stepped down before or after it has changed its configuration in this step.

@@ -1,7 +1,7 @@
 //! A node keeps a timer for each request whose outcome it may never hear of. Otherwise its client waits for ever.
 //!
-//! A leader may never answer a request that a follower has forwarded. And no leader sends the log to a node that is no member.
-//! `liveness` notices such requests only if the node is among those that recover.
+//! A leader may never answer a request that a follower has forwarded. And no leader sends the log to a node that is no
+//! member. `liveness` notices such requests only if the node is among those that recover.
 
 use std::hash::{Hash, Hasher};
 
@@ -20,7 +20,8 @@ pub const STRANDED_REQUESTS: About = About {
 
 pub(super) const ABOUT: &[About] = &[STRANDED_REQUESTS];
 
-/// Requests that are given up leave no fact, so only the latest are remembered.
+/// The maximum length of `forwarded`. The checker does not remove the requests that nodes give up, so it drops the
+/// oldest ones.
 const REMEMBERED: usize = 32;
 
 /// The checker.
@@ -28,18 +29,19 @@ const REMEMBERED: usize = 32;
 pub(super) struct Checker {
     /// The requests that nodes got while they did not lead, and have not answered.
     forwarded: Vec<(NodeId, RequestId)>,
+    /// True if the subject has enabled this checker.
     is_asked_for: bool,
 }
 
 impl Checker {
     fn forget(&mut self, node: NodeId, id: RequestId) {
-        if let Some(place) = self.forwarded.iter().rposition(|known| *known == (node, id)) {
-            self.forwarded.remove(place);
+        if let Some(position) = self.forwarded.iter().rposition(|known| *known == (node, id)) {
+            self.forwarded.remove(position);
         }
     }
 }
 
-/// The hash ignores how a request has arrived, so that this does not add to the states of a search.
+/// `explore` compares states by this hash. It ignores how requests arrived, which would only multiply the states.
 impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -58,6 +60,7 @@ impl Observer for Checker {
                 self.forwarded.remove(0);
             }
             self.forwarded.push((node, id));
+            debug_assert!(self.forwarded.len() <= REMEMBERED);
         }
     }
 
@@ -77,6 +80,7 @@ impl Observer for Checker {
         {
             return Ok(());
         }
+        // The flag of an open request is true for a read.
         let finding = match open.iter().find(|(id, _)| self.forwarded.contains(&(node, *id))) {
             Some((_, true)) => Finding::StrandedRead { node },
             Some((_, false)) => Finding::StrandedCommand { node },

@@ -30,7 +30,7 @@ impl Service {
 
     /// A client asks for the command that, if all goes well, is the entry of `term` at `index`.
     fn asks(mut self, id: RequestId, (index, term): (u64, u64)) -> Self {
-        self.checker.invoked(id, entry(index, term).digest, false);
+        self.checker.record_request(id, entry(index, term).digest, false);
         self
     }
 
@@ -46,13 +46,13 @@ impl Service {
 
     /// The same for a command that the checker knows to be a write or a read.
     fn asks_for(mut self, id: RequestId, is_write: bool, (index, term): (u64, u64)) -> Self {
-        self.checker.invoked(id, entry(index, term).digest, is_write);
+        self.checker.record_request(id, entry(index, term).digest, is_write);
         self
     }
 
     /// The client is told that its command took effect, without an index.
     fn try_tells_no_index(mut self, id: RequestId) -> Checked<Self> {
-        self.checker.check_done_somewhere(id, &self.committed)?;
+        self.checker.check_done_without_index(id, &self.committed)?;
         Ok(self)
     }
 
@@ -321,7 +321,7 @@ fn a_command_that_is_neither_read_nor_write_is_not_judged() {
 #[test]
 fn a_command_of_which_one_attempt_was_refused_may_be_committed_by_another() {
     let mut service = Service::default().asks(request(1, 0), (1, 1));
-    service.checker.asked_again(request(1, 0), entry(1, 1).digest);
+    service.checker.record_retry(request(1, 0), entry(1, 1).digest);
     let service = service.refuses(request(1, 0)).committed(&[1]);
     assert!(service.try_commits((1, 1)).is_ok());
     assert!(service.try_tells(request(1, 0), 1).is_ok());
@@ -330,7 +330,7 @@ fn a_command_of_which_one_attempt_was_refused_may_be_committed_by_another() {
 #[test]
 fn a_command_of_which_every_attempt_was_refused_is_never_committed() {
     let mut service = Service::default().asks(request(1, 0), (1, 1));
-    service.checker.asked_again(request(1, 0), entry(1, 1).digest);
+    service.checker.record_retry(request(1, 0), entry(1, 1).digest);
     let service = service.refuses(request(1, 0)).refuses(request(1, 0)).committed(&[1]);
     assert_rejected(service.try_commits((1, 1)), NAME, &Finding::RefusedButCommitted { id: request(1, 0) });
 }
@@ -338,7 +338,7 @@ fn a_command_of_which_every_attempt_was_refused_is_never_committed() {
 #[test]
 fn a_command_that_is_asked_for_again_after_a_refusal_on_its_way_may_be_committed() {
     let mut service = Service::default().asks(request(1, 0), (1, 1)).refuses(request(1, 0));
-    service.checker.asked_again(request(1, 0), entry(1, 1).digest);
+    service.checker.record_retry(request(1, 0), entry(1, 1).digest);
     let service = service.committed(&[1]);
     assert!(service.try_commits((1, 1)).is_ok());
     assert!(service.try_tells(request(1, 0), 1).is_ok());
@@ -349,7 +349,7 @@ fn a_refusal_of_a_command_that_may_still_be_committed_is_rejected() {
     // n2 has all that is committed, and the command behind it.
     let told = |committed: &[u64], held: &[u64]| {
         let (committed, held) = (log(committed), log(held));
-        Acknowledged::check_buried(request(3, 8), entry(3, 2).digest, NodeId(1), &held, &committed)
+        Acknowledged::check_cannot_commit(request(3, 8), entry(3, 2).digest, NodeId(1), &held, &committed)
     };
     let expected = Finding::RefusedButMayCommit { id: request(3, 8), node: NodeId(1) };
     assert_rejected(told(&[1, 1], &[1, 1, 2]), NAME, &expected);
@@ -362,7 +362,7 @@ fn a_refusal_of_a_command_that_may_still_be_committed_is_rejected() {
 fn a_refusal_of_a_command_that_can_no_longer_be_committed_is_accepted() {
     let told = |committed: &[u64], held: &[u64]| {
         let (committed, held) = (log(committed), log(held));
-        Acknowledged::check_buried(request(3, 8), entry(3, 2).digest, NodeId(1), &held, &committed)
+        Acknowledged::check_cannot_commit(request(3, 8), entry(3, 2).digest, NodeId(1), &held, &committed)
     };
     told(&[1, 1, 3], &[1, 1, 2]).expect("another entry is committed in its place");
     told(&[1, 3], &[1, 1, 2]).expect("n2 lacks a committed entry of a later term, and so cannot lead");

@@ -12,7 +12,7 @@ const NAME: &str = "applied";
 fn committed(terms: &[u64]) -> Applied {
     let mut checker = Applied::default();
     for entry in log(terms) {
-        checker.committed(entry);
+        checker.record_committed(entry);
     }
     checker
 }
@@ -112,7 +112,7 @@ fn what_is_not_committed_is_rejected() {
 #[test]
 fn an_entry_without_a_command_that_is_skipped_is_rejected() {
     let mut checker = committed(&[1]);
-    checker.committed(LogEntry { term: 2, digest: LogEntry::NO_COMMAND });
+    checker.record_committed(LogEntry { term: 2, digest: LogEntry::NO_COMMAND });
     assert_rejected(
         checker.check_given(N1, 2, given(&log(&[1]))),
         NAME,
@@ -147,7 +147,7 @@ fn a_state_machine_may_start_anew_after_another_has_gone_on() {
 fn an_entry_without_a_command_is_given_like_any_other() {
     let no_command = LogEntry { term: 1, digest: LogEntry::NO_COMMAND };
     let mut checker = Applied::default();
-    checker.committed(no_command);
+    checker.record_committed(no_command);
     assert!(checker.check_given(N1, 1, given(&[no_command])).is_ok());
 }
 

@@ -10,7 +10,7 @@ const NAME: &str = "decided";
 /// Clients have asked for the commands 1 to 9.
 fn asked() -> Decided {
     let mut decided = Decided::default();
-    (1..10).for_each(|digest| decided.asked(digest));
+    (1..10).for_each(|digest| decided.record_request(digest));
     decided
 }
 
@@ -49,7 +49,7 @@ fn two_nodes_that_decide_in_another_order_are_rejected() {
 #[test]
 fn a_node_that_decides_otherwise_after_a_restart_is_rejected() {
     let mut decided = after(&[(N1, &[1, 2])]);
-    decided.started(N1);
+    decided.record_start(N1);
     let expected = Finding::DecidesOtherwise { node: N1, digest: 3, index: 2, other: N1, decided: 2 };
     assert_rejected(shows(&mut decided, N1, &[1, 3]), NAME, &expected);
 }
@@ -57,7 +57,7 @@ fn a_node_that_decides_otherwise_after_a_restart_is_rejected() {
 #[test]
 fn a_whole_cluster_that_decides_otherwise_after_a_restart_is_rejected() {
     let mut decided = after(&[(N1, &[1]), (N2, &[1]), (N3, &[1])]);
-    [N1, N2, N3].into_iter().for_each(|node| decided.started(node));
+    [N1, N2, N3].into_iter().for_each(|node| decided.record_start(node));
     let expected = Finding::DecidesOtherwise { node: N2, digest: 4, index: 1, other: N1, decided: 1 };
     assert_rejected(shows(&mut decided, N2, &[4]), NAME, &expected);
 }
@@ -97,7 +97,7 @@ fn a_decision_is_reported_as_new_once() {
 #[test]
 fn a_node_that_starts_again_may_have_forgotten_all() {
     let mut decided = after(&[(N1, &[1, 2])]);
-    decided.started(N1);
+    decided.record_start(N1);
     assert_eq!(shows(&mut decided, N1, &[]).expect("it is so"), 0);
     assert_eq!(shows(&mut decided, N1, &[1]).expect("it is so"), 0);
 }

@@ -310,8 +310,8 @@ fn a_commit_may_be_on_both_majorities_of_a_joint_configuration() {
 
 #[test]
 fn a_commit_before_a_change_that_is_lost_with_its_leader_stays_on_the_quorum_of_the_change() {
-    // n1 has appended that n4 leaves, and commits what is before that on two of three. Then it crashes, and nobody knows
-    // of the change any more: two of four hold the entry, and no three of four can be found without one of them.
+    // n1 has appended that n4 leaves, and commits what is before that on two of three. Then it crashes, and nobody
+    // knows of the change any more: two of four hold the entry, and no three of four can be found without one of them.
     let disks = cluster_of(4).on(&[N1], &[1, 1]).on(&[N2], &[1]).under(voters(&[N1, N2, N3])).commits(&[1]);
     assert!(disks.under(Membership::of_all(4)).writes(N3, 1, &[]).try_writes(N1, 2, &[]).is_ok());
 }

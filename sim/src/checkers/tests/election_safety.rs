@@ -28,7 +28,7 @@ impl Elections {
 
     fn votes(mut self, term: u64, candidate: NodeId, voters: &[NodeId]) -> Self {
         for voter in voters {
-            self.checker.vote_durable(*voter, term, candidate);
+            self.checker.record_durable_vote(*voter, term, candidate);
         }
         self
     }
@@ -234,7 +234,7 @@ fn lone_leader_ahead_of_its_disk() -> ElectionSafety {
 #[test]
 fn the_only_voter_may_lead_while_its_vote_is_written() {
     let mut checker = lone_leader_ahead_of_its_disk();
-    checker.vote_durable(N1, 2, N1);
+    checker.record_durable_vote(N1, 2, N1);
     assert!(checker.check_entry_received(N2, 2).is_ok() && checker.check_entry_committed(2).is_ok());
 }
 
@@ -256,8 +256,8 @@ fn a_commit_of_a_leader_whose_own_vote_is_not_durable_is_rejected() {
 #[test]
 fn another_vote_does_not_make_up_for_the_only_voters_own() {
     let mut checker = lone_leader_ahead_of_its_disk();
-    checker.vote_durable(N2, 2, N1);
-    checker.vote_durable(N1, 3, N1);
+    checker.record_durable_vote(N2, 2, N1);
+    checker.record_durable_vote(N1, 3, N1);
     assert_rejected(checker.check_entry_committed(2), NAME, &Finding::CommitOfUnprovenLeader { leader: N1, term: 2 });
 }
 
@@ -270,15 +270,15 @@ fn two_only_voters_that_lead_one_term_are_rejected() {
 #[test]
 fn what_the_only_voter_led_in_memory_alone_has_never_been_once_it_starts_again() {
     let mut checker = lone_leader_ahead_of_its_disk();
-    assert_eq!(checker.started(N2), [0; 0], "another's crash takes nothing back");
-    assert_eq!(checker.started(N1), [2]);
+    assert_eq!(checker.record_start(N2), [0; 0], "another's crash takes nothing back");
+    assert_eq!(checker.record_start(N1), [2]);
     assert!(checker.check_entry_received(N2, 2).is_ok() && checker.check_lone_leader(N2, 2).is_ok());
 }
 
 #[test]
 fn what_the_only_voter_led_by_a_durable_vote_stays_its_own_when_it_starts_again() {
     let mut checker = lone_leader_ahead_of_its_disk();
-    checker.vote_durable(N1, 2, N1);
-    assert_eq!(checker.started(N1), [0; 0]);
+    checker.record_durable_vote(N1, 2, N1);
+    assert_eq!(checker.record_start(N1), [0; 0]);
     assert_rejected(checker.check_lone_leader(N2, 2), NAME, &Finding::TwoLeaders { term: 2, first: N1, second: N2 });
 }

@@ -12,7 +12,7 @@ const MS: u64 = 1_000_000;
 fn started() -> ElectionTimeouts {
     let mut timeouts = ElectionTimeouts::default();
     for node in [N1, N2] {
-        timeouts.started(node, Some((150 * MS, 300 * MS)), 1_000 * MS);
+        timeouts.record_start(node, Some((150 * MS, 300 * MS)), 1_000 * MS);
     }
     timeouts
 }
@@ -20,7 +20,7 @@ fn started() -> ElectionTimeouts {
 /// n1 has campaigned in term 5 at 1,200 ms.
 fn campaigning() -> ElectionTimeouts {
     let mut timeouts = started();
-    timeouts.check_turns(N1, (Role::Candidate, 5), false, 1_200 * MS).expect("200 ms after it started");
+    timeouts.check_role_change(N1, (Role::Candidate, 5), false, 1_200 * MS).expect("200 ms after it started");
     timeouts
 }
 
@@ -38,8 +38,8 @@ fn sleeps_too_long(sleeps_ms: u64, waited_ms: u64) -> Finding {
 fn a_campaign_right_after_the_start_is_rejected() {
     for role in [Role::PreCandidate, Role::Candidate, Role::Leader] {
         let expected = too_soon(5, 149, Finding::SinceStart {});
-        assert_rejected(started().check_turns(N1, (role, 5), false, 1_149 * MS), NAME, &expected);
-        started().check_turns(N1, (role, 5), false, 1_150 * MS).expect("it has waited for the shortest timeout");
+        assert_rejected(started().check_role_change(N1, (role, 5), false, 1_149 * MS), NAME, &expected);
+        started().check_role_change(N1, (role, 5), false, 1_150 * MS).expect("it has waited for the shortest timeout");
     }
 }
 
@@ -48,10 +48,10 @@ fn a_campaign_against_a_leader_that_speaks_is_rejected() {
     let mut timeouts = started();
     timeouts.must_wait(N1, Since::Heard, 1_140 * MS);
     let expected = too_soon(5, 110, Finding::SinceHeard {});
-    assert_rejected(timeouts.check_turns(N1, (Role::Candidate, 5), false, 1_250 * MS), NAME, &expected);
+    assert_rejected(timeouts.check_role_change(N1, (Role::Candidate, 5), false, 1_250 * MS), NAME, &expected);
     let mut timeouts = started();
     timeouts.must_wait(N2, Since::Heard, 1_140 * MS);
-    timeouts.check_turns(N1, (Role::Candidate, 5), false, 1_250 * MS).expect("n1 has not heard it");
+    timeouts.check_role_change(N1, (Role::Candidate, 5), false, 1_250 * MS).expect("n1 has not heard it");
 }
 
 #[test]
@@ -59,27 +59,27 @@ fn a_campaign_right_after_a_vote_for_another_is_rejected() {
     let mut timeouts = started();
     timeouts.must_wait(N1, Since::Voted, 1_140 * MS);
     let expected = too_soon(5, 110, Finding::SinceVote {});
-    assert_rejected(timeouts.check_turns(N1, (Role::PreCandidate, 5), false, 1_250 * MS), NAME, &expected);
+    assert_rejected(timeouts.check_role_change(N1, (Role::PreCandidate, 5), false, 1_250 * MS), NAME, &expected);
     // Figure 2 does not say whether a repeated vote puts the timeout off again.
     let mut timeouts = started();
     timeouts.may_wait(N1, 1_140 * MS);
-    timeouts.check_turns(N1, (Role::PreCandidate, 5), false, 1_250 * MS).expect("it need not wait again");
+    timeouts.check_role_change(N1, (Role::PreCandidate, 5), false, 1_250 * MS).expect("it need not wait again");
 }
 
 #[test]
 fn a_campaign_follows_the_last_by_an_election_timeout() {
     let expected = too_soon(6, 149, Finding::SinceCampaign {});
-    assert_rejected(campaigning().check_turns(N1, (Role::Candidate, 6), false, 1_349 * MS), NAME, &expected);
-    campaigning().check_turns(N1, (Role::Candidate, 6), false, 1_350 * MS).expect("it has waited");
-    campaigning().check_turns(N1, (Role::Leader, 5), false, 1_201 * MS).expect("it is elected");
+    assert_rejected(campaigning().check_role_change(N1, (Role::Candidate, 6), false, 1_349 * MS), NAME, &expected);
+    campaigning().check_role_change(N1, (Role::Candidate, 6), false, 1_350 * MS).expect("it has waited");
+    campaigning().check_role_change(N1, (Role::Leader, 5), false, 1_201 * MS).expect("it is elected");
 }
 
 #[test]
 fn a_candidate_after_pre_votes_or_a_handover_need_not_wait() {
     let mut timeouts = started();
-    timeouts.check_turns(N1, (Role::PreCandidate, 4), false, 1_200 * MS).expect("it has waited");
-    timeouts.check_turns(N1, (Role::Candidate, 5), false, 1_201 * MS).expect("a quorum would vote for it");
-    started().check_turns(N1, (Role::Candidate, 5), true, 1_001 * MS).expect("the leader wants it to");
+    timeouts.check_role_change(N1, (Role::PreCandidate, 4), false, 1_200 * MS).expect("it has waited");
+    timeouts.check_role_change(N1, (Role::Candidate, 5), false, 1_201 * MS).expect("a quorum would vote for it");
+    started().check_role_change(N1, (Role::Candidate, 5), true, 1_001 * MS).expect("the leader wants it to");
 }
 
 #[test]
@@ -108,11 +108,11 @@ fn a_leader_a_vote_and_a_campaign_put_the_timeout_off() {
 #[test]
 fn a_later_term_alone_does_not_put_the_timeout_off() {
     let mut timeouts = started();
-    timeouts.check_turns(N1, (Role::Follower, 9), false, 1_100 * MS).expect("no campaign");
+    timeouts.check_role_change(N1, (Role::Follower, 9), false, 1_100 * MS).expect("no campaign");
     assert_rejected(timeouts.check_sleeps(N1, Some(1_400 * MS), 1_100 * MS), NAME, &sleeps_too_long(300, 100));
     // It is open whether a candidate that gives up begins to wait anew.
     let mut timeouts = campaigning();
-    timeouts.check_turns(N1, (Role::Follower, 9), false, 1_300 * MS).expect("no campaign");
+    timeouts.check_role_change(N1, (Role::Follower, 9), false, 1_300 * MS).expect("no campaign");
     timeouts.check_sleeps(N1, Some(1_600 * MS), 1_300 * MS).expect("it follows only now");
     assert_rejected(timeouts.check_sleeps(N1, Some(1_601 * MS), 1_300 * MS), NAME, &sleeps_too_long(301, 0));
 }
@@ -120,7 +120,7 @@ fn a_later_term_alone_does_not_put_the_timeout_off() {
 #[test]
 fn a_server_that_gets_no_pre_votes_asks_again_and_looks_the_same() {
     let mut timeouts = started();
-    timeouts.check_turns(N1, (Role::PreCandidate, 4), false, 1_200 * MS).expect("it has waited");
+    timeouts.check_role_change(N1, (Role::PreCandidate, 4), false, 1_200 * MS).expect("it has waited");
     timeouts.deadline_noticed(N1, false, 1_349 * MS);
     assert_rejected(timeouts.check_sleeps(N1, Some(1_501 * MS), 1_349 * MS), NAME, &sleeps_too_long(152, 149));
     // It only hears that it would not get a vote.
@@ -132,9 +132,9 @@ fn a_server_that_gets_no_pre_votes_asks_again_and_looks_the_same() {
 #[test]
 fn a_leader_sleeps_as_long_as_it_likes_and_waits_once_it_leads_no_more() {
     let mut timeouts = campaigning();
-    timeouts.check_turns(N1, (Role::Leader, 5), false, 1_210 * MS).expect("it is elected");
+    timeouts.check_role_change(N1, (Role::Leader, 5), false, 1_210 * MS).expect("it is elected");
     timeouts.check_sleeps(N1, None, 9_000 * MS).expect("it is alone");
-    timeouts.check_turns(N1, (Role::Follower, 5), false, 9_000 * MS).expect("it gives up");
+    timeouts.check_role_change(N1, (Role::Follower, 5), false, 9_000 * MS).expect("it gives up");
     timeouts.check_sleeps(N1, Some(9_300 * MS), 9_000 * MS).expect("it follows only now");
     let expected = Finding::SleepsForEver { node: N1, waited_ns: 0, longest_ns: 300 * MS };
     assert_rejected(timeouts.check_sleeps(N1, None, 9_000 * MS), NAME, &expected);
@@ -143,24 +143,24 @@ fn a_leader_sleeps_as_long_as_it_likes_and_waits_once_it_leads_no_more() {
 #[test]
 fn a_restart_begins_anew() {
     let mut timeouts = campaigning();
-    timeouts.started(N1, Some((50 * MS, 60 * MS)), 1_210 * MS);
+    timeouts.record_start(N1, Some((50 * MS, 60 * MS)), 1_210 * MS);
     let expected = Finding::SleepsTooLong { node: N1, sleeps_ns: 61 * MS, waited_ns: 0, longest_ns: 60 * MS };
     assert_rejected(timeouts.clone().check_sleeps(N1, Some(1_271 * MS), 1_210 * MS), NAME, &expected);
-    timeouts.check_turns(N1, (Role::Candidate, 6), false, 1_260 * MS).expect("by its settings of now");
+    timeouts.check_role_change(N1, (Role::Candidate, 6), false, 1_260 * MS).expect("by its settings of now");
 }
 
 #[test]
 fn servers_whose_timeouts_are_unknown_are_not_judged() {
     let mut timeouts = ElectionTimeouts::default();
-    timeouts.check_turns(N1, (Role::Candidate, 1), false, 0).expect("nobody knows how long it waits");
+    timeouts.check_role_change(N1, (Role::Candidate, 1), false, 0).expect("nobody knows how long it waits");
     timeouts.check_sleeps(N1, None, 0).expect("nobody knows how long it waits");
 }
 
 /// n1 follows in term 4, and becomes a candidate in the same term at `at_ms`.
 fn asking_as_candidate(at_ms: u64) -> ElectionTimeouts {
     let mut timeouts = started();
-    timeouts.check_turns(N1, (Role::Follower, 4), false, 1_000 * MS).expect("no campaign");
-    timeouts.check_turns(N1, (Role::Candidate, 4), false, at_ms * MS).expect("it has begun no term");
+    timeouts.check_role_change(N1, (Role::Follower, 4), false, 1_000 * MS).expect("no campaign");
+    timeouts.check_role_change(N1, (Role::Candidate, 4), false, at_ms * MS).expect("it has begun no term");
     timeouts
 }
 
@@ -171,31 +171,31 @@ fn a_candidate_may_ask_for_pre_votes_again_and_begin_its_term_at_once() {
     timeouts.check_sleeps(N1, Some(1_700 * MS), 1_400 * MS).expect("it may have asked again");
     assert_rejected(timeouts.check_sleeps(N1, Some(1_701 * MS), 1_400 * MS), NAME, &sleeps_too_long(301, 0));
     timeouts.must_wait(N1, Since::Voted, 1_401 * MS);
-    timeouts.check_turns(N1, (Role::Candidate, 5), false, 1_402 * MS).expect("a quorum would vote for it");
+    timeouts.check_role_change(N1, (Role::Candidate, 5), false, 1_402 * MS).expect("a quorum would vote for it");
     timeouts.deadline_noticed(N1, false, 1_403 * MS);
     let expected = too_soon(6, 2, Finding::SinceCampaign {});
-    assert_rejected(timeouts.check_turns(N1, (Role::Candidate, 6), false, 1_404 * MS), NAME, &expected);
+    assert_rejected(timeouts.check_role_change(N1, (Role::Candidate, 6), false, 1_404 * MS), NAME, &expected);
 }
 
 #[test]
 fn a_candidate_that_asked_too_early_or_has_heard_a_leader_since_is_rejected() {
     let expected = too_soon(5, 110, Finding::SinceStart {});
     assert_rejected(
-        asking_as_candidate(1_100).check_turns(N1, (Role::Candidate, 5), false, 1_110 * MS),
+        asking_as_candidate(1_100).check_role_change(N1, (Role::Candidate, 5), false, 1_110 * MS),
         NAME,
         &expected,
     );
     let mut timeouts = asking_as_candidate(1_200);
     timeouts.must_wait(N1, Since::Heard, 1_205 * MS);
     let expected = too_soon(5, 5, Finding::SinceHeard {});
-    assert_rejected(timeouts.check_turns(N1, (Role::Candidate, 5), false, 1_210 * MS), NAME, &expected);
+    assert_rejected(timeouts.check_role_change(N1, (Role::Candidate, 5), false, 1_210 * MS), NAME, &expected);
 }
 
 #[test]
 fn other_candidates_must_begin_a_term_when_their_timeout_expires() {
     let mut with_pre_vote = started();
-    with_pre_vote.check_turns(N1, (Role::PreCandidate, 4), false, 1_190 * MS).expect("it has waited");
-    with_pre_vote.check_turns(N1, (Role::Candidate, 5), false, 1_200 * MS).expect("a quorum would vote for it");
+    with_pre_vote.check_role_change(N1, (Role::PreCandidate, 4), false, 1_190 * MS).expect("it has waited");
+    with_pre_vote.check_role_change(N1, (Role::Candidate, 5), false, 1_200 * MS).expect("a quorum would vote for it");
     for mut timeouts in [campaigning(), with_pre_vote] {
         timeouts.deadline_noticed(N1, false, 1_400 * MS);
         assert_rejected(timeouts.check_sleeps(N1, Some(1_600 * MS), 1_400 * MS), NAME, &sleeps_too_long(200, 200));

@@ -14,7 +14,7 @@ fn read(number: u32) -> RequestId {
 /// A read that came when three entries were committed, and term 4 had had a leader.
 fn arrived() -> LinearizableReads {
     let mut checker = LinearizableReads::default();
-    checker.arrived(read(0), 3, 4);
+    checker.record_arrival(read(0), 3, 4);
     checker
 }
 
@@ -41,6 +41,6 @@ fn answers_of_servers_that_know_enough_are_accepted() {
 #[test]
 fn a_read_that_has_its_answer_is_not_judged_any_more() {
     let mut checker = arrived();
-    checker.ended(read(0));
+    checker.forget(read(0));
     checker.check_served(N2, read(0), 0, Some(1)).expect("nobody waits for it");
 }

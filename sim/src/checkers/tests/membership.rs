@@ -1,9 +1,10 @@
-//! Configurations follow each other so that no two majorities decide apart, and each server goes by the last of its log.
+//! Configurations follow each other so that no two majorities decide apart, and each server goes by the last of its
+//! log.
 
 use super::configurations::{joint, voters, with_learners};
 use super::{N1, N2, N3, N4, N5, assert_rejected};
 use crate::base::{Membership, NodeId};
-use crate::checkers::membership::{check_stands, keeps_one_half};
+use crate::checkers::membership::{check_may_campaign, keeps_one_half};
 use crate::findings::{Checked, Finding};
 use crate::world::view::Configurations;
 
@@ -262,13 +263,13 @@ fn an_entry_that_holds_no_configuration_in_another_log_is_rejected() {
 fn an_entry_that_holds_another_configuration_at_the_end_is_rejected() {
     let history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1]));
     let expected = Finding::ConfigurationChanged { node: N1, index: 3, known: voters(&[N1]), now: voters(&[N2]) };
-    assert_rejected(history.0.check_audit(N1, 0, |_| Some(voters(&[N2]))), NAME, &expected);
+    assert_rejected(history.0.check_unchanged(N1, 0, |_| Some(voters(&[N2]))), NAME, &expected);
 }
 
 #[test]
 fn an_entry_inside_a_snapshot_need_not_report_its_configuration() {
     let history = cluster_of(voters(&[N1, N2])).creates(N1, 3, voters(&[N1]));
-    assert!(history.0.check_audit(N1, 3, |_| None).is_ok());
+    assert!(history.0.check_unchanged(N1, 3, |_| None).is_ok());
 }
 
 #[test]
@@ -327,34 +328,38 @@ fn each_server_goes_by_its_own_log() {
     assert!(history.0.check_used(N2, voters(&[N1, N2])).is_ok());
 }
 
-// ---- Who stands for election ----
+// ---- Who campaigns for election ----
 
 #[test]
 fn a_learner_that_stands_for_election_is_rejected() {
     let membership = with_learners(voters(&[N1, N2]), &[N3]);
-    assert_rejected(check_stands(N3, membership, false), NAME, &Finding::LearnerCampaigns { node: N3, membership });
+    assert_rejected(
+        check_may_campaign(N3, membership, false),
+        NAME,
+        &Finding::LearnerCampaigns { node: N3, membership },
+    );
 }
 
 #[test]
 fn a_stranger_that_stands_for_election_is_rejected_where_only_members_do() {
     let expected = Finding::NonVoterCampaigns { node: N3, membership: voters(&[N1, N2]) };
-    assert_rejected(check_stands(N3, voters(&[N1, N2]), true), NAME, &expected);
+    assert_rejected(check_may_campaign(N3, voters(&[N1, N2]), true), NAME, &expected);
 }
 
 #[test]
 fn a_server_that_its_own_configuration_leaves_out_may_stand_for_election() {
     // "It might still be needed until the C_new entry is committed" (dissertation §4.2.2).
-    assert!(check_stands(N3, voters(&[N1, N2]), false).is_ok());
+    assert!(check_may_campaign(N3, voters(&[N1, N2]), false).is_ok());
 }
 
 #[test]
 fn a_server_that_is_on_its_way_out_may_stand_for_election() {
-    assert!(check_stands(N1, with_learners(joint(&[N1, N2], &[N2, N3]), &[N1]), true).is_ok());
+    assert!(check_may_campaign(N1, with_learners(joint(&[N1, N2], &[N2, N3]), &[N1]), true).is_ok());
 }
 
 #[test]
 fn a_voter_may_stand_for_election() {
-    assert!(check_stands(N1, voters(&[N1, N2]), true).is_ok());
+    assert!(check_may_campaign(N1, voters(&[N1, N2]), true).is_ok());
 }
 
 // ---- What is a quorum ----

@@ -10,7 +10,7 @@ const NAME: &str = "pre_vote";
 /// n1 asks for pre-votes first, in a cluster of five.
 fn asking() -> PreVotes {
     let mut pre_votes = PreVotes::default();
-    pre_votes.started(N1, true);
+    pre_votes.set_pre_vote(N1, true);
     pre_votes
 }
 
@@ -23,12 +23,12 @@ fn a_server_that_begins_a_term_without_asking_is_rejected() {
 #[test]
 fn a_quorum_with_the_candidate_itself_is_enough_and_one_less_is_not() {
     let mut pre_votes = asking();
-    pre_votes.would_vote(N2, N1, 4);
-    pre_votes.would_vote(N2, N1, 4);
+    pre_votes.record_pre_vote(N2, N1, 4);
+    pre_votes.record_pre_vote(N2, N1, 4);
     let expected =
         Finding::TooFewPreVotes { node: N1, term: 4, voters: hosts(&[N2]), membership: Membership::of_all(5) };
     assert_rejected(pre_votes.check_campaigns(N1, 4, Membership::of_all(5)), NAME, &expected);
-    pre_votes.would_vote(N3, N1, 4);
+    pre_votes.record_pre_vote(N3, N1, 4);
     pre_votes.check_campaigns(N1, 4, Membership::of_all(5)).expect("three of five");
 }
 
@@ -36,13 +36,13 @@ fn a_quorum_with_the_candidate_itself_is_enough_and_one_less_is_not() {
 fn pre_votes_for_another_server_or_term_do_not_count() {
     let mut pre_votes = asking();
     for voter in [N2, N3, N5] {
-        pre_votes.would_vote(voter, N4, 4);
-        pre_votes.would_vote(voter, N1, 3);
+        pre_votes.record_pre_vote(voter, N4, 4);
+        pre_votes.record_pre_vote(voter, N1, 3);
     }
     let expected = Finding::NoPreVotes { node: N1, term: 4, membership: Membership::of_all(5) };
     assert_rejected(pre_votes.check_campaigns(N1, 4, Membership::of_all(5)), NAME, &expected);
-    pre_votes.would_vote(N2, N1, 4);
-    pre_votes.would_vote(N3, N1, 3);
+    pre_votes.record_pre_vote(N2, N1, 4);
+    pre_votes.record_pre_vote(N3, N1, 3);
     let expected =
         Finding::TooFewPreVotes { node: N1, term: 4, voters: hosts(&[N2]), membership: Membership::of_all(5) };
     assert_rejected(pre_votes.check_campaigns(N1, 4, Membership::of_all(5)), NAME, &expected);
@@ -51,7 +51,7 @@ fn pre_votes_for_another_server_or_term_do_not_count() {
 #[test]
 fn a_server_that_the_last_leader_hands_over_to_may_campaign() {
     let mut pre_votes = asking();
-    pre_votes.handed_over(N1, 3);
+    pre_votes.record_transfer(N1, 3);
     pre_votes.check_campaigns(N1, 4, Membership::of_all(5)).expect("the leader of term 3 wants it to");
     let expected = Finding::NoPreVotes { node: N1, term: 5, membership: Membership::of_all(5) };
     assert_rejected(pre_votes.check_campaigns(N1, 5, Membership::of_all(5)), NAME, &expected);
@@ -60,22 +60,22 @@ fn a_server_that_the_last_leader_hands_over_to_may_campaign() {
 #[test]
 fn pre_votes_from_before_a_restart_may_arrive_after_it() {
     let mut pre_votes = asking();
-    pre_votes.would_vote(N2, N1, 4);
-    pre_votes.would_vote(N3, N1, 4);
-    pre_votes.started(N1, true);
+    pre_votes.record_pre_vote(N2, N1, 4);
+    pre_votes.record_pre_vote(N3, N1, 4);
+    pre_votes.set_pre_vote(N1, true);
     pre_votes.check_campaigns(N1, 4, Membership::of_all(5)).expect("three of five");
-    pre_votes.handed_over(N1, 7);
-    pre_votes.started(N1, true);
+    pre_votes.record_transfer(N1, 7);
+    pre_votes.set_pre_vote(N1, true);
     pre_votes.check_campaigns(N1, 8, Membership::of_all(5)).expect("the leader of term 7 wants it to");
 }
 
 #[test]
 fn a_server_that_lost_its_term_in_a_crash_may_begin_it_again() {
     let mut pre_votes = asking();
-    pre_votes.would_vote(N2, N1, 4);
-    pre_votes.would_vote(N2, N1, 5);
-    pre_votes.started(N1, true);
-    pre_votes.would_vote(N3, N1, 4);
+    pre_votes.record_pre_vote(N2, N1, 4);
+    pre_votes.record_pre_vote(N2, N1, 5);
+    pre_votes.set_pre_vote(N1, true);
+    pre_votes.record_pre_vote(N3, N1, 4);
     pre_votes.check_campaigns(N1, 4, Membership::of_all(5)).expect("three of five");
     let expected =
         Finding::TooFewPreVotes { node: N1, term: 5, voters: hosts(&[N2]), membership: Membership::of_all(5) };
@@ -92,7 +92,7 @@ fn a_server_without_pre_votes_and_an_only_voter_may_campaign() {
 fn pre_votes_for_many_later_terms_do_not_hide_those_for_an_earlier_one() {
     let mut pre_votes = asking();
     for term in (100..120).chain([7]) {
-        pre_votes.would_vote(N2, N1, term);
+        pre_votes.record_pre_vote(N2, N1, term);
     }
     assert_eq!(pre_votes.check_campaigns(N1, 7, Membership::of_all(3)), Ok(()));
     assert!(pre_votes.check_campaigns(N1, 8, Membership::of_all(3)).is_err());

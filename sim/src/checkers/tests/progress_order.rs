@@ -113,73 +113,73 @@ fn acknowledged(history: &[(u64, u64)]) -> Acknowledgements {
 #[test]
 fn a_match_that_was_never_acknowledged_is_rejected() {
     let expected = Finding::InventedMatch { leader: N1, follower: N2, matched: 3, term: 2, said: 0 };
-    assert_rejected(acknowledged(&[]).check_back(N1, 2, N2, 3), NAME, &expected);
+    assert_rejected(acknowledged(&[]).check_covers(N1, 2, N2, 3), NAME, &expected);
 }
 
 #[test]
 fn a_match_beyond_what_was_acknowledged_is_rejected() {
     let expected = Finding::InventedMatch { leader: N1, follower: N2, matched: 5, term: 2, said: 4 };
-    assert_rejected(acknowledged(&[(2, 4)]).check_back(N1, 2, N2, 5), NAME, &expected);
+    assert_rejected(acknowledged(&[(2, 4)]).check_covers(N1, 2, N2, 5), NAME, &expected);
 }
 
 #[test]
 fn a_match_acknowledged_in_an_earlier_term_only_is_rejected() {
     // The leader between the two may have had the follower drop it.
     let expected = Finding::InventedMatch { leader: N1, follower: N2, matched: 4, term: 3, said: 0 };
-    assert_rejected(acknowledged(&[(2, 4)]).check_back(N1, 3, N2, 4), NAME, &expected);
+    assert_rejected(acknowledged(&[(2, 4)]).check_covers(N1, 3, N2, 4), NAME, &expected);
 }
 
 #[test]
 fn a_match_acknowledged_in_a_later_term_only_is_rejected() {
     let expected = Finding::InventedMatch { leader: N1, follower: N2, matched: 4, term: 2, said: 1 };
-    assert_rejected(acknowledged(&[(2, 1), (3, 4)]).check_back(N1, 2, N2, 4), NAME, &expected);
+    assert_rejected(acknowledged(&[(2, 1), (3, 4)]).check_covers(N1, 2, N2, 4), NAME, &expected);
 }
 
 #[test]
 fn a_match_in_a_term_between_two_that_were_acknowledged_is_rejected() {
     let expected = Finding::InventedMatch { leader: N1, follower: N2, matched: 1, term: 3, said: 0 };
-    assert_rejected(acknowledged(&[(2, 4), (5, 9)]).check_back(N1, 3, N2, 1), NAME, &expected);
+    assert_rejected(acknowledged(&[(2, 4), (5, 9)]).check_covers(N1, 3, N2, 1), NAME, &expected);
 }
 
 #[test]
 fn an_acknowledgement_that_is_said_late_counts_in_its_own_term_only() {
     let said = acknowledged(&[(2, 1), (5, 2), (3, 9)]);
     let expected = Finding::InventedMatch { leader: N1, follower: N2, matched: 9, term: 5, said: 2 };
-    assert_rejected(said.check_back(N1, 5, N2, 9), NAME, &expected);
+    assert_rejected(said.check_covers(N1, 5, N2, 9), NAME, &expected);
     let expected = Finding::InventedMatch { leader: N1, follower: N2, matched: 9, term: 2, said: 1 };
-    assert_rejected(said.check_back(N1, 2, N2, 9), NAME, &expected);
-    assert!(said.check_back(N1, 3, N2, 9).is_ok());
+    assert_rejected(said.check_covers(N1, 2, N2, 9), NAME, &expected);
+    assert!(said.check_covers(N1, 3, N2, 9).is_ok());
 }
 
 #[test]
 fn a_match_that_was_acknowledged_in_the_term_may_be_held() {
-    assert!(acknowledged(&[(2, 4)]).check_back(N1, 2, N2, 4).is_ok());
+    assert!(acknowledged(&[(2, 4)]).check_covers(N1, 2, N2, 4).is_ok());
 }
 
 #[test]
 fn a_match_may_lie_below_what_was_acknowledged() {
-    assert!(acknowledged(&[(2, 4)]).check_back(N1, 2, N2, 3).is_ok());
+    assert!(acknowledged(&[(2, 4)]).check_covers(N1, 2, N2, 3).is_ok());
 }
 
 #[test]
 fn no_match_needs_no_acknowledgement() {
-    assert!(acknowledged(&[]).check_back(N1, 2, N2, 0).is_ok());
+    assert!(acknowledged(&[]).check_covers(N1, 2, N2, 0).is_ok());
 }
 
 #[test]
 fn a_deposed_leader_may_hear_of_an_acknowledgement_late() {
-    assert!(acknowledged(&[(2, 4), (3, 1), (7, 2)]).check_back(N1, 2, N2, 4).is_ok());
+    assert!(acknowledged(&[(2, 4), (3, 1), (7, 2)]).check_covers(N1, 2, N2, 4).is_ok());
 }
 
 #[test]
 fn the_highest_acknowledgement_counts_and_not_the_latest() {
     // The acknowledgement of a late append may be sent after a higher one: it names only what that append held.
-    assert!(acknowledged(&[(2, 4), (2, 3)]).check_back(N1, 2, N2, 4).is_ok());
+    assert!(acknowledged(&[(2, 4), (2, 3)]).check_covers(N1, 2, N2, 4).is_ok());
 }
 
 #[test]
 fn the_highest_acknowledgement_of_an_earlier_term_counts_and_not_the_latest() {
-    assert!(acknowledged(&[(2, 4), (3, 1), (2, 3)]).check_back(N1, 2, N2, 4).is_ok());
+    assert!(acknowledged(&[(2, 4), (3, 1), (2, 3)]).check_covers(N1, 2, N2, 4).is_ok());
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn a_follower_that_leaves_the_configuration_is_forgotten_and_the_others_are_not(
     let mut order = ProgressOrder::default();
     order.observed(N1, 2, N2, 4, 5).expect("a match");
     order.observed(N1, 2, N3, 4, 5).expect("a match");
-    order.configured(voters(&[N1, N2]));
+    order.record_configuration(voters(&[N1, N2]));
     assert!(order.observed(N1, 2, N3, 0, 1).is_ok());
     let expected = Finding::MatchFalls { leader: N1, follower: N2, before: 4, now: 3, term: 2 };
     assert_rejected(order.observed(N1, 2, N2, 3, 4), NAME, &expected);

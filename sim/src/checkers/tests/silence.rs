@@ -1,8 +1,8 @@
 //! A server that has just heard from a leader votes for no other candidate.
 
 use super::{N1, N2, N3, assert_rejected};
-use crate::checkers::silence::Listens::{TakesUpTerm, Votes, WouldVote};
-use crate::checkers::silence::check_breach;
+use crate::checkers::silence::Listens::{AdoptsTerm, Votes, WouldVote};
+use crate::checkers::silence::listens_too_soon;
 use crate::findings::Finding;
 use crate::world::view::LeaderContacts;
 
@@ -114,7 +114,7 @@ fn a_server_that_takes_up_the_term_of_a_candidate_it_must_ignore_is_rejected() {
     assert_eq!(in_touch().broken_by(N2, 6, 1_100, SILENT_NS), None);
     assert_eq!(in_touch().broken_by(N2, 5, 1_000, SILENT_NS), None);
     let expected = too_soon(Finding::TakesTermInSilence { candidate: N3, term: 6 }, 5);
-    assert_rejected(Err::<(), _>(check_breach(N2, N3, 6, TakesUpTerm, 5)), NAME, &expected);
+    assert_rejected(Err::<(), _>(listens_too_soon(N2, N3, 6, AdoptsTerm, 5)), NAME, &expected);
 }
 
 #[test]

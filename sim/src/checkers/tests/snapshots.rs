@@ -3,7 +3,7 @@
 use super::entries::log;
 use super::{N1, N2, N3, assert_rejected};
 use crate::checkers::snapshots::{
-    check_applied, check_followed, check_installed, check_on_disk, check_replaced, check_restarted,
+    check_applied, check_installed, check_keeps_tail, check_on_disk, check_replaced, check_restarted,
 };
 use crate::findings::Finding;
 
@@ -28,7 +28,7 @@ fn a_snapshot_whose_last_entry_is_taken_for_one_of_another_term_is_rejected() {
 
 #[test]
 fn a_snapshot_that_takes_what_followed_it_is_rejected() {
-    assert_rejected(check_followed(N2, 5, 8, 5), NAME, &Finding::SnapshotDropsLog { node: N2, last: 8, index: 5 });
+    assert_rejected(check_keeps_tail(N2, 5, 8, 5), NAME, &Finding::SnapshotDropsLog { node: N2, last: 8, index: 5 });
 }
 
 #[test]
@@ -68,19 +68,19 @@ fn a_snapshot_may_have_all_that_is_committed() {
 
 #[test]
 fn what_follows_a_snapshot_may_stay_and_grow() {
-    assert!(check_followed(N2, 5, 8, 8).is_ok());
-    assert!(check_followed(N2, 5, 8, 9).is_ok());
+    assert!(check_keeps_tail(N2, 5, 8, 8).is_ok());
+    assert!(check_keeps_tail(N2, 5, 8, 9).is_ok());
 }
 
 #[test]
 fn what_follows_a_snapshot_may_give_way_to_other_entries() {
     // A conflict behind what the same append commits, which is compacted at once.
-    assert!(check_followed(N2, 5, 8, 6).is_ok());
+    assert!(check_keeps_tail(N2, 5, 8, 6).is_ok());
 }
 
 #[test]
 fn a_snapshot_of_a_whole_log_leaves_nothing_to_follow() {
-    assert!(check_followed(N2, 5, 5, 5).is_ok());
+    assert!(check_keeps_tail(N2, 5, 5, 5).is_ok());
 }
 
 #[test]

@@ -10,7 +10,7 @@ const NAME: &str = "steady_leader";
 /// n2 has answered n1, the leader of term 5, at 1,000.
 fn answered() -> Answers {
     let mut answers = Answers::default();
-    answers.followed(N1, N2, 5, 1_000);
+    answers.record_answer(N1, N2, 5, 1_000);
     answers
 }
 

@@ -261,7 +261,7 @@ fn verdict_of_election_safety(nodes: u8, facts: &[ElectionFact]) -> Option<usize
     let mut checker = ElectionSafety::default();
     facts.iter().position(|fact| match *fact {
         ElectionFact::Voted { voter, term, candidate } => {
-            checker.vote_durable(NodeId(voter), term, NodeId(candidate));
+            checker.record_durable_vote(NodeId(voter), term, NodeId(candidate));
             false
         }
         ElectionFact::Leads { node, term } => checker.check_leader(NodeId(node), term, everyone).is_err(),
