@@ -179,17 +179,7 @@ pub(crate) fn distance(one: &str, other: &str) -> usize {
     if longest > 100 {
         return longest;
     }
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for byte in one {
-        let mut diagonal = row[0];
-        row[0] += 1;
-        for (place, known) in other.iter().enumerate() {
-            let replaced = diagonal + usize::from(!byte.eq_ignore_ascii_case(known));
-            diagonal = row[place + 1];
-            row[place + 1] = replaced.min(diagonal + 1).min(row[place] + 1);
-        }
-    }
-    row[other.len()]
+    strsim::generic_levenshtein(&one.to_ascii_lowercase(), &other.to_ascii_lowercase())
 }
 
 #[cfg(test)]
