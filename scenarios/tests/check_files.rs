@@ -34,8 +34,9 @@ fn a_history_may_be_compressed_or_piped() {
         ("gzip <h >h.gz && raft-sim check h.gz", 0, "operations: 2"),
         ("(head -2 h | gzip; tail -2 h | gzip) | raft-sim check -", 0, "operations: 2"),
         ("head -c 30 h.gz | raft-sim check -", 2, "standard input: gzip: "),
-        ("printf '\\xfd7zXZ' | raft-sim check -", 2, "compressed with xz"),
-        ("tar czf h.tgz h && raft-sim check h.tgz", 2, "a tar archive"),
+        (r"printf '\xfd7zXZ\0\0\x04' | raft-sim check -", 2, "standard input: it is compressed or binary"),
+        ("gzip <h.gz | raft-sim check -", 2, "standard input: it is compressed or binary"),
+        ("tar czf h.tgz h && raft-sim check h.tgz", 2, "h.tgz: it is compressed or binary"),
     ] {
         let output = shell(&here, &format!("{line} --workload register"));
         let text = words(&output.stdout) + &words(&output.stderr);

@@ -237,7 +237,8 @@ fn a_folder_may_have_other_files_but_must_have_some() {
 #[test]
 fn a_log_that_was_not_read_makes_the_check_incomplete() {
     for (third, code, part) in [
-        (r"printf '\xfd7zXZ' >logs/c.xz", 6, "not read: logs/c.xz (it is compressed with xz"),
+        (r"printf '\xfd7zXZ\0\0\x04' >logs/c.xz", 6, "not read: logs/c.xz (it is compressed or binary"),
+        ("tar czf logs/c.tgz logs/a", 6, "not read: logs/c.tgz (it is compressed or binary"),
         (r"printf '\x04\x22\x4d\x18' >logs/c.lz4", 6, "not read: logs/c.lz4 (it is compressed or binary"),
         ("ln -s gone logs/c", 6, "logs/c (it is a link to nothing)"),
         ("mkdir other && ln -s ../other logs/c", 6, "logs/c (it is a link to a folder"),

@@ -1,25 +1,15 @@
 //! Gets the text of a history or a log: from a file or the standard input, plain or compressed with gzip.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::io::{self, BufReader, Cursor, Read};
 use std::path::Path;
 
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
-
-use crate::base::text_file;
 
 /// The limit for a history, and for its text once it is unpacked.
 const MOST_BYTES: u64 = 1 << 30;
 const GZIP: &[u8] = b"\x1f\x8b";
-/// The first bytes of files that are easily taken for a history, and what to do with them.
-const OTHER_FORMATS: [(&[u8], &str); 6] = [
-    (GZIP, "it is compressed with gzip twice; unpack it once"),
-    (b"\xfd7zXZ", "it is compressed with xz; pipe it through `xz -dc`, and name the file -"),
-    (b"\x28\xb5\x2f\xfd", "it is compressed with zstd; pipe it through `zstd -dc`, and name the file -"),
-    (b"BZh", "it is compressed with bzip2; pipe it through `bzip2 -dc`, and name the file -"),
-    (b"PK\x03\x04", "it is a zip archive; unpack it first"),
-    (b"JEPSEN", "it is in the binary format of Jepsen; check the history.edn beside it"),
-];
 
 /// A file without its compression, its byte-order mark and its encoding.
 pub(crate) struct TextStream<'a> {
@@ -31,29 +21,32 @@ pub(crate) struct TextStream<'a> {
 
 impl<'a> TextStream<'a> {
     /// # Errors
-    /// Of the kind `Unsupported`, if the file has one of a few other formats.
+    /// Of the kind `Unsupported`, if the file is not text.
     pub(crate) fn of(input: Box<dyn Read + 'a>) -> io::Result<Self> {
-        let (mut start, mut input) = with_start(input)?;
+        let (start, mut input) = with_start(input)?;
         if start.starts_with(GZIP) {
-            (start, input) = with_start(Box::new(Gzip(MultiGzDecoder::new(input))))?;
+            input = Box::new(Gzip(MultiGzDecoder::new(input)));
         }
-        let is_tar = start.get(257..262) == Some(b"ustar") && start[..257].contains(&0);
-        let other = OTHER_FORMATS.iter().find(|(first, _)| start.starts_with(first)).map(|(_, problem)| *problem);
-        if let Some(problem) = is_tar.then_some("it is a tar archive; unpack it first").or(other) {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, problem));
+        let decoded = DecodeReaderBytesBuilder::new().strip_bom(true).utf8_passthru(true).build(input);
+        let (start, input) = with_start(Box::new(decoded))?;
+        if is_binary(&start) {
+            return Err(io::Error::new(io::ErrorKind::Unsupported, "it is compressed or binary; convert it to text"));
         }
-        match start[..] {
-            [0xEF, 0xBB, 0xBF, ..] => input.read_exact(&mut [0; 3])?,
-            [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] => {
-                let mut mark = [0; 2];
-                input.read_exact(&mut mark)?;
-                input = Box::new(Utf16 { input, mark, rest: Vec::new(), decoded: Cursor::default() });
-            }
-            _ => {}
-        }
-        let (start, input) = with_start(input)?;
         Ok(Self { start, all: BufReader::with_capacity(1 << 16, input) })
     }
+}
+
+/// True if a file that begins with `start` is not text. Otherwise an archive would pass as a log without facts.
+///
+/// Only the header counts, since a log may quote raw bytes. A log may also have the control characters of terminals,
+/// and the runs of zeros that a crash or a truncation leaves.
+fn is_binary(start: &[u8]) -> bool {
+    // The reader of logs has better advice for text that is followed by gzip, as after `cat a.log a.log.1.gz`.
+    let gzip_part = start.windows(4).position(|bytes| bytes == b"\n\x1f\x8b\x08");
+    let header = &start[..gzip_part.unwrap_or(start.len()).min(256)];
+    let has_control_character = header.iter().any(|byte| matches!(byte, 0x01..=0x06 | 0x10..=0x1a));
+    let has_single_zero = header.windows(3).any(|bytes| matches!(bytes, [1..=255, 0, 1..=255]));
+    has_control_character || has_single_zero
 }
 
 /// The first bytes of `input`, and all of it.
@@ -69,30 +62,6 @@ struct Gzip<'a>(MultiGzDecoder<Box<dyn Read + 'a>>);
 impl Read for Gzip<'_> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         self.0.read(bytes).map_err(|error| io::Error::other(format!("gzip: {error}")))
-    }
-}
-
-struct Utf16<'a> {
-    input: Box<dyn Read + 'a>,
-    /// The byte-order mark.
-    mark: [u8; 2],
-    /// The first half of a surrogate pair, if the last piece has ended with one.
-    rest: Vec<u8>,
-    decoded: Cursor<Vec<u8>>,
-}
-
-impl Read for Utf16<'_> {
-    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        if self.decoded.fill_buf()?.is_empty() {
-            let mut piece = [&self.mark[..], &std::mem::take(&mut self.rest)].concat();
-            let is_whole = self.input.by_ref().take(4096).read_to_end(&mut piece)? == 4096;
-            let high = piece.len() - if self.mark[0] == 0xFF { 1 } else { 2 };
-            if is_whole && piece[high] & 0xFC == 0xD8 {
-                self.rest = piece.split_off(piece.len() - 2);
-            }
-            self.decoded = Cursor::new(text_file::decode(&piece).into_bytes());
-        }
-        self.decoded.read(bytes)
     }
 }
 
@@ -147,6 +116,45 @@ mod tests {
         for file in [marked.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
             let read = read_all(&mut TextStream::of(Box::new(&file[..])).unwrap().all, MOST_BYTES).unwrap();
             assert!(read == text.as_bytes());
+        }
+    }
+
+    fn text_of(file: &[u8]) -> io::Result<Vec<u8>> {
+        read_all(&mut TextStream::of(Box::new(file))?.all, MOST_BYTES)
+    }
+
+    #[test]
+    fn a_file_with_only_a_byte_order_mark_is_empty() {
+        for file in [&b""[..], b"\xEF\xBB\xBF", b"\xFF\xFE", b"\xFE\xFF"] {
+            assert_eq!(text_of(file).unwrap(), b"");
+        }
+    }
+
+    #[test]
+    fn a_file_that_is_not_text_is_refused() {
+        for (format, file) in [
+            ("xz", &b"\xfd7zXZ\0\0\x04\xe6\xd6\xb4\x46"[..]),
+            ("zstd", b"\x28\xb5\x2f\xfd\x04\x58\x11\0\0a\n"),
+            ("bzip2", b"BZh91AY&SY\x63\x3e\xd6\xe2\0\0\0\xc1\0\0\x10\x20"),
+            ("zip", b"PK\x03\x04\x0a\0\0\0"),
+            ("tar", &[&b"a.log"[..], &[0; 95], b"0000644\0", b"0000000\0"].concat()),
+            ("Jepsen", b"JEPSEN\0\0\0\x01"),
+            ("UTF-16 without a mark", b"a\0b\0"),
+        ] {
+            assert_eq!(text_of(file).unwrap_err().kind(), io::ErrorKind::Unsupported, "{format}");
+        }
+    }
+
+    #[test]
+    fn an_untidy_log_is_text() {
+        for (what, file) in [
+            ("colours", &b"\x1b[32mINFO\x1b[m\x0f\tstarts\x07\x08\r\n"[..]),
+            ("Latin-1", b"Z\xFCrich\n"),
+            ("a crash", b"starts\n\0\0\0\0starts\n"),
+            ("a truncation", &[&[0; 5000][..], b"starts\n"].concat()),
+            ("raw bytes", &[&b"starts\n".repeat(40)[..], b"key=\x01\0\x02\n"].concat()),
+        ] {
+            assert!(text_of(file).unwrap() == file, "{what}");
         }
     }
 }
