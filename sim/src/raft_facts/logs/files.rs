@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{fs, io};
 
 use regex_lite::Regex;
+use walkdir::{DirEntry, WalkDir};
 
 use crate::base::{sorting, visible};
 
@@ -70,12 +70,9 @@ pub(super) fn list(paths: &[PathBuf]) -> Result<(Vec<Log>, Vec<String>), String>
 
 /// Leaves out hidden files, and Jepsen's binary record of a test. Links that lead to no file go to `links`.
 fn add_files_in(folder: &Path, all: &mut Vec<File>, links: &mut Vec<File>) -> Result<(), String> {
-    let entries = fs::read_dir(folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-    let mut entries = entries.map_err(|error| format!("{}: {error}", visible(&folder.to_string_lossy())))?;
-    sorting::sort_by_key(&mut entries, fs::DirEntry::file_name);
-    for entry in entries.iter().filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b".")) {
-        match entry.path() {
-            path if entry.file_type().is_ok_and(|kind| kind.is_dir()) => add_files_in(&path, all, links)?,
+    let is_visible = |entry: &DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
+    for entry in WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_visible) {
+        match entry.map_err(|error| visible(&error.to_string()))?.into_path() {
             path if path.extension().is_some_and(|extension| extension == "jepsen") => {}
             path if path.is_file() => all.push(File::new(path, true)),
             path if path.is_symlink() => links.push(File::new(path, true)),
