@@ -242,16 +242,7 @@ fn read_json<'de, T: Deserialize<'de>>(path: &Path) -> Result<T, String> {
 /// The text of a file in UTF-8, or in UTF-16 if it begins with that byte-order mark. As in Go, bytes that are no valid text
 /// become replacement characters, so a comment in an old encoding does no harm.
 fn decode(bytes: &[u8]) -> Cow<'_, str> {
-    let utf16 = |units: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = units.chunks(2).map(|pair| unit([pair[0], pair.get(1).copied().unwrap_or_default()]));
-        char::decode_utf16(units).map(|char| char.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
-    };
-    match bytes {
-        [0xEF, 0xBB, 0xBF, text @ ..] => String::from_utf8_lossy(text),
-        [0xFF, 0xFE, units @ ..] => utf16(units, u16::from_le_bytes),
-        [0xFE, 0xFF, units @ ..] => utf16(units, u16::from_be_bytes),
-        text => String::from_utf8_lossy(text),
-    }
+    encoding_rs::UTF_8.decode(bytes).0
 }
 
 /// Parses `text`; an error starts with the line and column, and names the field.
