@@ -30,14 +30,13 @@ fn damaged(number: usize) -> String {
 
 /// All blocks of a file, whatever is between them.
 fn blocks(bytes: &[u8]) -> Result<Vec<Block>, String> {
-    if bytes.windows(4).any(|four| four == b"-\0-\0") {
-        return Err("the file is in UTF-16, or a part of it: save it in UTF-8".to_owned());
-    }
     // A sequence of ASN.1 with a long length. No text has these bytes at the start of a line.
     if bytes.split(|byte| *byte == b'\n').any(|line| matches!(line, [0x30, 0x81 | 0x82, ..])) {
         return Err("the file is binary (DER or PKCS #12), or a part of it: convert it to PEM with openssl".to_owned());
     }
-    let (text, mut blocks) = (String::from_utf8_lossy(bytes), Vec::new());
+    // Blocks are ASCII, so without zeros they are the same in UTF-16. PowerShell appends that to a file in UTF-8.
+    let text = String::from_utf8_lossy(bytes).replace('\0', "");
+    let mut blocks = Vec::new();
     for (number, piece) in text.split(BEGIN).enumerate() {
         let mut rest = piece;
         if number > 0 {
@@ -119,6 +118,22 @@ mod tests {
     }
 
     #[test]
+    fn a_file_may_be_in_utf_16_as_a_whole_or_in_part() {
+        let both = format!("{ONE}{OTHER}");
+        let expected = certificates(both.as_bytes()).expect("certificates");
+        for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+            let utf16 = |text: &str| text.replace('\n', "\r\n").encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+            for file in [
+                utf16(&format!("\u{feff}{both}")),
+                [ONE.as_bytes(), &utf16(OTHER)].concat(),
+                [&utf16(&format!("\u{feff}{ONE}")), OTHER.as_bytes()].concat(),
+            ] {
+                assert_eq!(certificates(&file).as_ref(), Ok(&expected));
+            }
+        }
+    }
+
+    #[test]
     fn a_certificate_that_cannot_be_read_is_named_with_its_cause() {
         let binary = CertificateDer::from_pem_slice(OTHER.as_bytes()).expect("a certificate").to_vec();
         for (second, cause) in [
@@ -127,7 +142,6 @@ mod tests {
             (OTHER.replacen("\nM", "\n!", 1).into(), "damaged in block 2"),
             (OTHER.replace(" CERT", " TRUSTED CERT").into(), "openssl x509"),
             (OTHER.replace("CERTIFICATE", "PKCS7").into(), "openssl pkcs7"),
-            (OTHER.encode_utf16().flat_map(u16::to_le_bytes).collect(), "UTF-16"),
             (binary, "binary"),
         ] {
             let read = certificates(&[ONE.as_bytes(), &second].concat());

@@ -140,6 +140,7 @@ fn a_password_file_that_makes_no_sense_stops_the_start() {
         (b"one\ntwo\nthree", "the file has more than two lines"),
         (b"# for clients\none", "a line begins with #, but would be a password and no comment"),
         (b"\xFF\xFEp\0w\0", "the file is in UTF-16: save it in UTF-8"),
+        (b"old\n\xFF\xFEn\0e\0w\0", "the file is in UTF-16: save it in UTF-8"),
         (&[b'x'; 5_000], "the password is longer than 4 KiB"),
     ] {
         fs::write(&file, content).expect("a file");
