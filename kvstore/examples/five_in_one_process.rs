@@ -13,16 +13,15 @@ use std::time::Duration;
 use kvstore::go_api::{Delivered, LogEntry, Raft};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let directory = std::env::temp_dir().join(format!("kvstore-five-{}", std::process::id()));
-    fs::create_dir_all(&directory)?;
+    let directory = tempfile::tempdir()?;
     let given: Vec<PathBuf> = std::env::args_os().skip(1).map(PathBuf::from).collect();
     let (peers, conf) = match given.as_slice() {
         [peers, conf] => (peers.clone(), conf.clone()),
-        _ => write_files(&directory)?,
+        _ => write_files(directory.path())?,
     };
     let mut servers = Vec::new();
     for id in 1..=5 {
-        let mut server = Raft::new(id, 3, &peers, &conf)?.keep_in(&directory.join(id.to_string()));
+        let mut server = Raft::new(id, 3, &peers, &conf)?.keep_in(&directory.path().join(id.to_string()));
         server.start()?;
         servers.push(server);
     }
@@ -43,8 +42,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     assert_eq!(ask(&servers[second], 2, "view|")?, "all");
     assert_eq!(ask(&servers[second], 1, "delete|")?, "Deleted");
     println!("nothing is lost: {:?}", servers[second].map());
-    drop(servers);
-    fs::remove_dir_all(directory)?;
     Ok(())
 }
 

@@ -334,10 +334,9 @@ fn log_entry(operation: &Operation) -> Option<LogEntry> {
 mod tests {
     use super::*;
 
-    fn files() -> (PathBuf, PathBuf, PathBuf) {
-        let directory = std::env::temp_dir().join(format!("kvstore-go-api-{}", std::process::id()));
-        std::fs::create_dir_all(&directory).unwrap();
-        let (peers, conf) = (directory.join("peers.json"), directory.join("conf.json"));
+    fn files() -> (tempfile::TempDir, PathBuf, PathBuf) {
+        let directory = tempfile::tempdir().unwrap();
+        let (peers, conf) = (directory.path().join("peers.json"), directory.path().join("conf.json"));
         let peer = |id: u64| format!("{{\"P_id\":{id},\"Host\":\"tcp://127.0.0.1:{}\"}}", 8001 + id);
         let all = (1..=5).map(peer).collect::<Vec<_>>().join(",");
         std::fs::write(&peers, format!("{{\"Peers\":[{all}]}}")).unwrap();
@@ -347,13 +346,12 @@ mod tests {
 
     #[test]
     fn a_majority_that_is_none_is_refused() {
-        let (directory, peers, conf) = files();
+        let (_directory, peers, conf) = files();
         assert!(Raft::new(1, 3, &peers, &conf).is_ok());
         for majority in [0, 2, 4, 5, 6] {
             assert!(Raft::new(1, majority, &peers, &conf).is_err(), "{majority}");
         }
         assert!(Raft::new(9, 3, &peers, &conf).is_err(), "no such server");
-        std::fs::remove_dir_all(directory).unwrap();
     }
 
     #[test]

@@ -52,7 +52,8 @@ fn grants_vote(outputs: &[Output]) -> bool {
 /// A kill during `fdatasync` leaves the same directory as one after it: what differs is whether a power failure takes the batch away.
 #[test]
 fn a_server_that_starts_again_writes_its_last_batch_again_before_it_votes() {
-    let path = std::env::temp_dir().join(format!("kvstore-restarts-{}", std::process::id())).join("data").join("1");
+    let parent = tempfile::tempdir().expect("a directory");
+    let path = parent.path().join("new/data/1");
     let mut server = Server::start(&path);
     assert!(server.replica.next_deadline() > Some(CLOCK.now), "a new server has nothing to repeat");
     let outputs = server.is_asked_for_vote();
@@ -84,6 +85,4 @@ fn a_server_that_starts_again_writes_its_last_batch_again_before_it_votes() {
     server.directory.carry_out(&again).expect("a disk that works");
     assert!(server.step(Input::Written).is_empty());
     assert!(grants_vote(&server.is_asked_for_vote()), "it voted for the same candidate before");
-    drop(server);
-    std::fs::remove_dir_all(path.ancestors().nth(2).expect("ours")).expect("ours");
 }

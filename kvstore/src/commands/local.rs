@@ -1,15 +1,16 @@
 //! `kvstore local`: a cluster on this machine. Each server is a process, so that people can kill and pause it.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::net::TcpListener;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use kvstore::cluster_files::MOST_SERVERS;
+use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
@@ -48,7 +49,7 @@ impl Args {
 /// The servers and their folder. Dropping it ends them and deletes the folder.
 struct Cluster<'a> {
     args: &'a Args,
-    folder: PathBuf,
+    folder: TempDir,
     servers: Vec<Process>,
 }
 
@@ -97,18 +98,17 @@ fn append_to(path: &Path) -> io::Result<File> {
 
 impl<'a> Cluster<'a> {
     fn start(args: &'a Args) -> io::Result<Self> {
-        let number = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
-        let folder = std::env::temp_dir().join(format!("kvstore-local-{number:08x}"));
-        fs::DirBuilder::new().mode(0o700).create(&folder)?;
+        let owner_only = Permissions::from_mode(0o700);
+        let folder = tempfile::Builder::new().prefix("kvstore-local-").permissions(owner_only).tempdir()?;
         let mut cluster = Self { args, folder, servers: Vec::new() };
         let peer = |id| serde_json::json!({ "P_id": id, "Host": format!("tcp://{}", args.addresses(id)[0]) });
         let peers = serde_json::json!({ "Peers": (1..=args.servers).map(peer).collect::<Vec<_>>() });
-        writeln!(append_to(&cluster.folder.join("peers.json"))?, "{peers:#}")?;
+        writeln!(append_to(&cluster.folder.path().join("peers.json"))?, "{peers:#}")?;
         // Many servers on one machine and one disk need longer for an election.
         let election_ms = 400 + 40 * args.servers;
         let timeouts =
             serde_json::json!({ "EToutStart": election_ms, "EToutEnd": 2 * election_ms, "HTout": election_ms / 5 });
-        writeln!(append_to(&cluster.folder.join("raft_conf.json"))?, "{timeouts}")?;
+        writeln!(append_to(&cluster.folder.path().join("raft_conf.json"))?, "{timeouts}")?;
         for id in 1..=args.servers {
             cluster.servers.push(cluster.spawn(id)?);
         }
@@ -116,7 +116,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn log(&self, id: u16) -> PathBuf {
-        self.folder.join(format!("server-{id}.log"))
+        self.folder.path().join(format!("server-{id}.log"))
     }
 
     fn spawn(&self, id: u16) -> io::Result<Process> {
@@ -125,7 +125,7 @@ impl<'a> Cluster<'a> {
         for (option, name) in
             [("--peers", "peers.json"), ("--conf", "raft_conf.json"), ("--data", &format!("data-{id}"))]
         {
-            command.arg(option).arg(self.folder.join(name));
+            command.arg(option).arg(self.folder.path().join(name));
         }
         if !self.args.options.iter().any(|option| option.starts_with("--segment-mib")) {
             command.arg("--segment-mib=4");
@@ -196,7 +196,7 @@ impl<'a> Cluster<'a> {
             align(&["ID", "CLIENTS", "OPERATORS", "PROCESS"], self.servers.iter().map(row)),
             self.args.port,
             self.args.addresses(1)[2],
-            self.folder.display()
+            self.folder.path().display()
         )
     }
 }
@@ -207,6 +207,5 @@ impl Drop for Cluster<'_> {
         for server in &mut self.servers {
             let _ = server.child.kill().and_then(|()| server.child.wait());
         }
-        let _ = fs::remove_dir_all(&self.folder);
     }
 }

@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn a_secret_is_the_same_from_every_editor() {
-        let path = std::env::temp_dir().join(format!("kvstore-secret-{}", std::process::id()));
+        let path = tempfile::NamedTempFile::new().expect("a file").into_temp_path();
         let read = |content: &str| {
             std::fs::write(&path, content).expect("a file");
             read_secret(&path).expect("a secret")
@@ -224,7 +224,6 @@ mod tests {
         for content in ["open sesame 123", "open sesame 123\n", "\u{feff}open sesame 123\r\n"] {
             assert_eq!(read(content), b"open sesame 123", "{content:?}");
         }
-        std::fs::remove_file(&path).expect("the file");
     }
 
     #[test]

@@ -375,7 +375,8 @@ fn a_snapshot_whose_bytes_are_not_those_it_promises_is_never_installed() {
 #[test]
 #[cfg(unix)]
 fn a_directory_holds_what_memory_holds() {
-    let path = std::env::temp_dir().join(format!("kvstore-directory-{}", std::process::id()));
+    let parent = tempfile::tempdir().expect("a directory");
+    let path = parent.path().join("data");
     let mut bench = Bench::new();
     {
         let mut directory = Directory::open(&path).expect("a new directory");
@@ -387,8 +388,6 @@ fn a_directory_holds_what_memory_holds() {
     let directory = Directory::open(&path).expect("the same again");
     let recovered = recover(&directory, SERVER, SEGMENT).expect("whole");
     assert_eq!(texts(&recovered), bench.texts());
-    drop(directory);
-    std::fs::remove_dir_all(&path).expect("ours");
 }
 
 /// Each power of two is a limit of some integer type, or of a length of the encoding.

@@ -6,10 +6,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use kvstore::client::{Client, Patience};
+use tempfile::TempDir;
 
 use super::ports::Ports;
 use super::proxy::Proxy;
@@ -51,6 +51,8 @@ pub(crate) const RESUMES_WITHIN: Duration = Timing::USUAL.longest_election().sat
 
 pub(crate) struct Cluster {
     pub(crate) directory: PathBuf,
+    /// Deletes `directory`, also after a failure: its message has what is needed from there.
+    _temporary: TempDir,
     ports: BTreeMap<u64, Ports>,
     children: BTreeMap<u64, Child>,
     /// On the way from the first to the second.
@@ -79,15 +81,14 @@ impl Cluster {
 
     /// Servers that reach each other directly, for tests in which their addresses matter. None is started yet.
     pub(crate) fn without_proxies(ids: &[u64], timing: Timing, flags: &[&str]) -> Self {
-        static NUMBER: AtomicU32 = AtomicU32::new(0);
-        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
-        let directory = std::env::temp_dir().join(format!("kvstore-processes-{}-{number}", std::process::id()));
-        fs::create_dir_all(&directory).expect("a directory");
+        let temporary = TempDir::with_prefix("kvstore-processes-").expect("a directory");
+        let directory = temporary.path().to_owned();
         fs::write(directory.join("conf.json"), timing.file()).expect("a file");
         fs::write(directory.join("secret"), "open sesame 123").expect("a file");
         Self {
             ports: ids.iter().map(|id| (*id, Ports::free())).collect(),
             directory,
+            _temporary: temporary,
             children: BTreeMap::new(),
             proxies: BTreeMap::new(),
             has_proxies: false,
@@ -415,8 +416,6 @@ impl Drop for Cluster {
             let _ = child.kill();
             let _ = child.wait();
         }
-        // What a failure needs from here is in its message.
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 

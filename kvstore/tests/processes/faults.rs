@@ -20,10 +20,11 @@ use super::wire::Client;
 
 static LIBRARY: LazyLock<PathBuf> = LazyLock::new(|| {
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/processes/faults.c");
-    let [part, library] = [std::process::id().to_string(), "so".to_owned()]
-        .map(|extension| Path::new(env!("CARGO_TARGET_TMPDIR")).join("faults").with_extension(extension));
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let part = tempfile::NamedTempFile::new_in(folder).expect("a file").into_temp_path();
     assert!(Command::new("cc").args(["-shared", "-fPIC", source, "-o"]).arg(&part).status().expect("cc").success());
-    fs::rename(part, &library).expect("the library");
+    let library = folder.join("faults.so");
+    part.persist(&library).expect("the library");
     library
 });
 

@@ -44,9 +44,7 @@ fn resident_kib(cluster: &Cluster, id: u64) -> u64 {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn hostile_input_on_every_port_closes_the_connection_and_the_cluster_goes_on() {
-    let directory = std::env::temp_dir().join(format!("kvstore-hostile-{}", std::process::id()));
-    std::fs::create_dir_all(&directory).expect("a directory");
-    let secret = directory.join("secret");
+    let secret = tempfile::NamedTempFile::new().expect("a file").into_temp_path();
     std::fs::write(&secret, "open sesame 123\n").expect("a file");
     let mut cluster = Cluster::start_with(3, Timing::STEADY, &["--secret-file", secret.to_str().expect("text")]);
     let load = Load::start(&cluster, 2, 7);
@@ -93,7 +91,6 @@ fn hostile_input_on_every_port_closes_the_connection_and_the_cluster_goes_on() {
     assert!(cluster.admin(&["transfer", "1"]).1.contains("show the cluster's secret"));
     load.finish_and_check(&cluster);
     cluster.stop_all();
-    let _ = std::fs::remove_dir_all(directory);
 }
 
 /// Everything that may be wrong with a peer's connection.

@@ -13,7 +13,8 @@ fn the_first_commands_of_the_readme_work_when_they_are_pasted() {
         let _ = writeln!(io::stderr(), "SKIPPED the test of the README's first commands: redis-cli is not installed");
         return;
     }
-    let directory = std::env::temp_dir().join(format!("kvstore-readme-{}", std::process::id()));
+    let temporary = tempfile::tempdir().expect("a directory");
+    let directory = temporary.path();
     fs::create_dir_all(directory.join("kvstore/examples")).expect("a directory");
     fs::create_dir_all(directory.join("bin")).expect("a directory");
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_kvstore"), directory.join("bin/kvstore")).expect("a link");
@@ -33,11 +34,10 @@ fn the_first_commands_of_the_readme_work_when_they_are_pasted() {
         .expect("a file");
     // Each server must be a job of its own, so that the end of the script ends it.
     let script = format!("trap 'kill $(jobs -p); wait' EXIT\nPATH=$PWD/bin:$PATH\n{commands}");
-    let output = Command::new("bash").args(["-c", &script]).current_dir(&directory).output().expect("bash");
+    let output = Command::new("bash").args(["-c", &script]).current_dir(directory).output().expect("bash");
     let said = String::from_utf8_lossy(&output.stdout);
     for expected in ["OK", "Done"] {
         let log = String::from_utf8_lossy(&output.stderr);
         assert!(said.lines().any(|line| line == expected), "no {expected}: {said}\n{commands}\n{log}");
     }
-    fs::remove_dir_all(directory).expect("a directory");
 }

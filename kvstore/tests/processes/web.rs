@@ -173,9 +173,8 @@ fn snapshot(port: u16, secret_file: &std::path::Path) -> (bool, String) {
 
 #[test]
 fn operators_prove_that_they_know_the_secret_without_sending_it() {
-    let directory = std::env::temp_dir().join(format!("kvstore-web-{}", std::process::id()));
-    std::fs::create_dir_all(&directory).expect("a directory");
-    let (right, wrong) = (directory.join("right"), directory.join("wrong"));
+    let directory = tempfile::tempdir().expect("a directory");
+    let (right, wrong) = (directory.path().join("right"), directory.path().join("wrong"));
     std::fs::write(&right, format!("{SECRET}\n")).expect("a file");
     std::fs::write(&wrong, "open barley 123\n").expect("a file");
     let mut cluster = Cluster::start_with(1, Timing::STEADY, &["--secret-file", right.to_str().expect("text")]);
@@ -206,7 +205,6 @@ fn operators_prove_that_they_know_the_secret_without_sending_it() {
     assert_eq!(request(port, "POST /snapshot", &[&format!("authorization: Bearer {SECRET}")]).0, 200);
     assert_eq!(request(port, "POST /snapshot", &["authorization: Bearer open barley 123"]).0, 401);
     cluster.stop_all();
-    let _ = std::fs::remove_dir_all(directory);
 }
 
 #[test]
@@ -227,10 +225,9 @@ fn the_secret_itself_is_not_sent_to_a_program_that_asks_for_it() {
         };
         reply("401 Unauthorized")
     });
-    let secret = std::env::temp_dir().join(format!("kvstore-web-secret-{}", std::process::id()));
+    let secret = tempfile::NamedTempFile::new().expect("a file").into_temp_path();
     std::fs::write(&secret, SECRET).expect("a file");
     let (done, text) = snapshot(port, &secret);
     assert!(!done && text.contains("begun"), "it has tried again: {text}");
     assert!(!server.join().expect("a request").contains("authorization"));
-    let _ = std::fs::remove_file(secret);
 }
