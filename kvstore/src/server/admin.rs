@@ -1,7 +1,7 @@
 //! What operators can ask for by HTTP: `/metrics`, `/status`, and commands. `operators.rs` has their connections.
 //!
 //! ```text
-//! GET  /metrics                    Prometheus' text format
+//! GET  /metrics                    OpenMetrics, for Prometheus
 //! GET  /status                     JSON
 //! POST /add/ID?address=HOST:PORT   a new voter, once it has caught up
 //! POST /add-learner/ID?address=..  a new learner
@@ -33,7 +33,7 @@ use tracing::info;
 use super::book::Book;
 use super::founding;
 use super::http::{Body, Reply};
-use super::metrics::Metrics;
+use super::metrics::{self, Metrics};
 use super::node::Event;
 use super::runs::Runs;
 use super::status::{MemberStatus, Status, TO_BE_PROMOTED, role_name};
@@ -460,7 +460,7 @@ impl Admin {
 
     async fn metrics(&self) -> Reply {
         let Some(status) = self.status().await else { return plain(503, NO_STATUS) };
-        let gauges = [
+        let gauges = vec![
             ("kvstore_raft_term", "The current Raft term.", status.term),
             (
                 "kvstore_raft_is_leader",
@@ -475,7 +475,8 @@ impl Admin {
             ("kvstore_keys", "Keys in the store.", status.keys),
             ("kvstore_sessions", "Open client sessions.", status.sessions),
         ];
-        Reply { status: 200, kind: "text/plain; version=0.0.4", body: self.metrics.text(&gauges).into() }
+        let page = metrics::Page { gauges, metrics: self.metrics.clone() };
+        Reply { status: 200, kind: metrics::CONTENT_TYPE, body: page.into_text().into() }
     }
 }
 

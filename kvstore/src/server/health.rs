@@ -76,7 +76,7 @@ impl Health {
     pub(super) fn end_write(&mut self, took: Duration, metrics: &Metrics) {
         self.writing_since = None;
         if took >= self.slow {
-            metrics.slow_writes.add(1);
+            metrics.slow_writes.inc();
             self.note_slow_write(took);
         }
     }
@@ -104,7 +104,7 @@ impl Health {
     /// The replica's thread calls this after each flush.
     pub(super) fn check(&mut self, replica: &mut Replica, links: &mut Links, clock: impl Fn() -> Clock) {
         if let Some(by_ms) = replica.take_correction() {
-            links.metrics.time_corrections.add(1);
+            links.metrics.time_corrections.inc();
             warn!(
                 by_ms,
                 "the cluster's time was far from the clocks, and is corrected. Keys keep the time that they had left"
@@ -193,7 +193,7 @@ impl Health {
             );
         }
         let refused = replica.take_refused_writes();
-        metrics.refused_writes.add(refused);
+        metrics.refused_writes.inc_by(refused);
         if refused > 0 && self.may_warn(Warning::RefusedWrites) {
             warn!("writes are refused because a server's disk is full. Reads and deletions still work");
         }

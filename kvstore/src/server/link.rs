@@ -132,7 +132,7 @@ impl Links {
     /// Puts a message on its way. It may get lost.
     pub(super) fn send(&mut self, to: NodeId, message: Outgoing) {
         if !self.open(to).push(message) {
-            self.metrics.messages_dropped.add(1);
+            self.metrics.messages_dropped.inc();
             self.metrics.limits.note(LimitKind::PeerQueue, "a message is dropped, since too many wait for its peer");
         }
     }
@@ -518,7 +518,7 @@ impl Link {
             }
             // On a slow link this may take any time. `keepalive.rs` notices a dead peer meanwhile.
             send(&mut output, &out).await?;
-            self.metrics.messages_sent.add(count);
+            self.metrics.messages_sent.inc_by(count);
             out.clear();
             out.shrink_to(WRITE);
         }

@@ -1,6 +1,8 @@
 //! Log lines on their way out. A thread of its own writes them, so nobody who logs waits for the output.
 
 use std::io::{self, Write};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
@@ -13,9 +15,9 @@ const QUEUE: usize = 4_096;
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Lines dropped by this process: a process has one log.
-pub(super) static DROPPED: Counter = Counter::new();
+pub(super) static DROPPED: LazyLock<Counter> = LazyLock::new(Counter::default);
 /// Those of them that no line of the log has told of yet.
-static UNTOLD: Counter = Counter::new();
+static UNTOLD: AtomicU64 = AtomicU64::new(0);
 
 /// Writes log lines without ever blocking or failing: an output that is full, closed or broken costs lines, and nothing else.
 /// The next line that gets through says how many were dropped, and `/metrics` counts them.
@@ -71,20 +73,20 @@ impl Write for LogOutput {
 }
 
 fn count_dropped(count: u64) {
-    DROPPED.add(count);
-    UNTOLD.add(count);
+    DROPPED.inc_by(count);
+    UNTOLD.fetch_add(count, Ordering::Relaxed);
 }
 
 fn write_lines(lines: &Receiver<Line>, mut output: impl Write) {
     for line in lines {
-        let untold = UNTOLD.take();
+        let untold = UNTOLD.swap(0, Ordering::Relaxed);
         let mut text = line.text;
         if untold > 0 {
             let notice = format!("kvstore: {untold} log lines were dropped: the log output was full or closed\n");
             text.splice(..0, notice.into_bytes());
         }
         if output.write_all(&text).and_then(|()| output.flush()).is_err() {
-            UNTOLD.add(untold);
+            UNTOLD.fetch_add(untold, Ordering::Relaxed);
             count_dropped(1);
         }
         if let Some(done) = line.done {

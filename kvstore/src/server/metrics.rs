@@ -1,11 +1,25 @@
-//! Counters and histograms for `/metrics`, in Prometheus' text format.
+//! Counters and histograms for `/metrics`, in the text format of OpenMetrics.
 
-use std::fmt::{self, Write as _};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, text};
+pub(super) use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::metrics::{MetricType, gauge};
+use prometheus_client::registry::Registry;
 
 use super::log_output;
 use super::overload::Limits;
+
+pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+/// The upper bounds of the buckets, in seconds.
+const BUCKETS: [f64; 13] = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 5.0];
+
+pub(super) type Gauge = gauge::Gauge<u64, AtomicU64>;
 
 /// What this server has counted since it started.
 #[derive(Debug, Default)]
@@ -38,99 +52,59 @@ pub(super) struct Metrics {
     pub(super) old_password_connections: Gauge,
     pub(super) old_password_uses: Counter,
     pub(super) limits: Limits,
-    pub(super) fsyncs: Histogram,
-    pub(super) answers: Histogram,
+    pub(super) fsyncs: Durations,
+    pub(super) answers: Durations,
 }
-
-#[derive(Debug, Default)]
-pub(super) struct Counter(AtomicU64);
-
-impl Counter {
-    pub(super) const fn new() -> Self {
-        Self(AtomicU64::new(0))
-    }
-
-    pub(super) fn add(&self, count: u64) {
-        self.0.fetch_add(count, Ordering::Relaxed);
-    }
-
-    pub(super) fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    /// Sets it to 0, and returns what it was.
-    pub(super) fn take(&self) -> u64 {
-        self.0.swap(0, Ordering::Relaxed)
-    }
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Gauge(AtomicU64);
-
-impl Gauge {
-    pub(super) fn set(&self, value: u64) {
-        self.0.store(value, Ordering::Relaxed);
-    }
-
-    pub(super) fn replace(&self, value: u64) -> u64 {
-        self.0.swap(value, Ordering::Relaxed)
-    }
-
-    pub(super) fn add(&self, change: i64) {
-        self.0.fetch_add(change.cast_unsigned(), Ordering::Relaxed);
-    }
-
-    pub(super) fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
-}
-
-/// The upper bounds of the buckets, in microseconds.
-const BUCKETS_US: [u64; 13] =
-    [100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 1_000_000, 5_000_000];
 
 /// How often something took how long.
-#[derive(Debug, Default)]
-pub(super) struct Histogram {
-    /// The last one has no bound. The count is their sum, so no scrape sees it below a bucket.
-    buckets: [Counter; BUCKETS_US.len() + 1],
-    sum_us: Counter,
+#[derive(Debug)]
+pub(super) struct Durations(Histogram);
+
+impl Default for Durations {
+    fn default() -> Self {
+        Self(Histogram::new(BUCKETS))
+    }
 }
 
-impl Histogram {
+impl Durations {
     pub(super) fn observe(&self, took: Duration) {
-        let took_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        self.buckets[BUCKETS_US.partition_point(|bound| *bound < took_us)].add(1);
-        self.sum_us.add(took_us);
-    }
-
-    fn write(&self, name: &str, about: &str, out: &mut String) -> fmt::Result {
-        writeln!(out, "# HELP {name} {about}\n# TYPE {name} histogram")?;
-        let mut below = 0;
-        for (bound_us, bucket) in BUCKETS_US.iter().zip(&self.buckets) {
-            below += bucket.get();
-            writeln!(out, "{name}_bucket{{le=\"{}\"}} {below}", seconds(*bound_us))?;
-        }
-        let count = below + self.buckets[BUCKETS_US.len()].get();
-        writeln!(out, "{name}_bucket{{le=\"+Inf\"}} {count}")?;
-        writeln!(out, "{name}_sum {}\n{name}_count {count}", seconds(self.sum_us.get()))
+        self.0.observe(took.as_secs_f64());
     }
 }
 
-fn seconds(micros: u64) -> String {
-    format!("{}.{:06}", micros / 1_000_000, micros % 1_000_000)
+/// What one request for `/metrics` shows.
+#[derive(Debug)]
+pub(super) struct Page {
+    /// Gauges from the server's status, each with its name, help text and value.
+    pub(super) gauges: Vec<(&'static str, &'static str, u64)>,
+    pub(super) metrics: Arc<Metrics>,
+}
+
+impl Page {
+    pub(super) fn into_text(self) -> String {
+        let mut registry = Registry::default();
+        registry.register_collector(Box::new(self));
+        let mut page = String::new();
+        text::encode(&mut page, &registry).expect("writing to a string does not fail");
+        page
+    }
+}
+
+impl Collector for Page {
+    fn encode(&self, mut out: DescriptorEncoder<'_>) -> fmt::Result {
+        for (name, about, value) in &self.gauges {
+            out.encode_descriptor(name, about, None, MetricType::Gauge)?.encode_gauge(value)?;
+        }
+        self.metrics.encode(&mut out)
+    }
+}
+
+fn encode(name: &str, about: &str, metric: &dyn EncodeMetric, out: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    metric.encode(out.encode_descriptor(name, about, None, metric.metric_type())?)
 }
 
 impl Metrics {
-    /// The page: first these gauges, each with its name, help text and value, then all counters and histograms.
-    pub(super) fn text(&self, gauges: &[(&str, &str, u64)]) -> String {
-        let mut out = String::new();
-        // Writing to a string does not fail.
-        let _ = self.write(gauges, &mut out);
-        out
-    }
-
-    fn write(&self, gauges: &[(&str, &str, u64)], out: &mut String) -> fmt::Result {
+    fn encode(&self, out: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let own = [
             ("kvstore_disk_slow", "1 if a write of the log was slow in the last 10 seconds.", &self.is_disk_slow),
             ("kvstore_disk_full", "1 if this server's disk has no room for more data.", &self.is_disk_full),
@@ -177,86 +151,69 @@ impl Metrics {
                 &self.is_certificate_expiring,
             ),
         ];
-        let own = own.into_iter().chain(of_tls.into_iter().filter(|_| self.certificate_expiry.get() > 0));
-        for (name, about, value) in
-            gauges.iter().copied().chain(own.map(|(name, about, gauge)| (name, about, gauge.get())))
-        {
-            writeln!(out, "# HELP {name} {about}\n# TYPE {name} gauge\n{name} {value}")?;
+        let of_tls = of_tls.into_iter().filter(|_| self.certificate_expiry.get() > 0);
+        for (name, about, gauge) in own.into_iter().chain(of_tls) {
+            encode(name, about, gauge, out)?;
         }
+        // The encoder appends `_total` to these names.
         let counters = [
-            ("kvstore_commands_total", "Commands received from clients.", &self.commands),
-            ("kvstore_reads_total", "Reads received from clients.", &self.reads),
-            ("kvstore_peer_messages_sent_total", "Raft messages sent to peers.", &self.messages_sent),
-            ("kvstore_peer_messages_received_total", "Raft messages received from peers.", &self.messages_received),
+            ("kvstore_commands", "Commands received from clients.", &self.commands),
+            ("kvstore_reads", "Reads received from clients.", &self.reads),
+            ("kvstore_peer_messages_sent", "Raft messages sent to peers.", &self.messages_sent),
+            ("kvstore_peer_messages_received", "Raft messages received from peers.", &self.messages_received),
             (
-                "kvstore_peer_messages_dropped_total",
+                "kvstore_peer_messages_dropped",
                 "Raft messages dropped because the queue for their peer was full.",
                 &self.messages_dropped,
             ),
             (
-                "kvstore_connections_refused_total",
+                "kvstore_connections_refused",
                 "Connections closed because of an invalid, refused or slow request.",
                 &self.connections_refused,
             ),
-            ("kvstore_client_connections_total", "Connections accepted from clients.", &self.clients),
             (
-                "kvstore_old_password_uses_total",
+                "kvstore_old_password_uses",
                 "How often clients and operators gave the first of two passwords.",
                 &self.old_password_uses,
             ),
-            ("kvstore_snapshots_total", "Snapshots taken by this server.", &self.snapshots),
-            ("kvstore_disk_slow_writes_total", "Writes of the log that were slow.", &self.slow_writes),
+            ("kvstore_snapshots", "Snapshots taken by this server.", &self.snapshots),
+            ("kvstore_disk_slow_writes", "Writes of the log that were slow.", &self.slow_writes),
+            ("kvstore_disk_refused_writes", "Writes that this leader refused for a full disk.", &self.refused_writes),
+            ("kvstore_time_corrections", "Corrections of the cluster's time by this leader.", &self.time_corrections),
             (
-                "kvstore_disk_refused_writes_total",
-                "Writes that this leader refused for a full disk.",
-                &self.refused_writes,
-            ),
-            (
-                "kvstore_time_corrections_total",
-                "Corrections of the cluster's time by this leader.",
-                &self.time_corrections,
-            ),
-            (
-                "kvstore_log_lines_dropped_total",
+                "kvstore_log_lines_dropped",
                 "Log lines dropped because the log output was full or closed.",
                 &log_output::DROPPED,
             ),
         ];
         for (name, about, counter) in counters {
-            writeln!(out, "# HELP {name} {about}\n# TYPE {name} counter\n{name} {}", counter.get())?;
+            encode(name, about, counter, out)?;
         }
-        self.limits.write(out)?;
-        self.fsyncs.write("kvstore_batch_seconds", "Time to write a batch to the disk and sync it.", out)?;
-        self.answers.write("kvstore_answer_seconds", "Time from a request of a client or operator to its answer.", out)
+        // OpenMetrics forbids a counter of this name beside the gauge `kvstore_client_connections`, so it has no type.
+        let (name, about) = ("kvstore_client_connections_total", "Connections accepted from clients.");
+        out.encode_descriptor(name, about, None, MetricType::Unknown)?.encode_gauge(&self.clients.get())?;
+        encode("kvstore_limit_reached", "How often a limit has refused or dropped work.", &self.limits, out)?;
+        encode("kvstore_batch_seconds", "Time to write a batch to the disk and sync it.", &self.fsyncs.0, out)?;
+        let about = "Time from a request of a client or operator to its answer.";
+        encode("kvstore_answer_seconds", about, &self.answers.0, out)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::AtomicBool;
+    use std::collections::BTreeSet;
 
     use super::*;
 
+    /// A scraper of OpenMetrics may refuse the whole page otherwise.
     #[test]
-    fn no_scrape_sees_a_bucket_above_the_next() {
-        let (histogram, is_over) = (Histogram::default(), AtomicBool::new(false));
-        histogram.observe(Duration::from_secs(60));
-        let is_ordered = || {
-            let mut page = String::new();
-            histogram.write("h", "", &mut page).expect("a page");
-            let counts = page.lines().filter(|line| line.starts_with("h_bucket") || line.starts_with("h_count"));
-            let counts: Vec<u64> = counts.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
-            counts.is_sorted() && counts[13..] == [counts[12] + 1; 2]
-        };
-        std::thread::scope(|scope| {
-            scope.spawn(|| {
-                while !is_over.load(Ordering::Relaxed) {
-                    histogram.observe(Duration::from_micros(100));
-                }
-            });
-            let is_always_ordered = (0..2_000).all(|_| is_ordered());
-            is_over.store(true, Ordering::Relaxed);
-            assert!(is_always_ordered);
-        });
+    fn no_two_families_have_the_same_name() {
+        let page = Page { gauges: Vec::new(), metrics: Arc::default() }.into_text();
+        let mut names = BTreeSet::new();
+        for name in page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
+            assert!(names.insert(name), "{name}");
+        }
+        assert!(page.contains("\nkvstore_client_connections 0\n"));
+        assert!(page.contains("\nkvstore_client_connections_total 0\n"));
     }
 }

@@ -354,7 +354,7 @@ impl Node {
             }
             Done::SnapshotStored { last, size, checksum } => {
                 info!(index = last.index.0, size, "snapshot taken");
-                self.links.metrics.snapshots.add(1);
+                self.links.metrics.snapshots.inc();
                 self.disk.note_new_files();
                 Ok(Some(Input::SnapshotStored { last, size, checksum }))
             }

@@ -8,6 +8,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core::ReadMode;
@@ -121,7 +122,7 @@ impl Operators {
     fn update_metrics(&self, admin: &Admin) {
         let (metrics, usage) = (&self.metrics, &self.security.sources().usage);
         metrics.refusing_peers.set(self.trials.refusals(&admin.book.other_members()).len() as u64);
-        metrics.old_password_uses.add(usage.old_uses.take());
+        metrics.old_password_uses.inc_by(usage.old_uses.swap(0, Ordering::Relaxed));
         if let Some(passwords) = self.security.passwords() {
             metrics.old_password_connections.set(usage.old_connections(&passwords) as u64);
         }
@@ -133,7 +134,7 @@ impl Operators {
     }
 
     fn note_refusal(&self, from: SocketAddr, reason: &str) {
-        self.metrics.connections_refused.add(1);
+        self.metrics.connections_refused.inc();
         warn!(address = %from, reason, "operator's request refused");
     }
 

@@ -3,8 +3,10 @@
 //! An error carries its [`LimitKind`], and counts when it is sent to the client. A script may hide an error, and a
 //! server repeats a command that the leader has put off. So scripts and the replica keep a [`Tally`].
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
+use prometheus_client::metrics::MetricType;
 use tracing::warn;
 
 use super::metrics::{Counter, Gauge};
@@ -27,18 +29,23 @@ impl Limits {
 
     pub(super) fn note_times(&self, limit: LimitKind, error: &str, times: u64) {
         let (limit, (count, warned)) = (NAMES[limit as usize], &self.0[limit as usize]);
-        count.add(times);
+        count.inc_by(times);
         let minute = since_1970().as_secs() / 60;
-        if times > 0 && warned.replace(minute) != minute {
+        if times > 0 && warned.set(minute) != minute {
             warn!(limit, times = count.get(), ?error, "a limit is reached");
         }
     }
+}
 
-    pub(super) fn write(&self, out: &mut String) -> fmt::Result {
-        const NAME: &str = "kvstore_limit_reached_total";
-        writeln!(out, "# HELP {NAME} How often a limit has refused or dropped work.\n# TYPE {NAME} counter")?;
+/// Unlike the library's `Family`, this keeps the order of the limits, and counts without a lock.
+impl EncodeMetric for Limits {
+    fn encode(&self, mut out: MetricEncoder<'_>) -> fmt::Result {
         let mut all = NAMES.iter().zip(&self.0);
-        all.try_for_each(|(limit, (count, _))| writeln!(out, "{NAME}{{limit=\"{limit}\"}} {}", count.get()))
+        all.try_for_each(|(limit, (count, _))| count.encode(out.encode_family(&[("limit", *limit)])?))
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Counter
     }
 }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::handshake::Secret;
-use super::metrics::Counter;
 use super::options::read_secret;
 
 /// The longest password, in bytes. `HELLO` with it must fit into what a client may send before it has authenticated.
@@ -59,7 +59,7 @@ pub(super) struct Usage {
     /// For the id of each password, a token of which each connection that has given it holds a clone.
     tokens: Mutex<BTreeMap<[u8; 32], Arc<()>>>,
     /// How often clients and operators have given an old password since the last scrape.
-    pub(super) old_uses: Counter,
+    pub(super) old_uses: AtomicU64,
 }
 
 impl fmt::Debug for Usage {
@@ -79,7 +79,7 @@ impl Usage {
     /// Finds the one of `valid` that somebody has given, and counts it if it is old.
     pub(super) fn find<'a>(&self, valid: &'a [Secret], is_given: impl Fn(&Secret) -> bool) -> Option<&'a Secret> {
         let place = valid.iter().rposition(is_given)?;
-        self.old_uses.add((place + 1 < valid.len()).into());
+        self.old_uses.fetch_add((place + 1 < valid.len()).into(), Ordering::Relaxed);
         valid.get(place)
     }
 

@@ -109,7 +109,7 @@ impl Peers {
                     }
                     _ => return,
                 };
-                peers.metrics.connections_refused.add(1);
+                peers.metrics.connections_refused.inc();
                 // A refused server tries again twice a second. That is logged once a minute.
                 let warning = (address.ip(), closed.clone(), since_1970().as_secs() / 60);
                 if last_warning.lock().await.replace(warning.clone()) != Some(warning) {
@@ -173,7 +173,7 @@ impl Peers {
                 (kind, content) => self.take_frame((from, version), greeting, kind, content)?,
             };
             if let Some(event) = event {
-                self.metrics.messages_received.add(1);
+                self.metrics.messages_received.inc();
                 self.events.send(event).await.map_err(|_| Closed::Stopping)?;
             }
             bytes.shrink_to(PIECE);

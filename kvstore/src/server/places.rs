@@ -103,7 +103,7 @@ impl Places {
 
     async fn refuse(&mut self, socket: TcpStream, Overflow { limit, reason, encode, security, metrics }: &Overflow) {
         metrics.limits.note(*limit, reason);
-        metrics.connections_refused.add(1);
+        metrics.connections_refused.inc();
         let (words, security) = (encode(reason), security.clone());
         if security.tls().is_none() {
             // As Redis does: at once, whether or not the other side has spoken. It may be gone.

@@ -31,8 +31,8 @@ impl Clients {
     pub(super) async fn transact(&self, transaction: impl Into<Arc<Transaction>>) -> Result<Option<Vec<Reply>>, Reply> {
         let transaction: Arc<Transaction> = transaction.into();
         let writes = transaction.calls().iter().filter(|call| call.writes()).count();
-        self.metrics.commands.add(writes as u64);
-        self.metrics.reads.add((transaction.calls().len() - writes) as u64);
+        self.metrics.commands.inc_by(writes as u64);
+        self.metrics.reads.inc_by((transaction.calls().len() - writes) as u64);
         let mut give_up = None;
         loop {
             let pending = self.submit(Task::Transaction(transaction.clone())).await;
@@ -51,7 +51,7 @@ impl Clients {
 
     /// Returns a reply for each of these `KV.` commands.
     pub(super) async fn operate(&self, calls: &[Task]) -> Vec<Said> {
-        self.metrics.commands.add(calls.len() as u64);
+        self.metrics.commands.inc_by(calls.len() as u64);
         let (mut outcomes, mut give_up) = (Vec::with_capacity(calls.len()), None);
         loop {
             let mut pending = Vec::new();

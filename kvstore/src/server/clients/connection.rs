@@ -50,7 +50,7 @@ enum Parsed {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.server.metrics.open_clients.add(-1);
+        self.server.metrics.open_clients.dec();
     }
 }
 
@@ -61,7 +61,7 @@ impl Connection {
         let (input, output) = tokio::io::split(stream);
         let backlog = Backlog::shared(input);
         let metrics = server.metrics.clone();
-        metrics.open_clients.add(1);
+        metrics.open_clients.inc();
         Self {
             server,
             // The memory for reading ahead is shared, so it is not for strangers.

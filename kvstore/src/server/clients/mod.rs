@@ -151,7 +151,7 @@ impl Clients {
                 accepted = places.accept(&listener, &overflow) => accepted,
                 never = return_memory_while_quiet() => match never {},
             };
-            self.metrics.clients.add(1);
+            self.metrics.clients.inc();
             set_keepalive(&socket, LONGEST_SILENCE);
             let (server, memory) = (self.clone(), memory.clone());
             tokio::spawn(async move {
@@ -214,7 +214,7 @@ impl Clients {
     }
 
     fn note_refusal(&self, address: SocketAddr, reason: &str) {
-        self.metrics.connections_refused.add(1);
+        self.metrics.connections_refused.inc();
         warn!(%address, reason, "client's connection closed");
     }
 }
