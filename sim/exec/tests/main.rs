@@ -15,6 +15,7 @@ mod examples;
 mod ext4;
 mod fast_forwards;
 mod file_model;
+mod golden;
 mod incomplete;
 mod isolation;
 mod machine_faults;

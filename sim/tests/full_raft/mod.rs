@@ -6,6 +6,7 @@ mod busy_operator;
 mod classics;
 mod declared;
 mod defaults;
+mod golden;
 pub(crate) mod lone_voter;
 mod lost_snapshots;
 mod raft;

@@ -45,6 +45,7 @@ mod udp;
 
 mod failovers;
 mod first_test;
+mod golden;
 mod load;
 mod raft_facts;
 mod reports;
