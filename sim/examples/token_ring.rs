@@ -72,7 +72,7 @@ impl<const HASTY: bool> Subject for Node<HASTY> {
     const NAME: &'static str = "token-ring";
     const MESSAGE_KINDS: &'static [&'static str] = &["Token"];
     const FEATURES: &'static [&'static str] = &["passed"];
-    const HAS_INVARIANT: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().with_invariant();
 
     /// The disk of a node that is down says whether the node will have the token.
     fn invariant(nodes: &[Option<&Self>], disks: &[Hand]) -> Result<(), String> {

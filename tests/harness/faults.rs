@@ -323,7 +323,7 @@ fn clients_begin_no_request_in_a_lull_and_go_on_after_it() {
 #[test]
 fn each_salt_of_a_redraw_gives_another_run() {
     let hash = |salt| {
-        let mut plan = scenarios::catalogue::find::<RaftCore>("swarm", None).unwrap().plan(1);
+        let mut plan = catalogue::find::<RaftCore>("swarm", None).unwrap().plan(1);
         plan.steps.push(Step::at(plan.duration_ns / 2, Fault::new(HostSet::NONE, Effect::Reseed { salt }, 0)));
         run_plan::<RaftCore>(&plan, 1).unwrap().trace_hash
     };

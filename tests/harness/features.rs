@@ -2,7 +2,7 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::faults::{Effect, Fault};
+use sim::faults::Effect;
 use sim::campaign::Totals;
 use sim::{NodeSet, Plan, Subject, run_plan};
 

@@ -130,9 +130,7 @@ impl Subject for Flawed {
     const MESSAGE_KINDS: &'static [&'static str] = RaftCore::MESSAGE_KINDS;
     const FEATURES: &'static [&'static str] = RaftCore::FEATURES;
     const MARKS: &'static [&'static str] = RaftCore::MARKS;
-    const ENDS_REQUESTS: bool = RaftCore::ENDS_REQUESTS;
-    const PACED: bool = RaftCore::PACED;
-    const READS_WHEN_IDLE: bool = RaftCore::READS_WHEN_IDLE;
+    const OPTIONS: sim::Options = sim::Options::new().ends_requests().paced().reads_when_idle();
 
     fn start(setup: Setup<'_, Self::Settings>, disk: &Self::Disk) -> Result<Self, String> {
         let Setup { node, nodes, members, now_ns, settings, jitter } = setup;

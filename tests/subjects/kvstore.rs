@@ -3,7 +3,7 @@
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::{Commands, KvstoreServer, ServerSettings, WrongClocks};
 use scenarios::subjects::raft_core_subject::Settings;
-use sim::faults::{Effect, Fault, Step};
+use sim::faults::Effect;
 use sim::tape::{CLEAN, Decisions, Tape};
 use sim::{Clients, DiskPlan, Network, Scenario, run_plan, run_seed};
 

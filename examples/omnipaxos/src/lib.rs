@@ -76,7 +76,7 @@ impl Subject for Node {
 
     const NAME: &'static str = "omnipaxos";
     const MESSAGE_KINDS: &'static [&'static str] = &["Heartbeat", "Paxos"];
-    const SHOWS_DECIDED: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().shows_decided();
 
     fn start(setup: Setup<'_, ()>, disk: &Log) -> Result<Self, String> {
         let nodes = NodeId::all(setup.nodes).map(pid).collect();

@@ -114,7 +114,7 @@ impl<const SENDS_AT_ONCE: bool> Subject for Node<SENDS_AT_ONCE> {
 
     const NAME: &'static str = "fixed-leader";
     const MESSAGE_KINDS: &'static [&'static str] = &["Append", "Stored"];
-    const SHOWS_DECIDED: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().shows_decided();
 
     /// After the faults, every follower learns all that the leader has decided.
     const EVENTUALLY: Option<Condition<Self>> = Some(|cluster| {

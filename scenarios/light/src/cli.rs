@@ -6,7 +6,7 @@ use sim::command_line::{Files, Program, Protocol, Scenarios};
 use sim::engine::Explorable;
 use sim::plan::PlanError;
 use sim::run::run_plan_with_general_checkers;
-use sim::{Plan, RunReport, Scenario, run_plan};
+use sim::{Plan, RunReport, run_plan};
 
 use crate::subjects::CatalogueSubject;
 use crate::subjects::kvstore_go::{self, KvstoreGo};

@@ -10,7 +10,7 @@ use clap::Parser;
 use clap::error::ErrorKind;
 use scenarios_light::cli::{protocol, with_kvstore_go, with_raft_core};
 use sim::command_line::{Program, usage_error};
-use sim::{Replayed, Scenario};
+use sim::Replayed;
 
 use crate::explored::ExploredSubject;
 use crate::subjects::kvstore_subject::KvstoreServer;

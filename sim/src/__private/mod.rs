@@ -18,6 +18,18 @@ pub fn draw_within<S: Subject>(inner: &Scenario<S>, choice: &mut Choice) -> Plan
     inner.erased().draw_within(choice).typed()
 }
 
+/// True if `S` is [paced](crate::Options::paced).
+#[must_use]
+pub const fn is_paced<S: Subject>() -> bool {
+    S::OPTIONS.is_paced
+}
+
+/// True if the [writes of `S` may overtake](crate::Options::writes_may_overtake) each other.
+#[must_use]
+pub const fn writes_may_overtake<S: Subject>() -> bool {
+    S::OPTIONS.writes_may_overtake
+}
+
 /// The name that the `test.rs` of a failing run gives the type `S`.
 #[must_use]
 pub fn name_in_tests<S>() -> String {

@@ -1,7 +1,7 @@
 //! What each checker is called, and which property it checks.
 
 use crate::base::{About, GROWTH};
-use crate::findings::{Code, Failed};
+use crate::findings::{Code, Failure};
 use crate::subject::SubjectInfo;
 use crate::workload;
 use crate::world::recovery::{CALM, CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
@@ -16,7 +16,7 @@ pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static Abo
 }
 
 /// The property that `failure` violates. `None` if no checker has found it.
-pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failed) -> Option<&'static str> {
+pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'static str> {
     // A rule of the subject may have the same name as a checker of `sim`, so look there first.
     let own = subject.checkers.iter().filter(|_| failure.code == Code::OwnRule);
     let mut checkers = own.chain(all_of(subject));

@@ -1,5 +1,5 @@
 //! Every state machine applies the committed log: each entry once, in order (§5.3). Where the subject
-//! [declares it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
+//! [declares it](crate::Options::applies_only_durable), a node applies only entries that are on its own disk.
 
 use super::About;
 use crate::base::NodeId;
@@ -97,7 +97,7 @@ impl Observer for Applied {
         {
             self.check_given(*node, now.applied_index, digest)?;
         }
-        if !cluster.subject.applies_only_durable || now.applied_index <= cluster.view.nodes[*node].durable_index {
+        if !cluster.subject.options.applies_only_durable || now.applied_index <= cluster.view.nodes[*node].durable_index {
             return Ok(());
         }
         // The node may have started from a snapshot that is only in the page cache.

@@ -2,7 +2,7 @@
 //!
 //! Entries of earlier terms are committed together with the first entry of its own term. So the entry at a leader's new
 //! commit index is always one of its own term, unless the subject sets
-//! [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
+//! [`Options::learns_commits_while_leading`](crate::Options::learns_commits_while_leading).
 
 use super::About;
 use crate::base::NodeId;
@@ -44,7 +44,7 @@ impl Observer for Checker {
         let Some(entry) = index.checked_sub(1).and_then(|offset| log.get(offset as usize)) else { return Ok(()) };
         // The leader may have learned of this commit from another node, and not counted replicas. A new leader can have
         // done so as a follower, earlier in the same step.
-        let may_have_learned = change.is_elected || cluster.subject.learns_commits_while_leading;
+        let may_have_learned = change.is_elected || cluster.subject.options.learns_commits_while_leading;
         if may_have_learned && cluster.view.committed.at(index) == Some(*entry) {
             return Ok(());
         }

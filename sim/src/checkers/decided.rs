@@ -104,7 +104,7 @@ impl Decided {
     /// Checks again everything that `node` has decided, from the first position on. Called when the node crashes, and
     /// at the end of the run.
     fn audit(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
-        if cluster.subject.shows_decided {
+        if cluster.subject.options.shows_decided {
             self.check_shows(node, 1, subject.decided(1))?;
         }
         Ok(())
@@ -133,7 +133,7 @@ impl Observer for Decided {
 
     #[inline]
     fn asked(&mut self, cluster: &Cluster, question: &Question) {
-        if cluster.subject.shows_decided {
+        if cluster.subject.options.shows_decided {
             self.record_request(question.digest);
         }
     }

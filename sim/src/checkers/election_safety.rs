@@ -205,7 +205,7 @@ impl Observer for ElectionSafety {
             return self.check_one_leader(node, term);
         }
         let is_alone = membership.is_quorum(NodeSet::default().with(node));
-        if is_alone && !cluster.subject.leads_only_by_durable_votes {
+        if is_alone && !cluster.subject.options.leads_only_by_durable_votes {
             self.check_lone_leader(node, term)
         } else {
             self.check_leader(node, term, membership)

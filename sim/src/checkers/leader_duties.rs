@@ -18,7 +18,7 @@ use crate::world::{Appended, Checked, Cluster, Observer};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS). Its rules need `claim`, `log_membership` and
 /// `lease_vouchers`. Promotions are not checked while an operation is open, so call `end_operation`. A subject whose
-/// operators end joint configurations sets [`REDIRECTS_JOINT_CHANGES`](crate::Subject::REDIRECTS_JOINT_CHANGES).
+/// operators end joint configurations sets [`Options::redirects_joint_changes`](crate::Options::redirects_joint_changes).
 pub const LEADER_DUTIES: About = About {
     name: "leader_duties",
     property: "a leader promotes only learners that have caught up, leaves a joint configuration once it is committed, \
@@ -116,7 +116,7 @@ impl Observer for Checker {
             && now.membership.is_some_and(Membership::is_joint)
             && now.role == Role::Leader
             && now.last_index == change.before.last_index
-            && !cluster.subject.redirects_joint_changes
+            && !cluster.subject.options.redirects_joint_changes
             && cluster.view.configurations.joint_at(node).is_some_and(|index| index <= now.commit_index)
         {
             return fail_if_enabled(cluster, Finding::StaysJoint { node });

@@ -234,7 +234,7 @@ fn may_follow(before: Membership, after: Membership) -> bool {
 }
 
 /// True if `before` is a joint configuration, and `after` keeps one of its two sets of voters. All quorums of both then
-/// contain a majority of that set. A subject may [allow such changes](crate::Subject::REDIRECTS_JOINT_CHANGES).
+/// contain a majority of that set. A subject may [allow such changes](crate::Options::redirects_joint_changes).
 pub(super) fn keeps_one_half(before: Membership, after: Membership) -> bool {
     let is_kept = |half| after.voters == half || after.outgoing == half;
     before.is_joint() && !after.voters.is_empty() && (is_kept(before.voters) || is_kept(before.outgoing))
@@ -301,7 +301,7 @@ impl Observer for Checker {
             && let Some(membership) = now.membership
             && !cluster.view.configurations.may_be_needed(node, now.commit_index)
         {
-            return check_may_campaign(node, membership, cluster.subject.only_members_campaign);
+            return check_may_campaign(node, membership, cluster.subject.options.only_members_campaign);
         }
         Ok(())
     }
@@ -328,7 +328,7 @@ impl Observer for Checker {
             }
             configurations.check_proposed(change.node, position, membership, (committed, committed_term))?;
         }
-        if cluster.subject.redirects_joint_changes
+        if cluster.subject.options.redirects_joint_changes
             && configurations.in_force(change.node).is_some_and(|before| keeps_one_half(before, membership))
         {
             return Ok(());
@@ -346,7 +346,7 @@ impl Observer for Checker {
         let begins = change.before.role != change.now.role || change.is_new_term();
         let campaigns = (change.is_elected && !change.resumes) || (begins && is_campaigning(change.now));
         if campaigns && !configurations.may_be_needed(node, change.now.commit_index) {
-            check_may_campaign(node, membership, cluster.subject.only_members_campaign)?;
+            check_may_campaign(node, membership, cluster.subject.options.only_members_campaign)?;
         }
         // The logs do not decide if they hold no configuration, or if a change takes effect only when it is applied.
         if !configurations.decide_quorums() {
@@ -363,7 +363,7 @@ impl Observer for Checker {
     #[inline]
     fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Checked {
         let configurations = &cluster.view.configurations;
-        if cluster.subject.redirects_joint_changes
+        if cluster.subject.options.redirects_joint_changes
             && let Some(after) = configurations.known_at(index, entry.term)
             && configurations.latest_committed().is_some_and(|before| keeps_one_half(before, after))
         {
@@ -378,7 +378,7 @@ impl Observer for Checker {
         if cluster.subject.options.applies_members && (applies || change.reconfigures) {
             check_applied(&cluster.view.configurations, node, now)?;
         }
-        if cluster.subject.leads_without_vote || now.role != Role::Leader || !(moves_commit || applies || is_elected) {
+        if cluster.subject.options.leads_without_vote || now.role != Role::Leader || !(moves_commit || applies || is_elected) {
             return Ok(());
         }
         // A leader may notice its removal only when it applies that entry.

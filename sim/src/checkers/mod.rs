@@ -59,9 +59,6 @@ mod warnings;
 
 pub use crate::base::checker_names::About;
 pub use crate::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
-// `world::view` declares these types `pub`, so the lint `unreachable_pub` requires a public path to them.
-#[doc(hidden)]
-pub use crate::world::view::{Acknowledgements, CommittedLog, Configurations, LeaderContacts, LogLinks};
 pub(crate) use about::{all_of, rule_of};
 pub use hung_disks::HUNG_DISKS;
 pub use later_terms::LATER_TERMS;

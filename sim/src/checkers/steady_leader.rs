@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 use super::About;
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
-use crate::schedule::{Action, Effect, Engine, OutsideState, RecoveryPhase, Step};
+use crate::schedule::{Action, Effect, Engine, Outside, RecoveryPhase, Step};
 use crate::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -151,7 +151,7 @@ impl Observer for Checker {
         let Some(answers) = &self.answers else { return Ok(()) };
         let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
         // In the recovery phase, the disk of a leader outside the healthy quorum may hang.
-        let hangs = |recovery: &RecoveryPhase| recovery.outside.contains(&OutsideState::HungDisk);
+        let hangs = |recovery: &RecoveryPhase| recovery.outside.contains(&Outside::HungDisk);
         if cluster.now_ns >= cluster.schedule.duration_ns && cluster.schedule.recovery.as_ref().is_some_and(hangs) {
             return Ok(());
         }

@@ -1,7 +1,7 @@
 //! Collects the findings that are only warnings, and so do not end a run. Reports show them as [`Advice`].
 
 use super::CALM;
-use crate::findings::{Code, Failed, Finding};
+use crate::findings::{Code, Failure, Finding};
 use crate::subject::SubjectInfo;
 use crate::trace::advice::Advice;
 
@@ -48,7 +48,7 @@ impl Warnings {
     /// True if `finding` is the failure that the test expects.
     fn is_expected(&self, finding: &Finding) -> bool {
         // Only the signature matters here, so the failure gets no remark, event or time.
-        self.expected.is_some_and(|expected| Failed::of(finding, "", 0, 0).has_signature(expected))
+        self.expected.is_some_and(|expected| Failure::of(finding, "", 0, 0).has_signature(expected))
     }
 
     /// The stored warnings, for the report on the run of `seed`.

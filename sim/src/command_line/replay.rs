@@ -337,7 +337,7 @@ fn verdict(
     if world.cluster().view.shows_roles {
         let _ = write!(text, ", {}", counted(report.totals.elections, "election"));
     }
-    if world.cluster().view.shows_roles || world.subject().shows_decided {
+    if world.cluster().view.shows_roles || world.subject().options.shows_decided {
         let _ = write!(text, ", {}", counted(report.totals.commits, "commit"));
     }
     let _ = writeln!(text, ", trace hash {}", hex(report.trace_hash));

@@ -80,8 +80,7 @@ impl Program for System {
     const NAME: &'static str = "test";
     const USES_TOKIO: bool = true;
     const USES_TCP: bool = true;
-    const ENDS_REQUESTS: bool = true;
-    const OPTIONS: Options = Options { may_end: true, ..Options::new() };
+    const OPTIONS: Options = (Options { may_end: true, ..Options::new() }).ends_requests();
     // Each test says which workload it has, if any.
     const WORKLOAD: Option<Workload<Self::Command, Self::Answer>> = Some(Workload::register().within(
         Either::OfWorkload,

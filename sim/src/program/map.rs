@@ -71,8 +71,7 @@ impl<S: MapService> Program for Map<S> {
     const NAME: &'static str = "map";
     const USES_TOKIO: bool = true;
     const CLIENT_HOSTS: u8 = 1;
-    const ENDS_REQUESTS: bool = true;
-    const OPTIONS: Options = S::OPTIONS;
+    const OPTIONS: Options = S::OPTIONS.ends_requests();
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         S::serve(node.id(), node.nodes()).await.map_err(|error| error.to_string())

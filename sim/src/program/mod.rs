@@ -454,9 +454,6 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// True if the simulator is to call [`over_limit`](Self::over_limit) for every message, request and reply.
-    const HAS_LIMITS: bool = false;
-
     /// How `message` exceeds the settings of its sender, in words such as "5 entries in one message, and its settings
     /// allow 4". The run then fails. `None` if the message is within the limits.
     fn over_limit(settings: &Self::Settings, message: &Self::Message) -> Option<String> {
@@ -531,27 +528,9 @@ pub trait Program: Sized + 'static {
         false
     }
 
-    /// True if a node ends every request and every operation that it takes while it is up, in a cluster that makes
-    /// progress.
-    const ENDS_REQUESTS: bool = false;
-
-    /// True if a new leader answers confirmed reads before any client has written. See
-    /// [`Subject::READS_WHEN_IDLE`](crate::Subject::READS_WHEN_IDLE).
-    const READS_WHEN_IDLE: bool = false;
-
-    /// True if runs are to spend fewer events on a cluster that cannot make progress. See
-    /// [`Subject::PACED`](crate::Subject::PACED).
-    const PACED: bool = false;
-
-    /// True if followers catch up and transfers succeed under steady writes, and promotions without any.
-    const PROGRESSES_UNDER_LOAD: bool = false;
-
     // ---- Conditions of your own ----
 
-    /// True if the simulator is to call [`invariant`](Self::invariant).
-    const HAS_INVARIANT: bool = false;
-
-    /// A condition of your own that must hold at every moment, where [`HAS_INVARIANT`](Self::HAS_INVARIANT) is true.
+    /// A condition of your own that must hold at every moment, with [`Options::with_invariant`].
     /// `nodes` has what each node shows, and `None` for a node that is down. `disks` has the disks of all nodes.
     ///
     /// # Errors
@@ -682,23 +661,6 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// True if a node applies only entries that are on its own disk.
-    const APPLIES_ONLY_DURABLE: bool = false;
-
-    /// True if a node that is the only voter leads only after its vote for itself is on disk.
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = false;
-
-    /// True if a node never campaigns when its own configuration does not name it.
-    const ONLY_MEMBERS_CAMPAIGN: bool = false;
-
-    /// True if a leader may go on leading after it has committed a configuration that gives it no vote.
-    const LEADS_WITHOUT_VOTE: bool = false;
-
-    /// True if a joint configuration may be followed by any configuration that keeps one of its two sets of voters.
-    const REDIRECTS_JOINT_CHANGES: bool = false;
-
-    /// True if a leader may take over the commit index of an earlier leader.
-    const LEARNS_COMMITS_WHILE_LEADING: bool = false;
 }
 
 /// The type of [`Program::EVENTUALLY`] and [`Program::AT_END`]. The error says what does not hold.

@@ -222,28 +222,14 @@ impl<P: Program> Subject for Process<P> {
         true => Self::KINDS_WITH_SEGMENTS.split_at(P::MESSAGE_KINDS.len() + SEGMENT_KINDS.len()).0,
         false => P::MESSAGE_KINDS,
     };
-    const OPTIONS: Options = Options { uses_tokio: P::USES_TOKIO, ..P::OPTIONS };
+    const OPTIONS: Options = Options { uses_tokio: P::USES_TOKIO, shows_decided: P::View::SHOWS_DECIDED, writes_may_overtake: P::FILES > 1 || P::Disk::HAS_FILES, ..P::OPTIONS };
     const USES_TCP: bool = P::USES_TCP;
     const CLIENT_HOSTS: u8 = P::CLIENT_HOSTS;
     const FEATURES: &'static [&'static str] = P::FEATURES;
     const MARKS: &'static [&'static str] = P::MARKS;
-    const HAS_INVARIANT: bool = P::HAS_INVARIANT;
     conditions_of!(P, Self::view);
     const WORKLOAD: Option<Workload<P::Command, P::Answer>> = P::WORKLOAD;
     const CHECKERS: &'static [About] = P::CHECKERS;
-    const SHOWS_DECIDED: bool = P::View::SHOWS_DECIDED;
-    const WRITES_MAY_OVERTAKE: bool = P::FILES > 1 || P::Disk::HAS_FILES;
-    const APPLIES_ONLY_DURABLE: bool = P::APPLIES_ONLY_DURABLE;
-    const ONLY_MEMBERS_CAMPAIGN: bool = P::ONLY_MEMBERS_CAMPAIGN;
-    const LEADS_WITHOUT_VOTE: bool = P::LEADS_WITHOUT_VOTE;
-    const REDIRECTS_JOINT_CHANGES: bool = P::REDIRECTS_JOINT_CHANGES;
-    const LEARNS_COMMITS_WHILE_LEADING: bool = P::LEARNS_COMMITS_WHILE_LEADING;
-    const HAS_LIMITS: bool = P::HAS_LIMITS;
-    const PACED: bool = P::PACED;
-    const READS_WHEN_IDLE: bool = P::READS_WHEN_IDLE;
-    const PROGRESSES_UNDER_LOAD: bool = P::PROGRESSES_UNDER_LOAD;
-    const ENDS_REQUESTS: bool = P::ENDS_REQUESTS;
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = P::LEADS_ONLY_BY_DURABLE_VOTES;
 
     // ---- Steps ----
 

@@ -188,7 +188,7 @@ impl<R: Raft> Node<R> {
         if role == Role::PreCandidate && self.has_peers && self.reported.add(Feature::IsPreCandidate) {
             out.exercised(Feature::IsPreCandidate as u8);
         }
-        let lacks_ticks = const { R::RULES.tick_ns.is_some() } && !self.has_ticked && self.outputs.ticks == 0;
+        let lacks_ticks = const { R::RULES.options.tick_ns.is_some() } && !self.has_ticked && self.outputs.ticks == 0;
         if lacks_ticks && role != Role::Follower && now_ns >= self.start.0 + const { R::RULES.election_timeout_ns.0 } {
             out.stop(
                 "its Rules say that it reports ticks, but it has timed out without a call of Outputs::tick".to_owned(),
@@ -226,10 +226,7 @@ impl<R: Raft> Subject for Node<R> {
     const MESSAGE_KINDS: &'static [&'static str] = KINDS;
     const FEATURES: &'static [&'static str] = FEATURES;
     const CHECKERS: &'static [About] = R::RULES.checkers();
-    const OPTIONS: Options = R::RULES.options();
-    const ENDS_REQUESTS: bool = true;
-    const PROGRESSES_UNDER_LOAD: bool = true;
-    const READS_WHEN_IDLE: bool = true;
+    const OPTIONS: Options = R::RULES.subject_options().ends_requests().progresses_under_load().reads_when_idle();
 
     fn start(setup: Setup<'_, R::Settings>, disk: &Self::Disk) -> Result<Self, String> {
         let Setup { node: id, members: voters, now_ns, settings, jitter: random, .. } = setup;
@@ -305,7 +302,7 @@ impl<R: Raft> Subject for Node<R> {
         let is_deadline = matches!(input, Input::Deadline);
         let led = if is_deadline { self.led_term() } else { None };
         self.raft.step(Duration::from_nanos(now_ns), input, &mut self.outputs);
-        if const { R::RULES.tick_ns.is_some() } && !is_deadline && self.outputs.ticks > 0 {
+        if const { R::RULES.options.tick_ns.is_some() } && !is_deadline && self.outputs.ticks > 0 {
             out.stop("it calls Outputs::tick, which is only for a step with Input::Deadline".to_owned());
         }
         if is_deadline {
@@ -345,7 +342,7 @@ impl<R: Raft> Subject for Node<R> {
 
     fn coming_memberships(&self) -> impl Iterator<Item = Membership> {
         let (log, (_, _, applied)) = (self.raft.log(), self.raft.status());
-        let last = if R::RULES.applies_members { log.last_index() } else { 0 };
+        let last = if R::RULES.options.applies_members { log.last_index() } else { 0 };
         (applied + 1..=last).filter_map(|index| entry_at(log, index)?.members)
     }
 

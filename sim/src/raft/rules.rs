@@ -10,7 +10,6 @@ use crate::base::About;
 use crate::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use crate::plan::{Nemesis, Outside};
 use crate::schedule::OperationClass;
-use crate::schedule::without::Without;
 use crate::subject::{Options, Silence};
 
 /// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares something that no run can
@@ -33,15 +32,8 @@ pub struct Rules {
     features: u8,
     pub(crate) is_sticky: bool,
     pub(super) has_fast_backtracking: bool,
-    has_exact_timer: bool,
-    /// The length of a tick, if it reports them.
-    pub(super) tick_ns: Option<u64>,
-    pub(crate) changes_one_member: bool,
-    pub(super) applies_members: bool,
-    has_leader_hints: bool,
-    empty_when_idle: &'static [&'static str],
-    pub(crate) without: Without,
-    is_strict: bool,
+    /// What the methods say of the options of its subject. [`subject_options`](Self::subject_options) adds the rest.
+    pub(crate) options: Options,
 }
 
 impl Rules {
@@ -55,14 +47,13 @@ impl Rules {
             features: 0,
             is_sticky: false,
             has_fast_backtracking: false,
-            has_exact_timer: false,
-            tick_ns: None,
-            changes_one_member: false,
-            applies_members: false,
-            has_leader_hints: false,
-            empty_when_idle: &[],
-            without: Without::NOTHING,
-            is_strict: false,
+            options: Options {
+                has_exact_timer: false,
+                has_leader_hints: false,
+                has_learners: false,
+                advice: Some(&[BACKTRACKING.name, CALM.name]),
+                ..Options::new()
+            },
         }
     }
 
@@ -101,7 +92,7 @@ impl Rules {
     /// server (dissertation §4.1).
     #[must_use]
     pub const fn changes_one_member(self) -> Self {
-        Self { changes_one_member: true, ..self.changes_members() }
+        Self { options: Options { changes_one_member: true, ..self.options }, ..self.changes_members() }
     }
 
     /// For a Raft that [changes members](Self::changes_members): a configuration takes effect only when its entry is
@@ -109,13 +100,13 @@ impl Rules {
     /// entry stores only a difference.
     #[must_use]
     pub const fn members_when_applied(self) -> Self {
-        Self { applies_members: true, ..self }
+        Self { options: Options { applies_members: true, ..self.options }, ..self }
     }
 
     /// An operator who changes members may also ask for learners, which get the log and have no vote.
     #[must_use]
     pub const fn learners(self) -> Self {
-        self.with(Feature::Learners)
+        Self { options: Options { has_learners: true, ..self.options }, ..self.with(Feature::Learners) }
     }
 
     /// An operator may [ask](super::Input::Transfer) a leader to hand over to another voter (dissertation §3.10).
@@ -128,7 +119,7 @@ impl Rules {
     /// search to the client (dissertation §6.2).
     #[must_use]
     pub const fn leader_hints(self) -> Self {
-        Self { has_leader_hints: true, ..self }
+        Self { options: Options { has_leader_hints: true, ..self.options }, ..self }
     }
 
     /// If a follower rejects entries, its leader goes back by a whole term or more, or searches by halves (§5.3).
@@ -148,7 +139,7 @@ impl Rules {
     /// default it may do so at any input, such as a later term, but not when it refuses a candidate within a term.
     #[must_use]
     pub const fn exact_timer(self) -> Self {
-        Self { has_exact_timer: true, ..self }
+        Self { options: Options { has_exact_timer: true, ..self.options }, ..self }
     }
 
     /// A server measures its timeouts in ticks of this `length`, and [reports](super::Outputs::tick) each one. It may
@@ -156,28 +147,28 @@ impl Rules {
     /// judged by its ticks, and not by its clock.
     #[must_use]
     pub const fn reports_ticks(self, length: Duration) -> Self {
-        Self { tick_ns: Some(nanos(length)), ..self }
+        Self { options: self.options.reports_ticks(length), ..self }
     }
 
     /// The [sizes](super::Raft::sizes) with these `names` measure work in progress. Each must
     /// [come down to 0](Options::empty_when_idle) once the cluster has recovered and is idle.
     #[must_use]
     pub const fn empty_when_idle(self, names: &'static [&'static str]) -> Self {
-        Self { empty_when_idle: names, ..self }
+        Self { options: self.options.empty_when_idle(names), ..self }
     }
 
     /// Its seeds, stories and property tests opt out of these `names`, as [`Scenario::without`](crate::Scenario::without)
     /// describes. Further calls add to them.
     #[must_use]
     pub const fn without(self, names: &'static [&'static str]) -> Self {
-        Self { without: self.without.and(names), ..self }
+        Self { options: self.options.without(names), ..self }
     }
 
     /// Advice fails a run too. By default, a deviation that can cost only time, such as a split vote, is counted
     /// and shown once, and the run goes on.
     #[must_use]
     pub const fn strict(self) -> Self {
-        Self { is_strict: true, ..self }
+        Self { options: Options { advice: None, ..self.options }, ..self }
     }
 
     const fn with(self, feature: Feature) -> Self {
@@ -222,24 +213,18 @@ impl Rules {
         rest.split_at(rest.len() - !self.has_fast_backtracking as usize).0
     }
 
-    pub(super) const fn options(self) -> Options {
-        let mut options = Options::new().relays_reads().keeps_next_above_match();
-        options.tick_ns = self.tick_ns;
-        options.without = self.without;
-        options.empty_when_idle = self.empty_when_idle;
-        options.infers_pre_vote = true;
-        options.signs = if self.has(Feature::Members) { SIGNS.split_at(1).1 } else { SIGNS };
-        (options.shows_start, options.shows_applied_index) = (true, true);
-        options.has_exact_timer = self.has_exact_timer;
-        options.snapshot_kind = Some(Meaning::SendsSnapshot.kind());
-        options.has_busy_operator = true;
-        options.has_learners = self.has(Feature::Learners);
-        options.changes_one_member = self.changes_one_member;
-        options.advice = if self.is_strict { None } else { Some(&[BACKTRACKING.name, CALM.name]) };
-        options.has_plain_puts = true;
-        options.has_leader_hints = self.has_leader_hints;
-        options.applies_members = self.applies_members;
-        options
+    /// Its options, with those that every Raft on this interface has.
+    pub(super) const fn subject_options(self) -> Options {
+        Options {
+            infers_pre_vote: true,
+            signs: if self.has(Feature::Members) { SIGNS.split_at(1).1 } else { SIGNS },
+            shows_start: true,
+            shows_applied_index: true,
+            snapshot_kind: Some(Meaning::SendsSnapshot.kind()),
+            has_busy_operator: true,
+            has_plain_puts: true,
+            ..self.options.relays_reads().keeps_next_above_match()
+        }
     }
 
     /// A leader that looks back once in each timeout notices silence after up to two of them. `steady_leader` lets it

@@ -48,6 +48,6 @@ pub fn any_plan<S: Connected>(
 ) -> impl proptest::strategy::Strategy<Value = crate::plan::Plan<S::Settings>> {
     let (rules, mut nemesis) = (S::RULES, S::RULES.fit(nemesis));
     crate::run::supported::add_supported_faults(&mut nemesis, &crate::subject::AnySettings::of::<S>(settings.clone()));
-    nemesis.remove(&Vec::from_iter(rules.without.names()));
+    nemesis.remove(&Vec::from_iter(rules.options.without.names()));
     crate::cargo_test::strategies::any_plan_of(nemesis, proptest::strategy::Just(settings), rules.election_timeout_ns)
 }

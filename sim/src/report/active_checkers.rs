@@ -395,7 +395,7 @@ impl ActiveCheckers {
         hints.extend(silent.filter(|_| without_progress.is_none()).map(|nodes| {
             format!(
                 "after the faults, {nodes:?} never responded to a request, though other nodes did. It was not checked \
-                 whether that is right. With `ENDS_REQUESTS`, a run fails if a node neither answers a request nor gives it up"
+                 whether that is right. With `Options::ends_requests`, a run fails if a node neither answers a request nor gives it up"
             )
         }));
         if has_fault_points && scenario.source.has_fault_points.is_none() {
@@ -440,14 +440,14 @@ impl ActiveCheckers {
             }
         }
         let (idle, partial) = (advice(subject, idle), advice(subject, partial));
-        let may_drop_requests = has_log && without_progress.is_none() && !subject.ends_requests;
+        let may_drop_requests = has_log && without_progress.is_none() && !subject.options.ends_requests;
         let is_read =
             [Part::State, Part::Invariant, Part::Decided, Part::Access].iter().any(|part| shown.contains(part));
         let has_own_checks = subject.has_conditions() || !subject.checkers.is_empty() || is_test;
         Ok(Self {
             names_sizes,
             reads_nothing: subject.has_clients && !is_read && !has_own_checks,
-            to_end_requests: (subject.name_in_hints)("Subject::ENDS_REQUESTS").filter(|_| may_drop_requests),
+            to_end_requests: (subject.name_in_hints)("Subject::OPTIONS").filter(|_| may_drop_requests),
             active,
             off,
             idle,
@@ -523,7 +523,7 @@ impl ActiveCheckers {
             let _ = write!(text, "\nTo check {part}{checker}, print:\n  {}", lines.join("\n  "));
         }
         if let Some(name) = &self.to_end_requests {
-            text += &line(&format!("With {name}, liveness also finds requests and operations that never end."));
+            text += &line(&format!("With ends_requests() in {name}, liveness also finds requests and operations that never end."));
         }
         if let Some(why) = &self.without_progress {
             text += &line(&format!("Progress was not checked. {why}."));
@@ -620,12 +620,12 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     };
     add(Part::State, view.shows_roles);
     add(Part::Disks, cluster.shows_disks(adapter));
-    add(Part::Decided, subject.shows_decided);
+    add(Part::Decided, subject.options.shows_decided);
     add(Part::Membership, !view.configurations.is_empty());
-    add(Part::Invariant, subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)));
+    add(Part::Invariant, subject.options.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)));
     add(Part::Claims, view.makes_promises);
     add(Part::Following, view.shows_followers);
-    add(Part::Limits, subject.has_limits);
+    add(Part::Limits, subject.options.has_limits);
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::HeardTerms, view.shows_roles && world.shows_heard_terms());
     add(Part::Leftovers, view.shows_roles && !subject.options.empty_when_idle.is_empty());
@@ -658,7 +658,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     for number in (0..20).filter(|_| subject.has_clients) {
         let command = adapter.draw_command(RequestId { client: 0, number }, &mut choice);
         add(Part::Access, command.access.is_some() || adapter.model_input(&command).is_some());
-        add(Part::ReadsByState, command.access.is_some() && (view.shows_roles || subject.shows_decided));
+        add(Part::ReadsByState, command.access.is_some() && (view.shows_roles || subject.options.shows_decided));
         let kind = Goal::name_of(adapter, &command);
         let is_known = !Goal::is_opaque(adapter, &command) || adapter.command_kind(&command).is_some();
         add(Part::Kinds, is_known || *first_kind.get_or_insert(kind.clone()) != kind);
@@ -672,9 +672,9 @@ fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -
     let (cluster, subject) = (world.cluster(), world.subject());
     check_invariant_is_asked(subject, || adapter.invariant(cluster.running))?;
     let has_decided = |node| cluster.node(adapter, node).is_some_and(|node| node.decided(1).next().is_some());
-    if !subject.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.schedule.nodes).any(has_decided) {
+    if !subject.options.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.schedule.nodes).any(has_decided) {
         let problem =
-            format!("{} implements `decided`, but it is never checked: set SHOWS_DECIDED to true", subject.name);
+            format!("{} implements `decided`, but it is never checked: add shows_decided() to its OPTIONS", subject.name);
         return Err(PlanError { field: "decided", problem });
     }
     Ok(())

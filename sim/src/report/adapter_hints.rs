@@ -121,7 +121,7 @@ fn unreported_log_change(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<S
 /// A `decided` that returns the same sequence from position 2 as from position 1.
 fn decided_ignores_from(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<String> {
     let (node, _) = visible_nodes(world, adapter).find(|(_, subject)| {
-        world.subject().shows_decided
+        world.subject().options.shows_decided
             && subject.decided(1).next().is_some()
             && subject.decided(1).eq(subject.decided(2))
     })?;
@@ -133,7 +133,7 @@ fn decided_ignores_from(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<St
 
 /// A command at position 0. A placeholder there is correct, and so is treating 0 as 1.
 fn decided_counts_from_zero(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<String> {
-    let (node, _) = visible_nodes(world, adapter).filter(|_| world.subject().shows_decided).find(|(_, subject)| {
+    let (node, _) = visible_nodes(world, adapter).filter(|_| world.subject().options.shows_decided).find(|(_, subject)| {
         let at_zero = subject.decided(0).next();
         at_zero.is_some_and(|digest| digest != LogEntry::NO_COMMAND) && at_zero != subject.decided(1).next()
     })?;
@@ -171,7 +171,7 @@ fn last_index_counts_from_zero(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Op
 /// The visible nodes that show the log of a Raft, and have no snapshot.
 fn whole_logs<'a>(world: &'a AnyWorld, adapter: &'a dyn AnyAdapter) -> impl Iterator<Item = (NodeId, &'a dyn AnyNode)> {
     let cluster = world.cluster();
-    let is_raft = cluster.view.shows_roles && !world.subject().shows_decided;
+    let is_raft = cluster.view.shows_roles && !world.subject().options.shows_decided;
     visible_nodes(world, adapter).filter(move |(node, _)| is_raft && cluster.seen(*node).snapshot_index == 0)
 }
 

@@ -119,7 +119,7 @@ impl AnyScenario {
             &nemesis.faults.clone(),
             Arc::new(move |choice| {
                 let nodes = nemesis.draw_nodes(choice);
-                let plan = nemesis.draw_for_groups(choice, nodes, election_timeout_ns, subject.is_paced);
+                let plan = nemesis.draw_for_groups(choice, nodes, election_timeout_ns, subject.options.is_paced);
                 let mut plan = plan.with_settings(settings.clone());
                 if subject.options.uses_tokio {
                     fit_latencies(&mut plan, election_timeout_ns);
@@ -183,7 +183,7 @@ impl AnyScenario {
         let (draw, meetings) = (self.source.draw, meetings.to_vec());
         let draw = move |choice: &mut Choice| {
             let mut plan = draw(choice);
-            let pace = Pace::of(plan.subject().is_paced);
+            let pace = Pace::of(plan.subject().options.is_paced);
             add_holds(&mut plan, &meetings, may_cut, pace, choice);
             plan
         };

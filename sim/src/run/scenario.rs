@@ -86,7 +86,7 @@ impl<S: Subject> Scenario<S> {
     ///    of their keys. [`NoEffect`](crate::Response::NoEffect) counts as that, except for plain reads and writes. But at
     ///    least one command must take effect.
     /// 2. Every node that has responded to clients before must respond again. A refusal counts. This is not demanded of
-    ///    protocols in which only the leader ever responds, unless they set [`ENDS_REQUESTS`](Subject::ENDS_REQUESTS).
+    ///    protocols in which only the leader ever responds, unless they set [`Options::ends_requests`](crate::Options::ends_requests).
     /// 3. The subject's [`EVENTUALLY`](Subject::EVENTUALLY) must become true, and stay true for a quarter of the bound. One
     ///    run in eight lasts for the whole bound before that time begins. At last, [`AT_END`](Subject::AT_END) must be true.
     /// 4. Requests must stop failing, unless the test [opts out](Self::without) of `rounds`. A refusal, an error and

@@ -80,7 +80,7 @@ pub struct DiskPlan {
     /// True if a part of an unfinished write may remain after an I/O error, or after a crash that loses writes.
     pub tears: bool,
     /// True if a write completes after its own time, even if writes that were started earlier are not finished. Only
-    /// for subjects that [allow it](crate::Subject::WRITES_MAY_OVERTAKE).
+    /// for subjects that [allow it](crate::Options::writes_may_overtake).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub overtakes: bool,
 }

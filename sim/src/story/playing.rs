@@ -41,7 +41,7 @@ impl Story {
         let mut scenario = AnyScenario::from_nemesis("story", nemesis, self.settings.clone(), timeout_ns);
         (scenario.source.liveness.0, scenario.source.has_fault_points) = (true, Some(true));
         let mut without = Vec::from_iter(self.without.iter().map(String::as_str));
-        self.rules.without.names().for_each(|name| without.push(name));
+        self.rules.options.without.names().for_each(|name| without.push(name));
         Ok(scenario.without(&without))
     }
 

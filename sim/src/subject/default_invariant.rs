@@ -27,8 +27,8 @@ pub(crate) fn check_invariant_is_asked(
     subject: &SubjectInfo,
     ask: impl FnOnce() -> Result<(), String>,
 ) -> Result<(), PlanError> {
-    if !subject.has_invariant && has_own_invariant(ask) {
-        let problem = format!("{} has an invariant that is never checked: set HAS_INVARIANT to true", subject.name);
+    if !subject.options.has_invariant && has_own_invariant(ask) {
+        let problem = format!("{} has an invariant that is never checked: add with_invariant() to its OPTIONS", subject.name);
         return Err(PlanError { field: "invariant", problem });
     }
     Ok(())

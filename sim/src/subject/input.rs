@@ -43,7 +43,7 @@ pub enum Input<S: Subject> {
     },
     /// An operator asks for something. A node that does not support it, or cannot do it now, ignores it. Report the end
     /// with at most one [`Outputs::end_operation`](super::Outputs::end_operation), now or in a later step. It is
-    /// required for subjects with [`ENDS_REQUESTS`](Subject::ENDS_REQUESTS).
+    /// required for subjects with [`Options::ends_requests`](crate::Options::ends_requests).
     Operate {
         /// What the operator asks for.
         operation: Operation,

@@ -134,12 +134,12 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 ///
 /// | Function | What is checked |
 /// |---|---|
-/// | [`invariant`](Self::invariant), with [`HAS_INVARIANT`](Self::HAS_INVARIANT) | your own condition on all nodes and all disks (`invariant`) |
+/// | [`invariant`](Self::invariant), with [`Options::with_invariant`](crate::Options::with_invariant) | your own condition on all nodes and all disks (`invariant`) |
 /// | [`EVENTUALLY`](Self::EVENTUALLY) | your own condition on all nodes becomes true after the faults, and stays true (`liveness`) |
 /// | [`AT_END`](Self::AT_END) | your own condition on all nodes, once, at the end of the run (`invariant`) |
 /// | [`CHECKERS`](Self::CHECKERS), [`Outputs::violate`] | your own rules for single steps, each under its own name |
 /// | [`sizes`](Self::sizes), [`Disk::sizes`], [`is_bounded`](Self::is_bounded) | memory and disk level off in [long runs](crate::Scenario::with_long_runs) (`growth`) |
-/// | [`decided`](Self::decided), with [`SHOWS_DECIDED`](Self::SHOWS_DECIDED) | all nodes decide the same commands in the same order, and only commands that a client sent (`decided`). Clients are told the truth about them (`acknowledged`) |
+/// | [`decided`](Self::decided), with [`Options::shows_decided`](crate::Options::shows_decided) | all nodes decide the same commands in the same order, and only commands that a client sent (`decided`). Clients are told the truth about them (`acknowledged`) |
 ///
 /// ## What messages promise, and when a node campaigns
 ///
@@ -151,7 +151,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | [`patience_ns`](Self::patience_ns) | a leader that has not heard from a quorum for this long steps down (`check_quorum`) |
 /// | [`follows_leader_of`](Self::follows_leader_of), `patience_ns`, `silence`, `claim` | a leader that hears from a quorum stays in office, and refuses pre-votes (`steady_leader`) |
 /// | [`heartbeat_ns`](Self::heartbeat_ns) | a leader sends each member a message in each heartbeat interval (`heartbeats`) |
-/// | [`over_limit`](Self::over_limit), with [`HAS_LIMITS`](Self::HAS_LIMITS) | no message is larger than the settings of its sender allow (`limits`) |
+/// | [`over_limit`](Self::over_limit), with [`Options::with_limits`](crate::Options::with_limits) | no message is larger than the settings of its sender allow (`limits`) |
 /// | [`election_timeout_ns`](Self::election_timeout_ns), `says_of_leader` | a voter that hears from no leader campaigns after its election timeout, not earlier and not later (`election_timeout`) |
 ///
 /// ## Clients' operations
@@ -163,9 +163,9 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | [`model_input`](Self::model_input), [`model_output`](Self::model_output), [`check_model`](Self::check_model) | further commands, such as transactions, are linearizable by your own model (`linearizability`) |
 /// | [`takes_effect_once`](Self::takes_effect_once) | a request that a client repeats takes effect once and gets the same answer (`exactly_once`) |
 /// | [`is_confirmed_read`](Self::is_confirmed_read) | a leader answers a read only after a quorum has answered a message that it sent after the read came (`read_confirmation`) |
-/// | [`ENDS_REQUESTS`](Self::ENDS_REQUESTS) | every request and every operation comes to an end (`liveness`) |
-/// | [`PROGRESSES_UNDER_LOAD`](Self::PROGRESSES_UNDER_LOAD) | followers catch up and transfers succeed while a client writes all the time (`liveness`) |
-/// | [`READS_WHEN_IDLE`](Self::READS_WHEN_IDLE), [`is_confirmed_read`](Self::is_confirmed_read) | a new leader answers reads before anybody writes (`liveness`) |
+/// | [`Options::ends_requests`](crate::Options::ends_requests) | every request and every operation comes to an end (`liveness`) |
+/// | [`Options::progresses_under_load`](crate::Options::progresses_under_load) | followers catch up and transfers succeed while a client writes all the time (`liveness`) |
+/// | [`Options::reads_when_idle`](crate::Options::reads_when_idle), [`is_confirmed_read`](Self::is_confirmed_read) | a new leader answers reads before anybody writes (`liveness`) |
 ///
 /// ## Settings and reports
 ///
@@ -184,8 +184,8 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// |---|---|
 /// | [`Disk::term_and_vote`], [`Disk::log_entry`] and the rest of [`Disk`] | what is committed is on the disks of a quorum (`durability`), and a node keeps its term and vote across a crash |
 /// | [`write_failed`](Self::write_failed) | lets a node go on after a failed write |
-/// | [`WRITES_MAY_OVERTAKE`](Self::WRITES_MAY_OVERTAKE), [`overtaken`](Self::overtaken), [`file`](Self::file) | let writes complete in another order than they were started |
-/// | [`APPLIES_ONLY_DURABLE`](Self::APPLIES_ONLY_DURABLE), [`LEADS_ONLY_BY_DURABLE_VOTES`](Self::LEADS_ONLY_BY_DURABLE_VOTES) | promises about the disk that Raft does not ask for |
+/// | [`Options::writes_may_overtake`](crate::Options::writes_may_overtake), [`overtaken`](Self::overtaken), [`file`](Self::file) | let writes complete in another order than they were started |
+/// | [`Options::applies_only_durable`](crate::Options::applies_only_durable), [`Options::leads_only_by_durable_votes`](crate::Options::leads_only_by_durable_votes) | promises about the disk that Raft does not ask for |
 ///
 /// Without `observe` and `decided`, the checkers see no log. [`Response::Done`] then names no index, and only the
 /// history of the clients itself is checked (`linearizability`). Without `observe`, the simulator does not know who
@@ -202,7 +202,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | collects outputs until its driver fetches them | Draw from [`Setup::jitter`] whether to fetch them now, so that outputs of several steps are sometimes merged (`scenarios/src/subjects/tikv_raft`, `drains_late_ppm`) |
 /// | serialises its messages | Its [`Message`](Self::Message) is the bytes, and each copy is decoded where it arrives (`scenarios/src/subjects/kvstore_subject`) |
 /// | relies on connections (TCP) | Set [`Nemesis::keeps_order`](crate::Nemesis::keeps_order): messages on a link arrive in order, and messages that are cut off leave a gap |
-/// | starts writes that may complete in any order | Set [`WRITES_MAY_OVERTAKE`](Self::WRITES_MAY_OVERTAKE) |
+/// | starts writes that may complete in any order | Set [`Options::writes_may_overtake`](crate::Options::writes_may_overtake) |
 /// | can neither be cloned nor compared | Wrap it in [`Replayed`] for an [exhaustive search](crate::engine::explore) |
 /// | has no disk | Its [`Disk`] holds nothing, and a restarted node is a new server (`scenarios/light/src/subjects/kvstore_go`) |
 pub trait Subject: Sized {
@@ -344,30 +344,10 @@ pub trait Subject: Sized {
         NodeSet::default()
     }
 
-    /// True if a node never campaigns when its own configuration does not name it. Raft does not ask for that: such a
-    /// node may have to win one more election, to commit the very configuration that leaves it out (dissertation
-    /// §4.2.2).
-    const ONLY_MEMBERS_CAMPAIGN: bool = false;
-
-    /// True if a leader may go on leading after it has committed a configuration that gives it no vote. Raft lets it step
-    /// down then (dissertation §4.2.2). To lead on is safe, as long as the leader does not count itself in a quorum.
-    const LEADS_WITHOUT_VOTE: bool = false;
-
-    /// True if a joint configuration may be followed by any configuration that keeps one of its two sets of voters. So a
-    /// change that is half done may be taken back, or lead into the next one. Raft allows only the new voters to follow (§6).
-    const REDIRECTS_JOINT_CHANGES: bool = false;
-
-    /// True if a leader may take over the commit index of an earlier leader, for example from a delayed message. It may then
-    /// move its commit index to an entry of an earlier term, but only if some node has shown that entry as committed before.
-    const LEARNS_COMMITS_WHILE_LEADING: bool = false;
-
     // ---- The state of any other protocol ----
 
-    /// True if the simulator is to call [`invariant`](Self::invariant).
-    const HAS_INVARIANT: bool = false;
-
-    /// A condition of your own that must hold at every moment. Called after each step and each crash, where
-    /// [`HAS_INVARIANT`](Self::HAS_INVARIANT) is true. `nodes` has `None` for each node that is down, or that is in the
+    /// A condition of your own that must hold at every moment. Called after each step and each crash, with
+    /// the option [`with_invariant`](crate::Options::with_invariant). `nodes` has `None` for each node that is down, or that is in the
     /// [middle of a step](Self::shows_state). `disks` has the disks of all nodes.
     ///
     /// # Errors
@@ -463,17 +443,13 @@ pub trait Subject: Sized {
     #[doc(hidden)]
     const CLIENT_HOSTS: u8 = 0;
 
-    /// True if the simulator is to call [`decided`](Self::decided). It then does not call [`observe`](Self::observe)
-    /// after steps, but only when a node starts.
-    const SHOWS_DECIDED: bool = false;
-
     /// The sequence that the node has decided, from position `from` on, counted from 1: for each position the
     /// [digest](Self::command_digest) of its command, or [`LogEntry::NO_COMMAND`]. A node that decides out of order
     /// shows the part before its first gap. After a restart a node may show less than before, until it has learned the
     /// rest again.
     ///
-    /// Called after each step, from the last position that the node has shown, where
-    /// [`SHOWS_DECIDED`](Self::SHOWS_DECIDED) is true.
+    /// Called after each step, from the last position that the node has shown, with
+    /// the option [`shows_decided`](crate::Options::shows_decided).
     fn decided(&self, from: u64) -> impl Iterator<Item = u64> {
         let _ = from;
         std::iter::empty()
@@ -509,12 +485,8 @@ pub trait Subject: Sized {
         0
     }
 
-    /// True if the simulator is to call [`over_limit`](Self::over_limit).
-    const HAS_LIMITS: bool = false;
-
     /// What `message` has too much of for the settings of its sender, in words such as "5 entries in one message, and its
-    /// settings allow 4". `None` if it keeps to them. Called for every message, where [`HAS_LIMITS`](Self::HAS_LIMITS) is
-    /// true.
+    /// settings allow 4". `None` if it keeps to them. Called for every message, with the option [`with_limits`](crate::Options::with_limits).
     fn over_limit(settings: &Self::Settings, message: &Self::Message) -> Option<String> {
         let _ = (settings, message);
         None
@@ -643,32 +615,6 @@ pub trait Subject: Sized {
         false
     }
 
-    /// True if a node ends every request and every operation that it takes while it is up, in a cluster that makes
-    /// progress: it answers a request or [gives it up](Outputs::give_up), and it [ends the
-    /// operation](Outputs::end_operation).
-    const ENDS_REQUESTS: bool = false;
-
-    /// True if a new leader answers [confirmed reads](Self::is_confirmed_read) although nobody has written anything since
-    /// it was elected. A leader does that if it begins its term with an entry of its own (dissertation §6.4). Some runs then
-    /// begin their recovery phase with reads alone.
-    const READS_WHEN_IDLE: bool = false;
-
-    /// True if runs are to spend fewer events on a cluster that cannot make progress. It suits only a protocol that answers its
-    /// clients, and need not find its bugs sooner. It is off by default, because it changes the run of every seed.
-    ///
-    /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times as much.
-    /// - A scenario that is made from a [`Nemesis`](crate::Nemesis) has faults further apart, but more classes of them, more
-    ///   operations, more late messages, and longer latencies and writes. In your own function that draws plans, call
-    ///   [`Nemesis::draw_paced`](crate::Nemesis::draw_paced).
-    ///
-    /// For a Raft, also set the nemesis fields `duration: (10, 25)`, `clients: (2, 6)` and `heal_ppm: 500_000`.
-    const PACED: bool = false;
-
-    /// True if progress needs neither a pause between writes nor another write. In some recovery phases, a client then
-    /// writes all the time while followers catch up or leadership is transferred. In others, nobody writes during a
-    /// promotion.
-    const PROGRESSES_UNDER_LOAD: bool = false;
-
     // ---- Settings and reports ----
 
     /// Further choices about how the protocol is run.
@@ -732,12 +678,8 @@ pub trait Subject: Sized {
         false
     }
 
-    /// True if writes may complete in another order than they were started, as writes to independent files or sectors
-    /// do. The node learns of a write that completes early by [`overtaken`](Self::overtaken).
-    const WRITES_MAY_OVERTAKE: bool = false;
-
     /// Tells the node that a write is durable before writes that were started earlier, which a crash may still lose.
-    /// Called only where [`WRITES_MAY_OVERTAKE`](Self::WRITES_MAY_OVERTAKE) is true.
+    /// Called only with the option [`writes_may_overtake`](crate::Options::writes_may_overtake).
     ///
     /// `place` is the position of the durable write among the unfinished ones, where the oldest has 0. The write then
     /// leaves that list, and those behind it move up. `place` is never 0, since the oldest write completes with
@@ -746,18 +688,12 @@ pub trait Subject: Sized {
         let _ = (now_ns, place, out);
     }
 
-    /// The file that `write` goes to. Writes to the same file complete in the order in which they were started, also where
-    /// [`WRITES_MAY_OVERTAKE`](Self::WRITES_MAY_OVERTAKE) is true. `None`, the default, for a write that may overtake all
+    /// The file that `write` goes to. Writes to the same file complete in the order in which they were started, also with
+    /// the option [`writes_may_overtake`](crate::Options::writes_may_overtake). `None`, the default, for a write that may overtake all
     /// others.
     fn file(write: &<Self::Disk as Disk>::Write) -> Option<u8> {
         let _ = write;
         None
     }
 
-    /// True if a node applies only entries that are on its own disk. Raft does not ask for that.
-    const APPLIES_ONLY_DURABLE: bool = false;
-
-    /// True if a node that is the only voter leads only after its vote for itself is on disk. Raft allows such a node
-    /// to lead earlier, if no other node hears of the term and nothing is committed in it until the vote is on disk.
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = false;
 }

@@ -27,6 +27,20 @@ pub struct Options {
     /// The length of a tick. `None` if nodes report none.
     pub(crate) tick_ns: Option<u64>,
     pub(crate) without: Without,
+    pub(crate) only_members_campaign: bool,
+    pub(crate) leads_without_vote: bool,
+    pub(crate) redirects_joint_changes: bool,
+    pub(crate) learns_commits_while_leading: bool,
+    pub(crate) has_invariant: bool,
+    pub(crate) shows_decided: bool,
+    pub(crate) has_limits: bool,
+    pub(crate) ends_requests: bool,
+    pub(crate) reads_when_idle: bool,
+    pub(crate) is_paced: bool,
+    pub(crate) progresses_under_load: bool,
+    pub(crate) writes_may_overtake: bool,
+    pub(crate) applies_only_durable: bool,
+    pub(crate) leads_only_by_durable_votes: bool,
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
     pub(crate) has_exact_timer: bool,
@@ -84,6 +98,20 @@ impl Options {
             definitions: &[],
             tick_ns: None,
             without: Without::NOTHING,
+            only_members_campaign: false,
+            leads_without_vote: false,
+            redirects_joint_changes: false,
+            learns_commits_while_leading: false,
+            has_invariant: false,
+            shows_decided: false,
+            has_limits: false,
+            ends_requests: false,
+            reads_when_idle: false,
+            is_paced: false,
+            progresses_under_load: false,
+            writes_may_overtake: false,
+            applies_only_durable: false,
+            leads_only_by_durable_votes: false,
             infers_pre_vote: false,
             signs: &[],
             has_exact_timer: true,
@@ -185,6 +213,117 @@ impl Options {
     #[must_use]
     pub const fn with_raft_facts(self) -> Self {
         Self { has_raft_facts: true, ..self }
+    }
+
+    /// For a Raft in which a node never campaigns when its own configuration does not name it (`membership`). Raft does
+    /// not ask for that: such a node may have to win one more election, to commit the very configuration that leaves it
+    /// out (dissertation §4.2.2).
+    #[must_use]
+    pub const fn only_members_campaign(self) -> Self {
+        Self { only_members_campaign: true, ..self }
+    }
+
+    /// For a Raft whose leader may go on leading after it has committed a configuration that gives it no vote. Raft lets
+    /// it step down then (dissertation §4.2.2). To lead on is safe, as long as the leader does not count itself in a
+    /// quorum.
+    #[must_use]
+    pub const fn leads_without_vote(self) -> Self {
+        Self { leads_without_vote: true, ..self }
+    }
+
+    /// For a Raft in which a joint configuration may be followed by any configuration that keeps one of its two sets of
+    /// voters. So a change that is half done may be taken back, or lead into the next one. Raft allows only the new
+    /// voters to follow (§6).
+    #[must_use]
+    pub const fn redirects_joint_changes(self) -> Self {
+        Self { redirects_joint_changes: true, ..self }
+    }
+
+    /// For a Raft whose leader may take over the commit index of an earlier leader, for example from a delayed message.
+    /// It may then move its commit index to an entry of an earlier term, but only if some node has shown that entry as
+    /// committed before.
+    #[must_use]
+    pub const fn learns_commits_while_leading(self) -> Self {
+        Self { learns_commits_while_leading: true, ..self }
+    }
+
+    /// The simulator calls [`invariant`](crate::Subject::invariant).
+    #[must_use]
+    pub const fn with_invariant(self) -> Self {
+        Self { has_invariant: true, ..self }
+    }
+
+    /// The simulator calls [`decided`](crate::Subject::decided). It then calls [`observe`](crate::Subject::observe) only
+    /// when a node starts, and not after steps. For a `Program`, the type of its view decides this.
+    #[must_use]
+    pub const fn shows_decided(self) -> Self {
+        Self { shows_decided: true, ..self }
+    }
+
+    /// The simulator calls [`over_limit`](crate::Subject::over_limit) for every message.
+    #[must_use]
+    pub const fn with_limits(self) -> Self {
+        Self { has_limits: true, ..self }
+    }
+
+    /// Promises that a node ends every request and every operation that it takes, while it is up and its cluster makes
+    /// progress (`liveness`). It answers a request or [gives it up](crate::Outputs::give_up), and it
+    /// [ends an operation](crate::Outputs::end_operation).
+    #[must_use]
+    pub const fn ends_requests(self) -> Self {
+        Self { ends_requests: true, ..self }
+    }
+
+    /// For a Raft whose new leader answers [confirmed reads](crate::Subject::is_confirmed_read) before any client has
+    /// written. A leader can do so if it begins its term with an entry of its own (dissertation §6.4). Some runs then
+    /// begin their recovery phase with reads alone.
+    #[must_use]
+    pub const fn reads_when_idle(self) -> Self {
+        Self { reads_when_idle: true, ..self }
+    }
+
+    /// Runs spend fewer events on a cluster that cannot make progress. That suits only a protocol that answers its
+    /// clients, and need not find its bugs sooner.
+    ///
+    /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times as much.
+    /// - A scenario that is made from a [`Nemesis`](crate::Nemesis) has faults further apart, but more classes of them,
+    ///   more operations, more late messages, and longer latencies and writes. In your own function that draws plans,
+    ///   call [`Nemesis::draw_paced`](crate::Nemesis::draw_paced).
+    ///
+    /// For a Raft, also set the nemesis fields `duration: (10, 25)`, `clients: (2, 6)` and `heal_ppm: 500_000`.
+    #[must_use]
+    pub const fn paced(self) -> Self {
+        Self { is_paced: true, ..self }
+    }
+
+    /// For a Raft whose progress needs neither a pause between writes nor another write. In some recovery phases, a
+    /// client then writes all the time while followers catch up or leadership is transferred. In others, nobody writes
+    /// during a promotion.
+    #[must_use]
+    pub const fn progresses_under_load(self) -> Self {
+        Self { progresses_under_load: true, ..self }
+    }
+
+    /// Writes may complete in another order than they were started, as writes to independent files or sectors do. The
+    /// node learns of a write that completes early by [`overtaken`](crate::Subject::overtaken). For a `Program`, its
+    /// files decide this.
+    #[must_use]
+    pub const fn writes_may_overtake(self) -> Self {
+        Self { writes_may_overtake: true, ..self }
+    }
+
+    /// For a Raft whose nodes apply only entries that are on their own disk (`applied`). Raft does not ask for that.
+    #[must_use]
+    pub const fn applies_only_durable(self) -> Self {
+        Self { applies_only_durable: true, ..self }
+    }
+
+    /// For a Raft in which the only voter leads only after its vote for itself is on disk (`election_safety`). Raft lets
+    /// such a node lead earlier, if no other node hears of the term and nothing is committed in it until the vote is on
+    /// disk.
+    #[must_use]
+    pub const fn leads_only_by_durable_votes(self) -> Self {
+        Self { leads_only_by_durable_votes: true, ..self }
     }
 
     /// Says what the [coverage goals](crate::Subject::FEATURES) of a protocol count. Each pair has the name of a goal,

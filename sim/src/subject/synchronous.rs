@@ -217,7 +217,7 @@ impl<S: Subject> Synchronous<S> {
         let shown = self.shown.unwrap_or_default();
         let leads = now.role == Role::Leader || shown.role == Role::Leader;
         // A follower may answer from entries that the others have committed without it.
-        let needs_no_write = !leads && midway.exposed == Exposed::Answer && !S::APPLIES_ONLY_DURABLE;
+        let needs_no_write = !leads && midway.exposed == Exposed::Answer && !S::OPTIONS.applies_only_durable;
         if now.commit_index < midway.unwritten_from || needs_no_write {
             return now;
         }

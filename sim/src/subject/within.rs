@@ -107,25 +107,12 @@ macro_rules! delegate_to_inner {
         const MESSAGE_KINDS: &'static [&'static str] = $S::MESSAGE_KINDS;
         const FEATURES: &'static [&'static str] = $S::FEATURES;
         const MARKS: &'static [&'static str] = $S::MARKS;
-        const HAS_INVARIANT: bool = $S::HAS_INVARIANT;
         $crate::subject::conditions_of!($S, Self::inner);
         const CHECKERS: &'static [$crate::base::About] = $S::CHECKERS;
-        const SHOWS_DECIDED: bool = $S::SHOWS_DECIDED;
-        const APPLIES_ONLY_DURABLE: bool = $S::APPLIES_ONLY_DURABLE;
-        const ONLY_MEMBERS_CAMPAIGN: bool = $S::ONLY_MEMBERS_CAMPAIGN;
-        const LEADS_WITHOUT_VOTE: bool = $S::LEADS_WITHOUT_VOTE;
-        const REDIRECTS_JOINT_CHANGES: bool = $S::REDIRECTS_JOINT_CHANGES;
-        const LEARNS_COMMITS_WHILE_LEADING: bool = $S::LEARNS_COMMITS_WHILE_LEADING;
-        const ENDS_REQUESTS: bool = $S::ENDS_REQUESTS;
         const OPTIONS: $crate::subject::Options = $S::OPTIONS;
         const WORKLOAD: Option<$crate::workload::Workload<$S::Command, $S::Answer>> = $S::WORKLOAD;
-        const PACED: bool = $S::PACED;
-        const READS_WHEN_IDLE: bool = $S::READS_WHEN_IDLE;
-        const PROGRESSES_UNDER_LOAD: bool = $S::PROGRESSES_UNDER_LOAD;
-        const HAS_LIMITS: bool = $S::HAS_LIMITS;
         const USES_TCP: bool = $S::USES_TCP;
         const CLIENT_HOSTS: u8 = $S::CLIENT_HOSTS;
-        const LEADS_ONLY_BY_DURABLE_VOTES: bool = $S::LEADS_ONLY_BY_DURABLE_VOTES;
 
         fn simpler_settings(settings: &$S::Settings) -> Vec<$S::Settings> {
             $S::simpler_settings(settings)

@@ -209,7 +209,7 @@ fn check_against_subject(schedule: &AnyPlan) -> Result<(), PlanError> {
         let known = if known.is_empty() { "has no roles".to_owned() } else { format!("has {}", known.join(", ")) };
         return Err(PlanError { field: "faults", problem: format!("there is no role {role}; the cluster {known}") });
     }
-    if schedule.disk.overtakes && !schedule.subject().writes_may_overtake {
+    if schedule.disk.overtakes && !schedule.subject().options.writes_may_overtake {
         let problem = format!("writes that overtake each other, which {} does not allow", schedule.subject().name);
         return Err(PlanError { field: "disk.overtakes", problem });
     }

@@ -70,8 +70,7 @@ impl Subject for Decider {
 
     const NAME: &'static str = "decider";
     const MESSAGE_KINDS: &'static [&'static str] = &["word"];
-    const HAS_INVARIANT: bool = true;
-    const SHOWS_DECIDED: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().with_invariant().shows_decided();
 
     fn start(setup: Setup<'_, ()>, _: &NoDisk) -> Result<Self, String> {
         Ok(Self { node: setup.node, decided: &[], next_act: Self::next_act(setup.node, setup.now_ns) })

@@ -261,7 +261,7 @@ pub(crate) fn wipes(first: Membership, script: Script) -> u64 {
     report.totals.faults[FaultClass::Wipe]
 }
 
-/// Like [`play`], with servers that set `LEARNS_COMMITS_WHILE_LEADING`.
+/// Like [`play`], with servers that have the option `learns_commits_while_leading`.
 pub(crate) fn play_learning_commits(script: Script) -> Option<Failure> {
     run_script::<true, false>(None, script).failure
 }
@@ -381,11 +381,8 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
     type Answer = Option<u64>;
     type Disk = PaperDisk;
 
-    const LEARNS_COMMITS_WHILE_LEADING: bool = LEARNS_COMMITS;
     const CHECKERS: &'static [About] = if HAS_DUTIES { &[LEADER_DUTIES, STRANDED_REQUESTS, HUNG_DISKS] } else { &[] };
-    const OPTIONS: Options =
-        if HAS_DUTIES { Options::new().keeps_next_above_match().relays_reads() } else { Options::new() };
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = HAS_DUTIES;
+    const OPTIONS: Options = { let mut options = (if HAS_DUTIES { Options::new().keeps_next_above_match().relays_reads() } else { Options::new() }).with_limits(); if LEARNS_COMMITS { options = options.learns_commits_while_leading(); } if HAS_DUTIES { options = options.leads_only_by_durable_votes(); } options };
     const NAME: &'static str = "puppet";
     const MESSAGE_KINDS: &'static [&'static str] = &["claim"];
 
@@ -478,7 +475,6 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
         silence_ns.map(|for_ns| Silence { for_ns, outlives_restart: has_leases })
     }
 
-    const HAS_LIMITS: bool = true;
 
     fn over_limit((): &(), message: &Message) -> Option<String> {
         matches!(message, Message::Claim(Claim::WouldVote { term: TOO_LARGE, .. })).then(|| "too much".to_owned())

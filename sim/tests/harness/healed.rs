@@ -3,7 +3,7 @@
 use sim::plan::{RecoveryPhase, Outside};
 use sim::run::World;
 use sim::trace::{Record, What};
-use sim::{Clients, DiskPlan, Network, NodeSet, Plan, Subject};
+use sim::{Clients, DiskPlan, Network, Plan, Subject};
 
 pub(crate) const MS: u64 = 1_000_000;
 /// The virtual time at which the faults end and the core is healed.

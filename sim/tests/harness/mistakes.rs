@@ -87,7 +87,7 @@ impl Subject for Clumsy {
         Some(format!("has answered {}", self.requests))
     }
 
-    /// Never asked, since `HAS_INVARIANT` is false.
+    /// Never asked, since its options lack `with_invariant`.
     fn invariant(_: &[Option<&Self>], _: &[NoDisk]) -> Result<(), String> {
         Err("it does not hold".to_owned())
     }
@@ -130,7 +130,7 @@ fn refusal<S: Subject + 'static>(scenario: fn() -> Scenario<S>, seeds: u64) -> S
 #[test]
 fn an_invariant_that_is_never_asked_is_an_error() {
     let text = refusal::<Clumsy>(|| Scenario::new("notes", "", &[], |_| plan(NOTHING, 3)), 5);
-    assert!(text.contains("clumsy has an invariant that is never checked: set HAS_INVARIANT"), "{text}");
+    assert!(text.contains("clumsy has an invariant that is never checked: add with_invariant()"), "{text}");
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn a_search_refuses_an_invariant_that_is_never_asked() {
     let plan = sim::engine::search_plan(2, NOTHING, false);
     let text =
         sim::engine::explore::<Clumsy>(&plan, &sim::engine::Bounds::to_depth(2)).expect_err("a refusal").to_string();
-    assert!(text.contains("clumsy has an invariant that is never checked: set HAS_INVARIANT"), "{text}");
+    assert!(text.contains("clumsy has an invariant that is never checked: add with_invariant()"), "{text}");
 }
 
 #[test]

@@ -30,7 +30,7 @@ impl Subject for Ledger {
 
     const NAME: &'static str = "ledger";
     const MESSAGE_KINDS: &'static [&'static str] = &["None"];
-    const SHOWS_DECIDED: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().shows_decided();
 
     fn start(setup: Setup<'_, Mistake>, (): &()) -> Result<Self, String> {
         let log = match setup.settings {

@@ -80,7 +80,7 @@ impl Subject for Shelves {
 
     const NAME: &'static str = "shelves";
     const MESSAGE_KINDS: &'static [&'static str] = &["nothing"];
-    const WRITES_MAY_OVERTAKE: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().writes_may_overtake();
 
     fn start(setup: Setup<'_, u8>, disk: &Shelf) -> Result<Self, String> {
         Ok(Self { habit: *setup.settings, values: disk.clone(), writing: VecDeque::new() })

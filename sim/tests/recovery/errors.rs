@@ -175,6 +175,6 @@ fn a_passing_test_shows_its_warnings() {
         String::from_utf8(output.expect("it starts").stderr).expect("text").replace('\n', " ")
     };
     let text = shown("a_node_may_stay_silent");
-    assert!(text.contains("{n2} never responded") && text.contains("`ENDS_REQUESTS`"), "{text}");
+    assert!(text.contains("{n2} never responded") && text.contains("`Options::ends_requests`"), "{text}");
     assert_eq!(shown("a_service_that_serves_everything_passes"), "");
 }

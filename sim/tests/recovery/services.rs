@@ -50,7 +50,7 @@ impl<const ENDS_REQUESTS: bool> Program for Service<ENDS_REQUESTS> {
     type View = ();
 
     const NAME: &'static str = "service";
-    const ENDS_REQUESTS: bool = ENDS_REQUESTS;
+    const OPTIONS: sim::Options = if ENDS_REQUESTS { sim::Options::new().ends_requests() } else { sim::Options::new() };
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let (habit, me, nodes) = (*node.settings(), u64::from(node.id().0), u64::from(node.nodes()));

@@ -138,7 +138,7 @@ fn a_test_that_passes_names_the_checkers_and_the_faults_that_need_more_from_the_
     let text = String::from_utf8(output.output().expect("it starts").stdout).expect("text");
     assert!(text.contains("checkers were active") && text.contains("Subject::claim"), "{text}");
     assert!(text.contains("Observation::applied           applied\n"), "without a digest, nothing judges: {text}");
-    assert!(text.contains("With Subject::ENDS_REQUESTS, liveness also finds"), "{text}");
+    assert!(text.contains("With ends_requests() in Subject::OPTIONS, liveness also finds"), "{text}");
     let faults = "Some faults of the scenario never happened. They need more from the subject:\n  Disk::torn";
     assert!(text.contains(faults) && text.contains("torn_write"), "{text}");
 }

@@ -39,7 +39,7 @@ impl Subject for Fragile {
 
     const NAME: &'static str = "fragile store";
     const MESSAGE_KINDS: &'static [&'static str] = &["None"];
-    const HAS_INVARIANT: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().with_invariant();
 
     fn start(_: Setup<'_, ()>, disk: &Stored) -> Result<Self, String> {
         Ok(Self { waiting: Vec::new(), is_broken: !disk.0.is_empty() })

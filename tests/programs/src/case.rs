@@ -35,7 +35,7 @@ impl<const TOKIO: bool> Program for Case<TOKIO> {
 
     const NAME: &'static str = if TOKIO { "tokio-case" } else { "plain-case" };
     const USES_TOKIO: bool = TOKIO;
-    const ENDS_REQUESTS: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().ends_requests();
 
     async fn run(node: Node<Self>) -> End {
         let body = BODIES.lock().unwrap()[node.settings()].downcast_ref::<Body<TOKIO>>().unwrap().clone();

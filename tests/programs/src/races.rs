@@ -70,12 +70,11 @@ impl<const MODE: u8> Program for Register<MODE> {
 
     const NAME: &'static str = "racy-register";
     const USES_TOKIO: bool = true;
-    const ENDS_REQUESTS: bool = true;
-    const OPTIONS: Options = match MODE {
+    const OPTIONS: Options = (match MODE {
         THREADS => Options::new(),
         ONE_THREAD => Options::new().on_one_thread(),
         _ => Options::new().without_held_tasks(),
-    };
+    }).ends_requests();
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let (handler, value, cell) = (*node.settings(), Arc::new(Mutex::new(None)), Rc::new(RefCell::new(())));

@@ -65,7 +65,7 @@ impl Subject for Scripted {
 
     const NAME: &'static str = "scripted";
     const MESSAGE_KINDS: &'static [&'static str] = &["Number"];
-    const HAS_INVARIANT: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().with_invariant();
 
     fn start(setup: Setup<'_, Script>, (): &()) -> Result<Self, String> {
         if *setup.settings == Script::ExitsInStart {

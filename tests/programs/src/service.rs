@@ -31,7 +31,7 @@ impl<const HOSTS: u8> Program for Service<HOSTS> {
     const USES_TOKIO: bool = true;
     const USES_TCP: bool = true;
     const CLIENT_HOSTS: u8 = HOSTS;
-    const HAS_INVARIANT: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().with_invariant();
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let body = BODIES.lock().unwrap()[node.settings()].downcast_ref::<Body<HOSTS>>().unwrap().clone();

@@ -1,7 +1,7 @@
 //! The fixed workload that `raft-sim bench` measures. Every subject can run it, so that their speeds can be compared.
 
 use sim::faults::{Effect, Fault, Step};
-use sim::{Choice, Clients, DiskPlan, Engine, FaultClass, Network, NodeSet, Plan, Scenario};
+use sim::{Choice, Clients, FaultClass, Network, NodeSet, Plan, Scenario};
 
 use super::family::MS;
 use crate::cluster_files::Timeouts;

@@ -6,7 +6,7 @@ use super::family::Family;
 use crate::subjects::Focus;
 
 /// All scenarios but the fixed workload, in the order in which `raft-sim list` shows them. `is_paced` is
-/// [`Subject::PACED`](sim::Subject::PACED).
+/// [`Options::paced`](sim::Options::paced).
 pub(super) fn families(is_paced: bool) -> Vec<Family> {
     use FaultClass::{
         Ambush, BitRot, Bridge, ClientPartition, ClockBackward, ClockDrift, ClockForward, ClockFreeze, Clog, Crash,

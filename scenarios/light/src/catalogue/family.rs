@@ -1,6 +1,6 @@
 //! How an entry of the catalogue becomes a scenario for a subject, and how the plans of its runs are drawn.
 
-use sim::faults::{Effect, Fault};
+use sim::faults::Effect;
 use sim::plan::Outside;
 use sim::{Choice, Disk, FaultClass, Nemesis, OperationClass, Plan, Scenario};
 
@@ -52,7 +52,7 @@ impl Family {
         let has_effect = |class: &FaultClass| class.least_nodes() <= most_nodes && !S::WITHOUT_EFFECT.contains(class);
         // The cluster of a user's files may be too small for them.
         let visits = features.is_none() && files.is_none() && !S::SWARM_VISITS.is_empty();
-        let mut visited = if visits { families(S::PACED) } else { Vec::new() };
+        let mut visited = if visits { families(sim::__private::is_paced::<S>()) } else { Vec::new() };
         visited.retain(|family| S::SWARM_VISITS.contains(&family.name));
         let mut faults = nemesis.faults.clone();
         for family in &mut visited {
@@ -107,7 +107,7 @@ fn leave_out_what_does_not_apply<S: CatalogueSubject>(nemesis: &mut Nemesis) {
     let replaces_members = S::performs(OperationClass::ChangeMembership);
     nemesis.faults.retain(|class| match class {
         FaultClass::Wipe => replaces_members && S::meets(*class),
-        FaultClass::ReorderedWrites => S::WRITES_MAY_OVERTAKE,
+        FaultClass::ReorderedWrites => sim::__private::writes_may_overtake::<S>(),
         FaultClass::ProcessCrash => <S::Disk as Disk>::HAS_CACHE,
         class => S::meets(*class),
     });
@@ -131,7 +131,7 @@ fn draw_plan<S: CatalogueSubject>(
     if S::trusts_clocks(&settings) {
         nemesis.faults.retain(|class| !class.breaks_clocks());
     }
-    let draw = if S::PACED { Nemesis::draw_paced } else { Nemesis::draw };
+    let draw = if sim::__private::is_paced::<S>() { Nemesis::draw_paced } else { Nemesis::draw };
     let mut plan = draw(&nemesis, choice, nodes, settings, (shortest_ms * MS, longest_ms * MS));
     plan.recovery = plan.recovery.filter(|_| keeps_leaders);
     if let Some(vary_nodes) = S::VARY_NODES.filter(|_| varies_nodes) {

@@ -1,6 +1,6 @@
 //! The run that the summary recommends to a newcomer.
 
-use sim::{Clients, DiskPlan, Engine, Network, NodeSet, Plan, Scenario};
+use sim::{Clients, Network, Plan, Scenario};
 
 use super::family::MS;
 use crate::cluster_files::Timeouts;

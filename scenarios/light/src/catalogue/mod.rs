@@ -21,7 +21,7 @@ pub const DEFAULT: &str = "swarm";
 /// With `files`, every run has the cluster size and the timeouts that the files give.
 #[must_use]
 pub fn all<S: CatalogueSubject>(files: Option<&ClusterFiles>) -> Vec<Scenario<S>> {
-    let families = families(S::PACED).into_iter().filter(Family::includes::<S>);
+    let families = families(sim::__private::is_paced::<S>()).into_iter().filter(Family::includes::<S>);
     families.map(|family| family.scenario(files)).chain(fixed()).collect()
 }
 
@@ -39,7 +39,7 @@ pub fn find<S: CatalogueSubject>(name: &str, files: Option<&ClusterFiles>) -> Re
     if let Some(scenario) = fixed().into_iter().find(|scenario| scenario.name == name) {
         return Ok(scenario);
     }
-    let mut families = families(S::PACED);
+    let mut families = families(sim::__private::is_paced::<S>());
     let position = families.iter().position(|family| family.name == name);
     if let Some(position) = position.filter(|position| families[*position].includes::<S>()) {
         return Ok(families.swap_remove(position).scenario(files));

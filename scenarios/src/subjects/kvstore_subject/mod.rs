@@ -204,14 +204,8 @@ impl Subject for KvstoreServer {
     const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
     const FEATURES: &'static [&'static str] = &super::names::<{ DEFINITIONS.len() }>(&DEFINITIONS);
     const MARKS: &'static [&'static str] = &super::names::<{ limits::DEFINITIONS.len() }>(limits::DEFINITIONS);
-    const OPTIONS: Options =
-        Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match().defining(&DEFINITIONS);
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
+    const OPTIONS: Options = Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match().defining(&DEFINITIONS).leads_only_by_durable_votes().ends_requests().paced().applies_only_durable().only_members_campaign();
     const CHECKERS: &'static [About] = checkers::ALL;
-    const ENDS_REQUESTS: bool = true;
-    const PACED: bool = true;
-    const APPLIES_ONLY_DURABLE: bool = true;
-    const ONLY_MEMBERS_CAMPAIGN: bool = true;
 
     fn start(mut setup: Setup<'_, ServerSettings>, disk: &ByteDisk) -> Result<Self, String> {
         let ServerSettings { cluster, mode } = setup.settings;

@@ -2,7 +2,7 @@
 //!
 //! The mode is not drawn. It is the one that the drawn settings have in released versions, so seeds keep their runs.
 
-use sim::faults::{Aim, Effect, Fault, Moment, Step, Trigger};
+use sim::faults::{Aim, Effect, Moment, Step, Trigger};
 use sim::plan::Outside;
 use sim::{Choice, FaultClass, OperationClass, Plan, Subject};
 

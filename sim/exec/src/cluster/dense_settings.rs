@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sim::faults::Effect;
+use sim::faults::{Effect, Fault};
 use sim::plan::Plan;
 use sim::{Choice, FaultClass};
 
@@ -17,9 +17,10 @@ pub(super) fn draw_size(choice: &mut Choice, least: u64, most: u64) -> u64 {
 
 /// The settings for a dense run with the faults of `plan`.
 pub(super) fn draw_settings(plan: &Plan<Cluster>, choice: &mut Choice) -> Cluster {
+    let has = |is_meant: &dyn Fn(&Fault) -> bool| !plan.settings.0.has_groups() && plan.faults().any(is_meant);
     // One processor and late timers save many system calls. But pauses look for races, which need two processors.
-    let has_pauses = plan.faults().any(|fault| matches!(fault.effect, Effect::Pause));
-    let has_failing_writes = plan.faults().any(|fault| matches!(fault.effect, Effect::FailWrites { .. }));
+    let has_pauses = has(&|fault| matches!(fault.effect, Effect::Pause));
+    let has_failing_writes = has(&|fault| matches!(fault.effect, Effect::FailWrites { .. }));
     draw_workload(&plan.settings.0, choice).changed(|cluster| {
         // The next small record would write the page of a failed one again.
         if let Some(most) = cluster.workload.most_value_bytes.filter(|_| has_failing_writes && choice.below(4) > 0) {

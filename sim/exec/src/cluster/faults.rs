@@ -7,7 +7,7 @@ use sim::faults::{Effect, Fault, Moment, Step, WriteError};
 use sim::__private::ShortPlans;
 use sim::choices::Choices;
 use sim::plan::{DiskPlan, RecoveryPhase, Network, Plan};
-use sim::subject::{MAX_NODES};
+use sim::subject::{HostSet, MAX_NODES};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 
 use super::checks::{HOUR, check_ids, time_within, within};
@@ -194,7 +194,7 @@ impl Faults {
     pub(super) fn check(&self, cluster: &Description) -> Result<(), String> {
         for class in self.classes.iter().flatten() {
             let known = [&WITHOUT_CRASHES[..], &OTHERS, &ON_REQUEST].concat();
-            if *class == FaultClass::BitRot && (cluster.nodes < 3 || usize::from(cluster.machines()) > MAX_NODES) {
+            if *class == FaultClass::BitRot && (cluster.nodes < 3 || cluster.has_groups()) {
                 return Err(format!(
                     "faults.classes: bit_rot needs at least 3 servers, and at most {MAX_NODES} machines"
                 ));
@@ -276,6 +276,11 @@ impl Description {
     fn draw_short_plans(&self, choice: &mut Choice) -> Option<ShortPlans> {
         let is_wanted = self.raft.is_some() && self.faults.runs() != Runs::Dense && !self.has_upgrade();
         is_wanted.then(|| ShortPlans::draw(&self.fault_classes(), self.nodes, choice)).flatten()
+    }
+
+    /// True if the nemesis draws its faults for groups of machines.
+    pub(super) fn has_groups(&self) -> bool {
+        usize::from(self.machines()) > MAX_NODES
     }
 
     fn has_upgrade(&self) -> bool {
@@ -367,7 +372,7 @@ impl Cluster {
         }
         // Some moments never come: a server need not sync, and a single machine sends no packets.
         for step in plan.steps.iter_mut().filter(|step| step.trigger().is_some() && !step.takes_turns()) {
-            let is_unsure = self.0.nodes == 1 || step.has(|effect| *effect == Effect::Kill);
+            let is_unsure = self.0.nodes == 1 || step.has(|effect| *effect == Effect::Kill) && !self.0.has_groups();
             if is_unsure && choice.chance_ppm(500_000) {
                 step.remove_trigger();
             }

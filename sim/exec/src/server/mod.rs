@@ -250,7 +250,7 @@ impl Subject for Server {
         coverage::EMPTY_WITHOUT_LENGTH,
         coverage::EXCUSED_ABORT,
     ];
-    const OPTIONS: Options = Options::new().defining(coverage::DEFINITIONS);
+    const OPTIONS: Options = Options::new().defining(coverage::DEFINITIONS).writes_may_overtake();
 
     const MACHINE: Option<Machine<Self>> = Some(
         Machine::new(
@@ -314,7 +314,6 @@ impl Subject for Server {
         }
     }
 
-    const WRITES_MAY_OVERTAKE: bool = true;
 
     fn overtaken(&mut self, now_ns: u64, place: usize, out: &mut impl Outputs<Self>) {
         if let Some(host) = &mut self.host {

@@ -108,7 +108,7 @@ pub(super) fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tal
     if checkers.is_raft {
         row(text, "elections", &with_average(totals.elections));
     }
-    if checkers.is_raft || subject.shows_decided {
+    if checkers.is_raft || subject.options.shows_decided {
         row(text, "commits", &with_average(totals.commits));
     }
     if checkers.is_raft || checkers.without_progress.is_none() {

@@ -80,7 +80,7 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
             add(rule.checker, Some((rule.evidence)(counts)), rule.unit);
         }
     }
-    if subject.shows_decided && !checkers.is_raft {
+    if subject.options.shows_decided && !checkers.is_raft {
         add("decided", Some(totals.commits), "decided values");
     }
     let open = match totals.keys_left_open {

@@ -222,7 +222,7 @@ impl Nemesis {
         self.draw_plan(choice, nodes, election_timeout_ns, false).with_settings(settings)
     }
 
-    /// Like [`draw`](Self::draw), for a subject that is [paced](crate::Subject::PACED).
+    /// Like [`draw`](Self::draw), for a subject that is [paced](crate::Options::paced).
     pub fn draw_paced<Settings>(
         &self,
         choice: &mut Choice,

@@ -52,7 +52,7 @@ impl Pace {
         catch_ppm: 500_000,
     };
 
-    /// `is_paced` is [`Subject::PACED`](crate::Subject::PACED).
+    /// `is_paced` is [`Options::paced`](crate::Options::paced).
     pub(crate) fn of(is_paced: bool) -> &'static Self {
         if is_paced { &Self::PACED } else { &Self::DENSE }
     }

@@ -68,7 +68,7 @@ impl Abilities {
             Need::StickyLeaders => (rules.is_sticky, "Rules::sticky_leaders"),
             Need::Snapshots => (self.has_snapshots, "snapshots"),
             Need::Members => (rules.has(Feature::Members), "Rules::changes_members"),
-            Need::LargeChanges => (rules.has(Feature::Members) && !rules.changes_one_member, "changes of any size"),
+            Need::LargeChanges => (rules.has(Feature::Members) && !rules.options.changes_one_member, "changes of any size"),
             Need::Learners => (rules.has(Feature::Learners), "Rules::learners"),
             Need::SmallClusters => (!self.without.contains(&SMALL_CLUSTERS), SMALL_CLUSTERS),
             Need::Retries => (!self.without.contains(&"retry"), "retry"),

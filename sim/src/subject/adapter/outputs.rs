@@ -18,7 +18,7 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
         let (from, kind) = (self.node, S::message_kind(message));
         // The simulator rejects all other messages.
         if to.index() < self.adapter.disks.len() && usize::from(kind) < S::MESSAGE_KINDS.len() {
-            if S::HAS_LIMITS
+            if S::OPTIONS.has_limits
                 && let Some(excess) = S::over_limit(
                     self.adapter.upgraded[from.index()].as_deref().unwrap_or(&self.adapter.settings),
                     message,

@@ -44,7 +44,7 @@ impl Shown {
     #[inline(always)]
     pub(super) fn read<S: Subject>(&mut self, subject: &mut S, seen: &Observation) {
         self.is_visible = S::shows_state(subject);
-        if self.is_visible && !S::SHOWS_DECIDED {
+        if self.is_visible && !S::OPTIONS.shows_decided {
             self.compare(&S::observe(subject), seen);
         }
     }

@@ -37,7 +37,7 @@ const RETRIES_PPM: u32 = 750_000;
 
 /// The waiting time of a client is doubled at most this many times.
 const MOST_DOUBLINGS: u32 = 3;
-/// The same for a subject that is [paced](crate::Subject::PACED).
+/// The same for a subject that is [paced](crate::Options::paced).
 const MOST_PACED_DOUBLINGS: u32 = 5;
 
 impl Client {

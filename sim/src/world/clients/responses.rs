@@ -108,7 +108,7 @@ impl<O: Observer> Simulator<O> {
         match self.cluster.schedule.clients {
             Clients::Closed { think_ns, .. } => {
                 let client = &mut self.clients[usize::from(client)];
-                client.retry.within(think_ns) * client.backoff(self.cluster.subject.is_paced)
+                client.retry.within(think_ns) * client.backoff(self.cluster.subject.options.is_paced)
             }
             Clients::Stream { every_ns, .. } | Clients::Open { every_ns } => every_ns,
         }
@@ -160,7 +160,7 @@ impl<O: Observer> Simulator<O> {
             && !self.has_taped_requests()
         {
             let state = &mut self.clients[usize::from(client)];
-            let mut think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.is_paced);
+            let mut think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.options.is_paced);
             if !self.cluster.schedule.bursts.is_empty() {
                 let now_ns = self.cluster.now_ns - self.origin_ns.unwrap_or(0) + self.fast_forward.skipped_ns();
                 think_ns = state.pause_ns(&self.cluster.schedule.bursts, now_ns, think_ns);

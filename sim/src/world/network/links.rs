@@ -398,7 +398,7 @@ mod tests {
         let mut links = links();
         let (first, second) = (
             Fault::new(NodeSet(0b00001), Effect::Partition { peers: None }, 1),
-            Fault::new(NodeSet(0b00010).into(), Effect::Partition { peers: None }, 2),
+            Fault::new(NodeSet(0b00010), Effect::Partition { peers: None }, 2),
         );
         links.cut(first);
         links.cut(second);

@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
             self.fail_with_large_raft();
             return Ok(());
         }
-        let shows_decided = self.cluster.subject.shows_decided;
+        let shows_decided = self.cluster.subject.options.shows_decided;
         let view = &mut self.cluster.view;
         view.restarts(node, durable_term);
         view.open_votes.forget(node);
@@ -128,7 +128,7 @@ impl<O: Observer> Simulator<O> {
         if !shown.is_visible {
             return Ok(false);
         }
-        if self.cluster.subject.shows_decided {
+        if self.cluster.subject.options.shows_decided {
             return self.observe_decided(adapter, node, subject);
         }
         let now = shown.changed.as_ref().unwrap_or(self.cluster.seen(node));

@@ -131,7 +131,7 @@ impl<O: Observer> Driver for Simulator<O> {
             return;
         }
         let mut result = self.observe(adapter, node, subject, shown, false);
-        if result.is_ok() && self.cluster.subject.has_invariant {
+        if result.is_ok() && self.cluster.subject.options.has_invariant {
             let _outside = OutsideNodes::begin();
             result = self.observer.invariant_due(invariant);
         }

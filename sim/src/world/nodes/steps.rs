@@ -80,7 +80,7 @@ impl<O: Observer> Simulator<O> {
     /// Checks the subject's own invariant with the `visible` nodes, if it has one.
     #[inline(always)]
     pub(crate) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: HostSet) -> Checked {
-        if self.cluster.subject.has_invariant { self.call_invariant(adapter, visible) } else { Ok(()) }
+        if self.cluster.subject.options.has_invariant { self.call_invariant(adapter, visible) } else { Ok(()) }
     }
 
     #[inline(never)]

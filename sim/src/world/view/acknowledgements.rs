@@ -2,7 +2,7 @@
 
 /// The last index that one follower has acknowledged in each term. A deposed leader may hear of an old one late.
 #[derive(Clone, Hash, Debug, Default)]
-pub struct Acknowledgements {
+pub(crate) struct Acknowledgements {
     /// Terms in ascending order, each with the last index acknowledged in it.
     last: Vec<(u64, u64)>,
 }
@@ -10,7 +10,7 @@ pub struct Acknowledgements {
 impl Acknowledgements {
     /// The follower acknowledges all entries up to `index` in `term`.
     #[inline]
-    pub fn made(&mut self, term: u64, index: u64) {
+    pub(crate) fn made(&mut self, term: u64, index: u64) {
         match self.last.last_mut() {
             Some((latest, known)) if *latest == term => *known = index.max(*known),
             _ => match self.last.binary_search_by_key(&term, |(term, _)| *term) {

@@ -6,7 +6,7 @@ use crate::subject::LogEntry;
 
 /// The log that nodes believe to be committed, as the first node to commit each entry had it.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub struct CommittedLog {
+pub(crate) struct CommittedLog {
     entries: Vec<LogEntry>,
     commands: u64,
     pub(crate) lone: Option<LoneCommit>,
@@ -69,20 +69,20 @@ impl CommittedLog {
     /// How many of `entries`, which follow the first `before` entries of some log, are the committed ones.
     #[must_use]
     #[inline]
-    pub fn known(&self, before: u64, entries: &[LogEntry]) -> usize {
+    pub(crate) fn known(&self, before: u64, entries: &[LogEntry]) -> usize {
         let known = self.entries.get(before as usize..).unwrap_or_default();
         known.iter().zip(entries).take_while(|(known, entry)| known == entry).count()
     }
 
     /// The committed log, from index 1.
     #[must_use]
-    pub fn log(&self) -> &[LogEntry] {
+    pub(crate) fn log(&self) -> &[LogEntry] {
         &self.entries
     }
 
     /// How many of the committed entries are clients' commands.
     #[must_use]
-    pub fn commands(&self) -> u64 {
+    pub(crate) fn commands(&self) -> u64 {
         self.commands
     }
 }

@@ -8,7 +8,7 @@ use crate::base::{Membership, NodeId};
 
 /// The configurations in every log.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Configurations {
+pub(crate) struct Configurations {
     /// By index and term of an entry: the configuration that it holds.
     known: LiteMap<(u64, u64), Membership>,
     /// The last index at which any log has held a configuration. Most entries lie behind it.
@@ -45,14 +45,14 @@ impl Hash for Configurations {
 impl Configurations {
     /// For a cluster of `nodes`.
     #[must_use]
-    pub fn new(nodes: usize) -> Self {
+    pub(crate) fn new(nodes: usize) -> Self {
         Self { nodes: vec![NodeConfigurations::default(); nodes], ..Self::default() }
     }
 
     // ---- What the simulator records ----
 
     /// `node` starts, for the first time or again, and shows the configuration `shown`. Its log is read afterwards.
-    pub fn started(&mut self, node: NodeId, shown: Option<Membership>) {
+    pub(crate) fn started(&mut self, node: NodeId, shown: Option<Membership>) {
         let place = &mut self.nodes[node.index()];
         self.changes += 1;
         place.logged.clear();
@@ -72,7 +72,7 @@ impl Configurations {
 
     /// `node`'s log now ends before `from`.
     #[inline]
-    pub fn truncated(&mut self, node: NodeId, from: u64) {
+    pub(crate) fn truncated(&mut self, node: NodeId, from: u64) {
         let logged = &mut self.nodes[node.index()].logged;
         while logged.pop_if(|(index, _)| *index >= from).is_some() {
             self.changes += 1;
@@ -80,7 +80,7 @@ impl Configurations {
     }
 
     /// A snapshot has taken the place of `node`'s log up to `index`.
-    pub fn installed(&mut self, node: NodeId, index: u64) {
+    pub(crate) fn installed(&mut self, node: NodeId, index: u64) {
         let committed = self.committed.iter().rfind(|(known, _)| *known <= index);
         let place = &mut self.nodes[node.index()];
         self.changes += 1;
@@ -121,7 +121,7 @@ impl Configurations {
     /// Whether no log was seen to hold a configuration.
     #[inline]
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.known.is_empty()
     }
 
@@ -133,7 +133,7 @@ impl Configurations {
 
     /// A number that grows with every change: two equal numbers mean equal configurations.
     #[must_use]
-    pub fn changes(&self) -> u64 {
+    pub(crate) fn changes(&self) -> u64 {
         self.changes
     }
 
@@ -181,14 +181,14 @@ impl Configurations {
 
     /// The last committed configuration, if any log was seen to hold one.
     #[must_use]
-    pub fn latest_committed(&self) -> Option<Membership> {
+    pub(crate) fn latest_committed(&self) -> Option<Membership> {
         self.committed.last().map(|(_, membership)| *membership)
     }
 
     /// The last configuration of `node`'s log, unless it is among the first `committed` entries: it may still be
     /// committed, and until then decisions may be made by it.
     #[must_use]
-    pub fn open(&self, node: NodeId, committed: u64) -> Option<Membership> {
+    pub(crate) fn open(&self, node: NodeId, committed: u64) -> Option<Membership> {
         let (index, membership) = self.nodes[node.index()].logged.last()?;
         (*index > committed).then_some(*membership)
     }
@@ -197,7 +197,7 @@ impl Configurations {
     /// is the last index that the node knows to be committed. Such a node may have to be elected once more, to commit
     /// the configuration that leaves it out (dissertation §4.2.2).
     #[must_use]
-    pub fn may_be_needed(&self, node: NodeId, committed: u64) -> bool {
+    pub(crate) fn may_be_needed(&self, node: NodeId, committed: u64) -> bool {
         let place = &self.nodes[node.index()];
         let after = place.logged.partition_point(|(index, _)| *index <= committed);
         let settled = after.checked_sub(1).map(|last| place.logged[last].1).or(place.base);
@@ -207,7 +207,7 @@ impl Configurations {
 
     /// The index of the last configuration of `node`'s log, if that is a joint one.
     #[must_use]
-    pub fn joint_at(&self, node: NodeId) -> Option<u64> {
+    pub(crate) fn joint_at(&self, node: NodeId) -> Option<u64> {
         let (index, membership) = self.nodes[node.index()].logged.last()?;
         membership.is_joint().then_some(*index)
     }

@@ -4,7 +4,7 @@ use crate::base::{MAX_NODES, NodeId};
 
 /// When each node last heard from a leader, and which candidates were told by a leader to campaign.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct LeaderContacts {
+pub(crate) struct LeaderContacts {
     /// By node: the term of the leader that it last heard from, and when that was on its own clock.
     heard: [Option<(u64, u64)>; MAX_NODES],
     /// Voters, each with a later term in which it need not ignore candidates. All such terms are kept, since a vote
@@ -16,7 +16,7 @@ impl LeaderContacts {
     /// `node` accepts a message from the leader of `term`. This term is not lower than the node's own. `local_ns` is
     /// the time on the node's own clock.
     #[inline]
-    pub fn heard(&mut self, node: NodeId, term: u64, local_ns: u64) {
+    pub(crate) fn heard(&mut self, node: NodeId, term: u64, local_ns: u64) {
         if let Some(heard) = self.heard.get_mut(node.index()) {
             *heard = Some((term, local_ns));
         }
@@ -33,7 +33,7 @@ impl LeaderContacts {
     }
 
     /// A candidate asks `node` for its vote in `term`, and says that a leader has asked it to campaign.
-    pub fn asked_on_behalf(&mut self, node: NodeId, term: u64) {
+    pub(crate) fn asked_on_behalf(&mut self, node: NodeId, term: u64) {
         self.release(node, term);
     }
 
@@ -50,7 +50,7 @@ impl LeaderContacts {
     /// term in which the node restarts. The node then still ignores candidates if it last heard from a leader of that
     /// term or an earlier one. A leader of a later term never got an answer from the node, so it does not rely on the
     /// node.
-    pub fn restarted(&mut self, node: NodeId, keeps_in_term: Option<u64>) {
+    pub(crate) fn restarted(&mut self, node: NodeId, keeps_in_term: Option<u64>) {
         if let Some(heard) = self.heard.get_mut(node.index()) {
             *heard = heard.filter(|(led, _)| keeps_in_term.is_some_and(|term| *led <= term));
         }
@@ -60,7 +60,7 @@ impl LeaderContacts {
     /// it has just heard from. `None` if it may listen to the candidate. The voter ignores candidates for
     /// `stickiness_ns` after it has heard from a leader.
     #[must_use]
-    pub fn broken_by(&self, voter: NodeId, term: u64, local_ns: u64, stickiness_ns: u64) -> Option<u64> {
+    pub(crate) fn broken_by(&self, voter: NodeId, term: u64, local_ns: u64, stickiness_ns: u64) -> Option<u64> {
         let (led, heard_ns) = (*self.heard.get(voter.index())?)?;
         // If the voter has heard from the leader of the candidate's own term, that election is over, and the candidate
         // deposes nobody.
@@ -70,13 +70,13 @@ impl LeaderContacts {
 
     /// When `node` last heard from a leader, on its own clock.
     #[must_use]
-    pub fn heard_ns(&self, node: NodeId) -> Option<u64> {
+    pub(crate) fn heard_ns(&self, node: NodeId) -> Option<u64> {
         self.heard.get(node.index())?.map(|(_, heard_ns)| heard_ns)
     }
 
     /// When `voter` stops ignoring candidates, in ns on its own clock. `None` if it has heard from no leader.
     #[must_use]
-    pub fn lasts_until(&self, voter: NodeId, stickiness_ns: u64) -> Option<u64> {
+    pub(crate) fn lasts_until(&self, voter: NodeId, stickiness_ns: u64) -> Option<u64> {
         Some(self.heard_ns(voter)?.saturating_add(stickiness_ns))
     }
 }

@@ -11,7 +11,7 @@ use crate::subject::LogEntry;
 ///
 /// If logs match, an index and a term determine an entry and the term of the entry before it.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct LogLinks {
+pub(crate) struct LogLinks {
     /// By index, from 1: the first entry that was seen there, or one of term 0 if that entry was forgotten.
     first: Blocks<Link>,
     /// By index: the entries of other terms. There are hardly ever any.
@@ -68,7 +68,7 @@ impl LogLinks {
     }
 
     /// Removes the entry of `term` at `index`: it was in the memory of one node only, and that node has crashed.
-    pub fn forget(&mut self, index: u64, term: u64) {
+    pub(crate) fn forget(&mut self, index: u64, term: u64) {
         let others = self.others.entry(index).or_default();
         let place = (index - 1) as usize;
         let is_last = self.first.len() == place + 1;

@@ -17,11 +17,11 @@ mod vote_request;
 
 use std::hash::{Hash, Hasher};
 
-pub use acknowledgements::Acknowledgements;
-pub use committed::CommittedLog;
-pub use configurations::Configurations;
-pub use leader_contacts::LeaderContacts;
-pub use links::LogLinks;
+pub(crate) use acknowledgements::Acknowledgements;
+pub(crate) use committed::CommittedLog;
+pub(crate) use configurations::Configurations;
+pub(crate) use leader_contacts::LeaderContacts;
+pub(crate) use links::LogLinks;
 
 pub(crate) use committed::LoneCommit;
 pub(crate) use links::Link;

@@ -106,8 +106,7 @@ impl Program for Sample {
     /// The tests do not exercise all of them in each run.
     const MARKS: &'static [&'static str] = FEATURES;
     const FILES: u8 = 2;
-    const HAS_INVARIANT: bool = true;
-    const HAS_LIMITS: bool = true;
+    const OPTIONS: sim::Options = sim::Options::new().with_invariant().with_limits();
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         match *node.settings() {

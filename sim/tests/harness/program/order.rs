@@ -268,5 +268,5 @@ fn decided_commands_are_shown_by_position() {
     let digests = ["a", "b"].map(|command| Decider::command_digest(&command));
     assert_eq!(process.decided(1).collect::<Vec<_>>(), [LogEntry::NO_COMMAND, digests[0], digests[1]]);
     assert_eq!(process.decided(3).collect::<Vec<_>>(), [digests[1]]);
-    assert!(Process::<Decider>::SHOWS_DECIDED && digests[0] != digests[1]);
+    assert!(Process::<Decider>::OPTIONS == Process::<Decider>::OPTIONS.shows_decided() && digests[0] != digests[1]);
 }

@@ -146,20 +146,12 @@ impl Subject for RaftCore {
     const MESSAGE_KINDS: &'static [&'static str] = Message::<Command>::KINDS;
     const FEATURES: &'static [&'static str] = Feature::NAMES;
     const MARKS: &'static [&'static str] = Feature::MARKS;
-    const APPLIES_ONLY_DURABLE: bool = true;
-    const ONLY_MEMBERS_CAMPAIGN: bool = true;
-    const ENDS_REQUESTS: bool = true;
-    const PACED: bool = true;
-    const READS_WHEN_IDLE: bool = true;
-    const PROGRESSES_UNDER_LOAD: bool = true;
-    const HAS_LIMITS: bool = true;
     const CHECKERS: &'static [About] = audit::CHECKERS;
     const OPTIONS: Options = Options::new()
         .empty_when_idle(leftovers::EMPTY_WHEN_IDLE)
         .outpaces_stale_voters()
         .keeps_next_above_match()
-        .defining(Feature::DEFINITIONS);
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
+        .defining(Feature::DEFINITIONS).applies_only_durable().only_members_campaign().ends_requests().paced().reads_when_idle().progresses_under_load().with_limits().leads_only_by_durable_votes();
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;

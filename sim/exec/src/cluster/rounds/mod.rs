@@ -14,10 +14,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sim::faults::{CallTrigger, Calls, Effect, Fault, Milestone, Shape, Step};
 use sim::plan::{Clients, Network, Plan};
+use sim::subject::HostSet;
 use sim::{Choice, NodeId};
 
 use self::aims::Aim;
-use self::outages::{hitting, is_outage, servers, takes_out_servers};
+use self::outages::{adaptable, hitting, is_outage, servers, takes_out_servers};
 use self::patterns::Pattern;
 use super::dense_settings::{draw_settings, draw_size, needs_many_processes};
 use super::{Cluster, Description, Span, Start};
@@ -114,7 +115,7 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
         most_requests: (most_requests * requests / REQUESTS).max(2),
         requests_left: (requests / part).min(BYTES / u64::from(cluster.workload.value_bytes.max(1))),
         pattern: Pattern::draw(&groups.concat(), &cluster, choice),
-        has_outages: drawn.iter().flat_map(Step::faults).any(|fault| takes_out_servers(*fault)),
+        has_outages: adaptable(&groups.concat(), &cluster).iter().copied().any(takes_out_servers),
         groups: groups.into(),
         next_aim: (from_ns == 0 && cluster.start == Start::First).then_some(Aim::FirstStart),
         plan,
@@ -192,7 +193,7 @@ impl Rounds<'_> {
         }
         let aimed_ns = self.wait(Milestone::Call, at_ns, wait.for_ns);
         // The caller takes the place of the first sender in a cut, so that must be the isolated one.
-        let isolates = faults.iter().any(|fault| matches!(fault.effect, Effect::Cut { shape: Shape::Isolated, .. }));
+        let isolates = adaptable(faults, self.cluster).iter().any(|fault| matches!(fault.effect, Effect::Cut { shape: Shape::Isolated, .. }));
         let aimed = |fault: &Fault| if isolates { hitting(*fault, HostSet::all(1), self.cluster) } else { *fault };
         let step = self.plan.steps.len();
         if aim.is_some() {
@@ -245,7 +246,7 @@ impl Rounds<'_> {
 
     fn is_outage(&self, strike: &Strike) -> bool {
         let mut faults = self.plan.steps[strike.step..].iter().flat_map(Step::faults).take(strike.faults);
-        strike.faults > 0 && faults.all(is_outage)
+        strike.faults > 0 && !self.cluster.has_groups() && faults.all(is_outage)
     }
 
     fn end_outages(&mut self, strike: &Strike, at_ns: u64) {
@@ -284,7 +285,7 @@ impl Rounds<'_> {
 
     /// A pause may also hold single threads, or reorder what arrives meanwhile. Other faults stay as they are.
     fn vary(&mut self, fault: Fault) -> Fault {
-        let Fault { effect: Effect::Pause, for_ns, .. } = fault else { return fault };
+        let [Fault { effect: Effect::Pause, for_ns, .. }] = *adaptable(&[fault], self.cluster) else { return fault };
         let (nodes, choice, timeout_ns) = (self.draw_server(), &mut *self.choice, self.cluster.timeout.0);
         match (choice.below(4), self.cluster.nodes) {
             // Little happens while the only server is paused.

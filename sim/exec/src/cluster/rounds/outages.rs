@@ -40,6 +40,12 @@ pub(super) fn takes_out_servers(fault: Fault) -> bool {
     stops_servers(fault) || parts_servers(fault)
 }
 
+/// Those of `faults` that rounds may vary, aim and fit together. In a cluster of more than seven machines, faults hit
+/// groups of machines, and stay as they were drawn.
+pub(super) fn adaptable<'a>(faults: &'a [Fault], cluster: &Description) -> &'a [Fault] {
+    if cluster.has_groups() { &[] } else { faults }
+}
+
 /// The hosts of the cluster without its client machines.
 pub(super) fn servers(cluster: &Description) -> HostSet {
     HostSet::all(cluster.nodes)

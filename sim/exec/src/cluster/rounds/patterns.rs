@@ -5,7 +5,7 @@ use sim::faults::{Effect, Fault, Milestone};
 use sim::Choice;
 
 use super::aims::Aim;
-use super::outages::{cuts_servers, parts_servers, servers, spares_majority, stops_servers, takes_out_servers};
+use super::outages::{adaptable, cuts_servers, parts_servers, servers, spares_majority, stops_servers, takes_out_servers};
 use super::{ELECTION_IN_TIMEOUTS, HOLDS_IN_A_ROW, RECOVERY_IN_TIMEOUTS, Rounds, Strike};
 use crate::cluster::Description;
 use crate::cluster::dense_settings::draw_size;
@@ -35,7 +35,7 @@ pub(super) enum Pattern {
 impl Pattern {
     /// Draws one that suits these `faults`.
     pub(super) fn draw(faults: &[Fault], cluster: &Description, choice: &mut Choice) -> Self {
-        let any = |is: fn(Fault) -> bool| usize::from(faults.iter().copied().any(is));
+        let any = |is: fn(Fault) -> bool| usize::from(adaptable(faults, cluster).iter().copied().any(is));
         let (stops, parts) = (any(stops_servers), any(parts_servers));
         let spoils = any(|fault| matches!(fault.effect, Effect::FailWrites { .. }));
         let replicated = usize::from(cluster.nodes > 1);
@@ -91,8 +91,9 @@ impl Rounds<'_> {
         let (timeout_ns, clients) = (self.cluster.timeout.0, u64::from(self.cluster.workload.clients()));
         let group = self.take(|_| true, (pattern == Pattern::Together).then(|| servers(self.cluster)));
         let faults: Vec<Fault> = group.into_iter().map(|fault| self.vary(fault)).collect();
-        let kills = faults.iter().any(|fault| stops_servers(*fault) && !matches!(fault.effect, Effect::Upgrade));
-        let aim = self.next_aim.take().unwrap_or(match (&faults[..], self.choice.below(4)) {
+        let adaptable = adaptable(&faults, self.cluster);
+        let kills = adaptable.iter().any(|fault| stops_servers(*fault) && !matches!(fault.effect, Effect::Upgrade));
+        let aim = self.next_aim.take().unwrap_or(match (adaptable, self.choice.below(4)) {
             (_, 0) if kills => Aim::Truncation,
             ([Fault { effect: Effect::ReorderingPause { .. } | Effect::Cut { .. } | Effect::Upgrade, .. }], 0 | 1) => Aim::Leader,
             _ => Aim::Anything,

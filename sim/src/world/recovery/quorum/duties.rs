@@ -91,14 +91,14 @@ impl Duties {
 
 impl<O: Observer> Simulator<O> {
     /// Names a request or an operation that a node got at any time since it started, and has neither answered nor given
-    /// up. `None` if there is none, or if the subject does not [promise](crate::Subject::ENDS_REQUESTS) to end them.
+    /// up. `None` if there is none, or if the subject does not [promise](crate::Options::ends_requests) to end them.
     ///
     /// This is about the working voters, which keep up with a leader that commits, and so must know the outcome. It is
     /// also about connected nodes that know that they were removed: nobody will tell them.
     pub(in crate::world::recovery) fn find_unended(&self, leader: NodeId) -> Option<Finding> {
         let is_removed = |node: &NodeId| !self.cluster.membership_of(*node).members().contains(*node);
         let removed = self.recovery.quorum.bystanders.iter().filter(is_removed);
-        self.working_voters(leader).chain(removed).filter(|_| self.cluster.subject.ends_requests).find_map(|node| {
+        self.working_voters(leader).chain(removed).filter(|_| self.cluster.subject.options.ends_requests).find_map(|node| {
             let host = &self.hosts[node];
             match host.requests.first() {
                 Some((id, _)) => Some(Finding::UnendedRequest { node, id: *id }),

@@ -1,6 +1,6 @@
 //! Steady writes while the healthy quorum must get something done. Some protocols catch up or hand over only in a pause
 //! between writes. This is for subjects that set
-//! [`Subject::PROGRESSES_UNDER_LOAD`](crate::Subject::PROGRESSES_UNDER_LOAD). `growing.rs` has the load during a
+//! [`Options::progresses_under_load`](crate::Options::progresses_under_load). `growing.rs` has the load during a
 //! promotion.
 
 use crate::base::NodeId;
@@ -37,12 +37,12 @@ enum Goal {
 impl<O: Observer> Simulator<O> {
     /// Draws whether a part of the phase has load that it usually lacks, or lacks its usual load.
     pub(super) fn draw_other_load(&self, part: Draw) -> bool {
-        self.cluster.subject.progresses_under_load && self.stream_for(part).chance_ppm(OTHER_LOAD_PPM)
+        self.cluster.subject.options.progresses_under_load && self.stream_for(part).chance_ppm(OTHER_LOAD_PPM)
     }
 
     /// Called when the quorum first has to settle. The writes are so far apart that any settings can keep up with them.
     pub(in crate::world::recovery) fn load_recovery(&mut self) -> Option<Load> {
-        let is_usual = self.cluster.subject.progresses_under_load
+        let is_usual = self.cluster.subject.options.progresses_under_load
             && self.current_leader().is_some_and(|leader| self.recovery.quorum.hung.contains(leader));
         if self.only_reads() || is_usual == self.draw_other_load(Draw::LoadAtStart) {
             return None;

@@ -93,7 +93,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.fold(u64::from(members.0));
         self.use_bound(self.settles_within_ns(members.union(self.learners_among(adapter, bystanders, members))), 0);
         self.add_writer(
-            self.cluster.subject.reads_when_idle && self.stream_for(Draw::Start).chance_ppm(READS_FIRST_PPM),
+            self.cluster.subject.options.reads_when_idle && self.stream_for(Draw::Start).chance_ppm(READS_FIRST_PPM),
         );
         // A leader notices that its disk hangs only when it must write.
         self.recovery.is_quiet = hung.is_empty() && self.draw_quiet();
@@ -185,7 +185,7 @@ impl<O: Observer> Simulator<O> {
         // Without an entry of its own term, a leader commits nothing (§5.4.2).
         let can_commit = last_term == self.cluster.seen(leader).term_and_vote.term;
         let (id, _) =
-            self.hosts[leader].requests.first().filter(|_| can_commit && self.cluster.subject.ends_requests)?;
+            self.hosts[leader].requests.first().filter(|_| can_commit && self.cluster.subject.options.ends_requests)?;
         Some(Finding::RequestStuck { leader, id: *id })
     }
 
@@ -219,7 +219,7 @@ impl<O: Observer> Simulator<O> {
     /// members. A leader may hold those back, and append them one by one. Only a subject that ends all requests shows
     /// which are open.
     pub(super) fn backlog(&self) -> u64 {
-        let members = self.recovery.quorum.members.iter().filter(|_| self.cluster.subject.ends_requests);
+        let members = self.recovery.quorum.members.iter().filter(|_| self.cluster.subject.options.ends_requests);
         let requests: usize = members.map(|node| self.hosts[node].requests.len()).sum();
         self.current_leader().map_or(0, |leader| self.backlog_of(leader)).max(requests as u64)
     }

@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
             return Outside::Down;
         }
         // A hung disk matters most on a leader, and must be tried there with and without load.
-        let may_hang = self.cluster.subject.progresses_under_load
+        let may_hang = self.cluster.subject.options.progresses_under_load
             && self.current_leader() == Some(node)
             && states.contains(&Outside::HungDisk);
         if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { Outside::HungDisk } else { *choice.pick(&states) }
@@ -106,7 +106,7 @@ impl<O: Observer> Simulator<O> {
         let configurations = &self.cluster.view.configurations;
         let logged = configurations.logged(node).iter().map(|(_, membership)| *membership);
         let had_vote = logged.chain(configurations.base(node)).any(|membership| membership.is_voter(node));
-        self.cluster.subject.leads_without_vote && (had_vote || self.cluster.seen(node).role == Role::Leader)
+        self.cluster.subject.options.leads_without_vote && (had_vote || self.cluster.seen(node).role == Role::Leader)
     }
 
     fn judges_learners(&self) -> bool {

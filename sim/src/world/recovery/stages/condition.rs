@@ -59,7 +59,7 @@ impl<O: Observer> Stage<O> for Converge {
     }
 
     fn is_counted(&self, sim: &Simulator<O>) -> bool {
-        sim.cluster.subject.has_eventually || sim.cluster.subject.ends_requests
+        sim.cluster.subject.has_eventually || sim.cluster.subject.options.ends_requests
     }
 
     fn waits_for(&self, sim: &Simulator<O>) -> Option<Finding> {
@@ -132,10 +132,10 @@ impl<O: Observer> Simulator<O> {
         self.are_visible(adapter).then(check)
     }
 
-    /// Names a request that a node has not ended, if the subject [promises](crate::Subject::ENDS_REQUESTS) to end all.
+    /// Names a request that a node has not ended, if the subject [promises](crate::Options::ends_requests) to end all.
     fn find_open_request(&self) -> Option<Finding> {
         // A healthy quorum has had this among its duties.
-        let must_end = self.cluster.subject.ends_requests && !self.exposes_raft();
+        let must_end = self.cluster.subject.options.ends_requests && !self.exposes_raft();
         let mut nodes = self.cluster.members(self.recovery.working).filter(|_| must_end);
         nodes.find_map(|node| Some(Finding::OpenRequest { node, id: self.hosts[node].requests.first()?.0 }))
     }

@@ -272,7 +272,7 @@ impl Serve {
     fn missing_responses<O: Observer>(&self, sim: &Simulator<O>) -> HostSet {
         let Responders { any, refusing, .. } = sim.responders;
         let needed = match self.present.unwrap_or_default().len() {
-            _ if sim.cluster.subject.ends_requests => self.nodes,
+            _ if sim.cluster.subject.options.ends_requests => self.nodes,
             0 | 1 => refusing,
             _ => any,
         };
