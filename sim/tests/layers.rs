@@ -3,9 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Every layer may re-export its old names from this file.
-const OLD_PATHS: &str = "old_paths";
-
 fn sources() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../src")
 }
@@ -19,7 +16,7 @@ fn layers() -> Vec<String> {
     let lib = fs::read_to_string(sources().join("lib.rs")).expect("lib.rs");
     let modules =
         lib.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod ")?.strip_suffix(';'));
-    modules.filter(|name| *name != OLD_PATHS).map(str::to_owned).collect()
+    modules.map(str::to_owned).collect()
 }
 
 /// The paths in `code` that do not lead into one of the `allowed` layers. `depth` is the number of modules between the root
@@ -38,8 +35,7 @@ fn forbidden_paths(code: &str, depth: usize, allowed: &[String]) -> Vec<String> 
         let code = line.split(['"', '`']).step_by(2).collect::<String>();
         code.contains(&to_root) || code.split("crate::").skip(1).any(|rest| !is_allowed(rest))
     };
-    let is_old_name = |line: &&str| line.starts_with(&format!("pub use crate::{OLD_PATHS}::"));
-    lines.filter(|line| is_forbidden(line) && !is_old_name(line)).map(str::to_owned).collect()
+    lines.filter(is_forbidden).map(str::to_owned).collect()
 }
 
 #[test]
@@ -63,54 +59,6 @@ fn each_layer_imports_only_lower_ones() {
     assert!(wrong.is_empty(), "these lines must name their own layer or a lower one:\n{}", wrong.join("\n"));
 }
 
-/// The engine: the simulator, the checkers, and the passes of the shrinker.
-const ENGINE: [&str; 3] = ["world", "checkers", "shrink"];
-/// The files among those that have public functions, and so convert what users pass and get.
-const EDGE: [&str; 5] =
-    ["world/failing.rs", "checkers/about.rs", "shrink/mod.rs", "shrink/folder.rs", "shrink/explain/mod.rs"];
-/// What released versions have promised, and `compat/` converts.
-const PROMISED: [&str; 10] =
-    ["Plan", "AnyPlan", "Fault", "TimedFault", "Trigger", "Heal", "Outside", "Tape", "MachineEvent", "Violation"];
-
-/// The lines of `code` that name a promised type or a layer that has them, or read the text of a failure.
-/// Variants such as `What::Fault` do not count.
-fn promised_in(code: &str) -> Vec<&str> {
-    let names_one = |line: &&str| {
-        let code = line.split("//").next().unwrap_or_default().split('"').step_by(2).collect::<String>();
-        let mut paths = code.split(|one: char| !(one.is_alphanumeric() || matches!(one, '_' | ':')));
-        let is_variant = code.trim_start().starts_with("Fault(");
-        code.contains(".detail") && !code.contains(".details")
-            || code.contains("crate::plan")
-            || code.contains("crate::compat")
-            || !is_variant && paths.any(|path| PROMISED.contains(&path.split("::").next().unwrap_or_default()))
-    };
-    code.lines().take_while(|line| *line != "mod tests {").filter(names_one).collect()
-}
-
-#[test]
-fn the_engine_names_no_promised_type() {
-    let (mut open, mut wrong) = (ENGINE.map(|layer| sources().join(layer)).to_vec(), Vec::new());
-    while let Some(path) = open.pop() {
-        if path.is_dir() {
-            open.extend(entries(&path));
-        } else if !EDGE.iter().any(|edge| path.ends_with(edge)) {
-            let code = fs::read_to_string(&path).expect("a source file");
-            wrong.extend(promised_in(&code).iter().map(|line| format!("{}: {line}", path.display())));
-        }
-    }
-    assert!(wrong.is_empty(), "use the types of `schedule/` in these lines:\n{}", wrong.join("\n"));
-}
-
-#[test]
-fn a_promised_type_is_found_in_any_spelling() {
-    for line in
-        ["use crate::plan::Clients;", "fn run(plan: &AnyPlan) {", "let crash = Fault::Crash { nodes };", "Vec<Heal>"]
-    {
-        assert_eq!(promised_in(line), [line]);
-    }
-    assert_eq!(promised_in("What::Fault { number } => PlanError, // A Plan.\n    Fault(Injection),"), [""; 0]);
-}
-
 /// The lines of `code` that search the text of a failure, the reason of a stop or the target of a log line, or compare
 /// it with a constant.
 fn decisions_by_text(code: &str) -> Vec<&str> {
@@ -130,10 +78,13 @@ fn decisions_by_text(code: &str) -> Vec<&str> {
 }
 
 #[test]
-fn only_compat_reads_facts_from_our_own_texts() {
+fn only_signatures_and_stored_files_read_facts_from_our_own_texts() {
     let (mut open, mut wrong) = (vec![sources()], Vec::new());
     while let Some(path) = open.pop() {
-        if path.is_dir() && !path.ends_with("compat") {
+        if path.ends_with("stored") || path.ends_with("findings/signature.rs") {
+            continue;
+        }
+        if path.is_dir() {
             open.extend(entries(&path));
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let code = fs::read_to_string(&path).expect("a source file");
@@ -160,7 +111,7 @@ fn a_decision_by_text_is_found() {
 
 #[test]
 fn every_source_file_is_in_a_layer() {
-    let mut expected = [layers(), vec!["lib.rs".to_owned(), format!("{OLD_PATHS}.rs")]].concat();
+    let mut expected = [layers(), vec!["lib.rs".to_owned()]].concat();
     let name = |path: &PathBuf| path.file_name().expect("a name").to_string_lossy().into_owned();
     let mut found: Vec<String> = entries(&sources()).iter().map(name).filter(|name| !name.starts_with('.')).collect();
     expected.sort();

@@ -23,7 +23,20 @@ impl Bug {
     /// The same plan for a [`Mutant`] with this bug.
     pub(crate) fn in_plan(self, plan: &Plan<Settings>) -> Plan<(Settings, u8)> {
         let plan = plan.clone();
-        Plan { members: plan.members, duration_ns: plan.duration_ns, network: plan.network, links: plan.links, disk: plan.disk, clock_drift_ppm: plan.clock_drift_ppm, clients: plan.clients, steps: plan.steps, operations: plan.operations, recovery: plan.recovery, engine: plan.engine, ..Plan::new(plan.nodes, (plan.settings, self as u8)) }
+        Plan {
+            members: plan.members,
+            duration_ns: plan.duration_ns,
+            network: plan.network,
+            links: plan.links,
+            disk: plan.disk,
+            clock_drift_ppm: plan.clock_drift_ppm,
+            clients: plan.clients,
+            steps: plan.steps,
+            operations: plan.operations,
+            recovery: plan.recovery,
+            engine: plan.engine,
+            ..Plan::new(plan.nodes, (plan.settings, self as u8))
+        }
     }
 }
 

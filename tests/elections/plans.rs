@@ -6,9 +6,9 @@ use proptest::sample::select;
 use scenarios::subjects::CatalogueSubject;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::faults::{Effect, Fault, Step};
-use sim::subject::HostSet;
 use sim::plan::Outside;
 use sim::strategies::any_plan_of;
+use sim::subject::HostSet;
 use sim::{FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Plan, Subject};
 
 pub(crate) const MS: u64 = 1_000_000;

@@ -25,14 +25,21 @@ fn assert_golden(name: &str, text: &str) {
 
 /// Three nodes on a calm network.
 fn calm(duration_ms: u64, clients: Clients, faults: Vec<Step>) -> Plan<Settings> {
-    Plan { duration_ns: duration_ms * MS, network: Network {
+    Plan {
+        duration_ns: duration_ms * MS,
+        network: Network {
             latency_ns: (MS, 3 * MS),
             loss_ppm: 0,
             duplication_ppm: 0,
             reordering_ppm: 0,
             reordering_ns: 0,
             ..Network::default()
-        }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() }, clients, steps: faults, ..Plan::new(3, Settings { election_timeout_ms: (100, 200), heartbeat_ms: 50, keys: 2, ..Settings::default() }) }
+        },
+        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() },
+        clients,
+        steps: faults,
+        ..Plan::new(3, Settings { election_timeout_ms: (100, 200), heartbeat_ms: 50, keys: 2, ..Settings::default() })
+    }
 }
 
 fn nobody() -> Clients {
@@ -59,10 +66,7 @@ fn a_failed_over_replication() {
     sim::run::finish(&mut world);
     let leader = NodeId::all(3).find(|node| world.node(*node).is_some_and(RaftCore::is_leader)).expect("a leader");
     let crash = Fault::new(NodeSet::default().with(leader), Effect::Crash, 150 * MS);
-    assert_golden(
-        "a_failed_over_replication",
-        &whole_run(calm(420, one_client, vec![Step::at(200 * MS, crash)]), 1),
-    );
+    assert_golden("a_failed_over_replication", &whole_run(calm(420, one_client, vec![Step::at(200 * MS, crash)]), 1));
 }
 
 /// The hashes of the first seeds of every scenario, whatever becomes of those runs.

@@ -4,9 +4,9 @@ use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::faults::{Aim, Effect, Fault, Moment, Shape, StartOrder, Step, Trigger, WriteError};
-use sim::subject::HostSet;
 use sim::plan::{LatencyShape, LinkLatency};
 use sim::run::World;
+use sim::subject::HostSet;
 use sim::{Clients, DiskPlan, FaultClass, Network, NodeId, NodeSet, Plan, Subject, run_plan};
 
 const MS: u64 = 1_000_000;
@@ -15,7 +15,15 @@ const ONE: NodeSet = NodeSet(0b00001);
 
 /// Five servers, three seconds, one client, and this goes wrong after one.
 pub(crate) fn plan(fault: Fault) -> Plan<Settings> {
-    Plan { members: ALL, duration_ns: 3_000 * MS, network: Network { latency_ns: (MS, 5 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: true, ..DiskPlan::default() }, clients: Clients::Closed { count: 3, think_ns: (5 * MS, 10 * MS), timeout_ns: 300 * MS }, steps: vec![Step::at(1_000 * MS, fault)], ..Plan::new(5, Settings { lease_clock_drift_ppm: None, ..Settings::default() }) }
+    Plan {
+        members: ALL,
+        duration_ns: 3_000 * MS,
+        network: Network { latency_ns: (MS, 5 * MS), ..Network::default() },
+        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: true, ..DiskPlan::default() },
+        clients: Clients::Closed { count: 3, think_ns: (5 * MS, 10 * MS), timeout_ns: 300 * MS },
+        steps: vec![Step::at(1_000 * MS, fault)],
+        ..Plan::new(5, Settings { lease_clock_drift_ppm: None, ..Settings::default() })
+    }
 }
 
 pub(crate) fn run(plan: &Plan<Settings>) -> World<RaftCore> {
@@ -87,7 +95,8 @@ fn links_have_latencies_of_their_own_and_messages_come_back() {
 #[test]
 fn those_that_crash_together_start_one_by_one_in_the_order_of_the_plan() {
     let order = [4, 3, 2, 1, 0, 0, 0];
-    let plan = plan(Fault::new(ALL, Effect::CrashTogether { apart_ns: 100 * MS, order: StartOrder::new(&order) }, 100 * MS));
+    let plan =
+        plan(Fault::new(ALL, Effect::CrashTogether { apart_ns: 100 * MS, order: StartOrder::new(&order) }, 100 * MS));
     let seen: Vec<u8> = [1_050, 1_150, 1_250, 1_350, 1_450, 1_550].map(|ms| down(&at(&plan, ms)).0).to_vec();
     assert_eq!(seen, [0b11111, 0b01111, 0b00111, 0b00011, 0b00001, 0]);
     assert_eq!(count(&plan, FaultClass::ShuffledRestart), 1);
@@ -302,8 +311,10 @@ fn no_plan_that_is_drawn_sets_clocks_where_leases_trust_them() {
     let (mut leases, mut steps) = (0, 0);
     for seed in 0..500 {
         let plan = swarm.plan(seed);
-        let breaks =
-            plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::StepClock { .. } | Effect::FreezeClock)));
+        let breaks = plan
+            .steps
+            .iter()
+            .any(|timed| timed.has(|effect| matches!(effect, Effect::StepClock { .. } | Effect::FreezeClock)));
         assert!(!(breaks && RaftCore::trusts_clocks(&plan.settings)), "seed {seed}");
         leases += u32::from(RaftCore::trusts_clocks(&plan.settings));
         steps += u32::from(breaks);

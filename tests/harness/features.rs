@@ -2,8 +2,8 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
-use sim::faults::Effect;
 use sim::campaign::Totals;
+use sim::faults::Effect;
 use sim::{NodeSet, Plan, Subject, run_plan};
 
 /// How often each of `features` is counted in 150 runs of a scenario, whose plans `change` alters.

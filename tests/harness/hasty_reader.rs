@@ -43,7 +43,8 @@ impl<const ANY_SERVER: bool, const LATER: u8> Subject for HastyReader<ANY_SERVER
     const NAME: &'static str = "raft-core that answers views from its own map";
     const MESSAGE_KINDS: &'static [&'static str] =
         if LATER == A_KIND_MORE { &ONE_KIND_MORE } else { RaftCore::MESSAGE_KINDS };
-    const OPTIONS: sim::Options = if LATER == A_CHECKER_MORE { sim::Options::new().with_invariant() } else { sim::Options::new() };
+    const OPTIONS: sim::Options =
+        if LATER == A_CHECKER_MORE { sim::Options::new().with_invariant() } else { sim::Options::new() };
 
     fn start(mut setup: Setup<'_, Self::Settings>, disk: &Self::Disk) -> Result<Self, String> {
         if LATER == A_DRAW_MORE {

@@ -19,7 +19,11 @@ fn kind(name: &str) -> u8 {
 /// n1 is down from 1,000 ms to 1,500 ms. Meanwhile two appends are held for it, until 7 ms after `until`.
 fn holding(until: Moment, for_ns: u64) -> Plan<Settings> {
     let mut plan = plan(Fault::new(N1, Effect::Crash, 500 * MS));
-    let hold = Fault::new(HostSet::NONE, Effect::Hold { kind: kind("AppendEntries"), room: 2, until, after_ns: 7 * MS }, for_ns);
+    let hold = Fault::new(
+        HostSet::NONE,
+        Effect::Hold { kind: kind("AppendEntries"), room: 2, until, after_ns: 7 * MS },
+        for_ns,
+    );
     plan.steps.push(Step::at(1_000 * MS, hold));
     plan
 }

@@ -2,7 +2,7 @@
 
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::faults::{Effect, Fault, Step};
-use sim::plan::{RecoveryPhase, Outside};
+use sim::plan::{Outside, RecoveryPhase};
 use sim::run::{Failure, World};
 use sim::trace::{Record, Request, What};
 use sim::{FailureKind, NodeSet, OperationClass, Plan, RunReport, run_plan};
@@ -286,8 +286,7 @@ fn a_node_that_is_cut_off_neither_sends_nor_receives_and_a_mute_or_deaf_one_does
 #[test]
 fn a_node_that_is_down_when_the_faults_end_stays_down_or_starts_for_good() {
     let mut plan = plan(5, raft_settings(), &[Outside::Down]);
-    plan.steps =
-        vec![Step::at(FAULTS_END_NS - 200 * MS, Fault::new(NodeSet::all(5), Effect::Crash, 400 * MS))];
+    plan.steps = vec![Step::at(FAULTS_END_NS - 200 * MS, Fault::new(NodeSet::all(5), Effect::Crash, 400 * MS))];
     for seed in 0..10 {
         let (world, words) = healed::<RaftCore>(plan.clone(), seed);
         assert_eq!(world.failure(), None);

@@ -4,8 +4,8 @@
 
 use scenarios::catalogue;
 use scenarios::subjects::raft_core_subject::RaftCore;
-use sim::faults::Effect;
 use sim::environment::Environment;
+use sim::faults::Effect;
 use sim::{CampaignReport, FaultClass, Scenario};
 
 #[global_allocator]

@@ -62,7 +62,10 @@ fn wrong_settings_of_a_tape_are_refused_with_their_field() {
 fn the_answers_that_sessions_keep_level_off_in_a_long_run() {
     let swarm = swarm();
     let (seed, plan) = (0x846b, swarm.plan(0x846b));
-    assert!(plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::MeasureGrowth))), "the run must be long");
+    assert!(
+        plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::MeasureGrowth))),
+        "the run must be long"
+    );
     let cluster = &plan.settings.cluster;
     assert!(cluster.snapshots.is_some() && !cluster.sessions, "clients must send unconfirmed commands");
     assert_eq!(run_seed(&swarm, seed).expect("a plan").failure, None);

@@ -132,7 +132,13 @@ async fn mixes_tasks(node: &Node<Sample>) {
 
 /// A cluster of three nodes, for a second without any fault.
 fn plan(does: Does) -> Plan<Does> {
-    Plan { duration_ns: 1_000_000_000, network: Network { latency_ns: (1_000_000, 2_000_000), ..Network::default() }, disk: DiskPlan { write_ns: (1_000_000, 2_000_000), ..DiskPlan::default() }, clients: Clients::Open { every_ns: 10_000_000_000 }, ..Plan::new(3, does) }
+    Plan {
+        duration_ns: 1_000_000_000,
+        network: Network { latency_ns: (1_000_000, 2_000_000), ..Network::default() },
+        disk: DiskPlan { write_ns: (1_000_000, 2_000_000), ..DiskPlan::default() },
+        clients: Clients::Open { every_ns: 10_000_000_000 },
+        ..Plan::new(3, does)
+    }
 }
 
 fn run(does: Does, seed: u64) -> RunReport {

@@ -9,8 +9,8 @@ use std::ffi::OsString;
 use clap::Parser;
 use clap::error::ErrorKind;
 use scenarios_light::cli::{protocol, with_kvstore_go, with_raft_core};
-use sim::command_line::{Program, usage_error};
 use sim::Replayed;
+use sim::command_line::{Program, usage_error};
 
 use crate::explored::ExploredSubject;
 use crate::subjects::kvstore_subject::KvstoreServer;

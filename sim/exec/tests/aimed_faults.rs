@@ -1,7 +1,7 @@
 //! Faults that wait for a call, reorder input or damage files, in plans that are written by hand.
 
-use sim::faults::{CallTrigger, Calls, Effect, Fault, Step};
 use sim::NodeId;
+use sim::faults::{CallTrigger, Calls, Effect, Fault, Step};
 use sim::plan::{Clients, Plan};
 use sim::run::{World, finish, run_seed};
 use sim::subject::NodeSet;
@@ -44,7 +44,11 @@ fn after<'a>(text: &'a str, start: &str) -> Vec<&'a str> {
 
 /// The call after which a crash of n1 strikes, if any, and the node that it strikes.
 fn aimed(calls: Calls, nth: u32) -> (Option<String>, String) {
-    let text = run_aimed("works", CallTrigger { calls, nth, for_ns: 2_000 * MS }, &[Fault::new(N1, Effect::Crash, 5_000 * MS)]);
+    let text = run_aimed(
+        "works",
+        CallTrigger { calls, nth, for_ns: 2_000 * MS },
+        &[Fault::new(N1, Effect::Crash, 5_000 * MS)],
+    );
     let [crash] = after(&text, "FAULT power failure of {")[..] else { panic!("{text}") };
     (after(&text, "CALL: ").pop().map(str::to_owned), crash[..2].to_owned())
 }

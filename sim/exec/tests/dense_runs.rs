@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use sim::subject::{HostSet, NodeSet};
-use sim::faults::{Action, CallTrigger, Calls, Effect, Fault, Step};
 use sim::Scenario;
+use sim::faults::{Action, CallTrigger, Calls, Effect, Fault, Step};
 use sim::plan::{Clients, Plan};
 use sim::run::record_seed;
 use sim::shrink::{Shrinking, shrink_seed, shrink_tape, write_folder};
+use sim::subject::{HostSet, NodeSet};
 use sim::tape::Tape;
 use sim::trace::{Length, Slice, What, timeline};
 use sim_exec::{Cluster, Server};
@@ -94,7 +94,8 @@ fn clients_are_busy_in_bursts() {
     let scenario = deployed("plain", 1, "most_value_bytes = 20000", "runs = 'dense'\nclasses = []\nduration = '2s'");
     let (world, report) = record_seed(&scenario, 1).expect("the plan is valid");
     assert_eq!(report.failure, None);
-    let is_in_burst = |at_ns: u64| world.plan().bursts.iter().any(|burst| (burst.at_ns..burst.at_ns + burst.for_ns).contains(&at_ns));
+    let is_in_burst =
+        |at_ns: u64| world.plan().bursts.iter().any(|burst| (burst.at_ns..burst.at_ns + burst.for_ns).contains(&at_ns));
     let asks =
         world.records().iter().filter(|record| matches!(record.what, What::Ask(_)) && record.at_ns < 2_000_000_000);
     let (inside, outside): (Vec<u64>, Vec<u64>) =
@@ -188,9 +189,13 @@ fn faults_that_only_keep_a_server_away_shrink_to_one_long_fault() {
     }
     let pause = Fault::new(NodeSet(1), Effect::Pause, 120 * MS);
     let faults = (2..10).map(|number| Step::at(100 * number * MS, pause)).collect();
-    let left = left_of(Plan { bursts: Vec::new(), steps: faults, ..deployed("sulks", 1, "", "runs = 'light'").plan(1) });
+    let left =
+        left_of(Plan { bursts: Vec::new(), steps: faults, ..deployed("sulks", 1, "", "runs = 'light'").plan(1) });
     let effects: Vec<Effect> = left.faults().map(|fault| fault.effect).collect();
-    assert!(matches!(effects[..], [Effect::Pause] | [Effect::Pause, Effect::Lull]) && left.bursts.is_empty(), "{left:#?}");
+    assert!(
+        matches!(effects[..], [Effect::Pause] | [Effect::Pause, Effect::Lull]) && left.bursts.is_empty(),
+        "{left:#?}"
+    );
 }
 
 #[test]
@@ -211,7 +216,9 @@ fn a_round_that_only_lets_time_pass_is_replaced_by_a_longer_wait_for_the_call() 
     let wait = CallTrigger { calls: Calls::Cuts, nth: 1, for_ns: 200 * MS };
     plan.steps.push(Step::at_call(600 * MS, wait, vec![Fault::new(NodeSet(1), Effect::Kill, MS)]));
     let left = left_of(plan);
-    let ([Step { action: Action::OnCall(wait, faults), .. }], []) = (&left.steps[..], &left.bursts[..]) else { panic!("{left:#?}") };
+    let ([Step { action: Action::OnCall(wait, faults), .. }], []) = (&left.steps[..], &left.bursts[..]) else {
+        panic!("{left:#?}")
+    };
     assert!(matches!((wait.calls, &faults[..]), (Calls::OfKind(_), [Fault { effect: Effect::Kill, .. }])), "{left:#?}");
 }
 

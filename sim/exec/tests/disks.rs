@@ -26,7 +26,8 @@ fn reads_take_time_while_the_faults_last_if_the_file_allows_pauses() {
         (0..100).map(|seed| scenario.plan(seed)).find(|plan| serde_json::json!(plan.settings)["read_time"] == "100us")
     };
     assert!(slowest_plan("crash").is_none());
-    let plan = Plan { bursts: Vec::new(), steps: Vec::new(), ..slowest_plan("pause").expect("some plan has slow reads") };
+    let plan =
+        Plan { bursts: Vec::new(), steps: Vec::new(), ..slowest_plan("pause").expect("some plan has slow reads") };
     let failure =
         |duration_ns| run_plan::<Server>(&Plan { duration_ns, ..plan.clone() }, 1).expect("it is valid").failure;
     assert!(failure(1_000_000_000).is_some_and(|failure| failure.detail.contains("exit code 1")));

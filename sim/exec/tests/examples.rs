@@ -5,8 +5,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use sim::faults::{Effect, Fault};
 use sim::Subject;
+use sim::faults::Effect;
 use sim::run::run_seed;
 use sim_exec::Server;
 
@@ -34,8 +34,7 @@ fn start_write_and_repeat(file: &Path) -> Result<(), String> {
     let write = Server::FEATURES.iter().position(|name| *name == "write_before_the_faults_end").expect("a feature");
     let mut failures = Vec::new();
     // A dense run of a slow server takes minutes.
-    let is_light =
-        |seed: &u64| scenario.plan(*seed).bursts.is_empty();
+    let is_light = |seed: &u64| scenario.plan(*seed).bursts.is_empty();
     for seed in (1..100).filter(is_light).take(3) {
         let run = || run_seed(&scenario, seed).expect("the plan is valid");
         let first = run();
@@ -80,7 +79,8 @@ fn a_held_winner_breaks_log_matching_in_hashicorp_raft() {
         let failure = run_seed(&scenario, seed).expect("the plan is valid").failure;
         failure.is_some_and(|failure| failure.checker == "log_matching")
     };
-    let holds =
-        |seed: &u64| scenario.plan(*seed).steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::HoldCaller)));
+    let holds = |seed: &u64| {
+        scenario.plan(*seed).steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::HoldCaller)))
+    };
     assert!((1..200).filter(holds).any(is_violation));
 }

@@ -1,9 +1,9 @@
 //! Plans that skip ahead at a milestone.
 
-use sim::subject::{HostSet, NodeSet};
 use sim::faults::{CallTrigger, Calls, Effect, Fault, Milestone, Step};
 use sim::plan::{Clients, Plan};
 use sim::run::{World, finish};
+use sim::subject::{HostSet, NodeSet};
 use sim::trace::What;
 use sim_exec::Server;
 

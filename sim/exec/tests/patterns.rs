@@ -52,7 +52,8 @@ fn the_others_restart_while_one_server_is_cut_off() {
     assert_planned(|first, second| {
         let (Part::Fault(cut), Part::Fault(kill)) = (first.1, second.1) else { return false };
         let Effect::Cut { shape: Shape::Isolated, links } = cut.effect else { return false };
-        let hits_others = kill.hosts.len() == 2 && Vec::<Direction>::from(links).iter().any(|link| link.to == kill.hosts);
+        let hits_others =
+            kill.hosts.len() == 2 && Vec::<Direction>::from(links).iter().any(|link| link.to == kill.hosts);
         kill.effect == Effect::Kill && hits_others && is_during(first, second)
     });
 }

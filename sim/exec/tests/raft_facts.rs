@@ -3,11 +3,11 @@
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use sim::faults::{Effect, Fault, Milestone, Step};
-use sim::subject::HostSet;
 use sim::Scenario;
+use sim::faults::{Effect, Fault, Milestone, Step};
 use sim::plan::Plan;
 use sim::run::{World, finish};
+use sim::subject::HostSet;
 use sim_exec::Server;
 
 use crate::servers::{folder, run_command};
@@ -111,10 +111,14 @@ fn the_rest_of_the_plan_does_not_hide_a_server_that_stays_behind() {
     let script = "([ {id} = 1 ] && for i in $(seq 30); do echo tries again; sleep 0.1; done; \
                   echo raft-fact: snapshot index=2 :end) & echo raft-fact: applied index={id} :end";
     let failure = |wait_ns| {
-        let faults = vec![Step::at(100 * MS, Fault::new(HostSet::NONE, Effect::FastForward { at: Milestone::CaughtUp }, wait_ns))];
+        let faults = vec![Step::at(
+            100 * MS,
+            Fault::new(HostSet::NONE, Effect::FastForward { at: Milestone::CaughtUp }, wait_ns),
+        )];
         let plan = cluster("raft = 'facts'", script).expect("the file is valid").plan(1);
         let mut world =
-            World::<Server>::recording(Plan { bursts: Vec::new(), steps: faults, duration_ns: 5_000 * MS, ..plan }, 1).expect("a plan");
+            World::<Server>::recording(Plan { bursts: Vec::new(), steps: faults, duration_ns: 5_000 * MS, ..plan }, 1)
+                .expect("a plan");
         finish(&mut world);
         world.failure().map(|failure| failure.detail.clone())
     };

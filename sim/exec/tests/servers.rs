@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
-use sim::faults::{Effect, Fault, Step};
+use sim::faults::{Effect, Step};
 use sim::run::{Failure, record_seed};
 use sim::shrink::{Shrinking, shrink_seed, write_folder};
 use sim::{Campaign, CampaignReport, FaultClass, Scenario};

@@ -179,7 +179,8 @@ fn a_tape_that_ends_before_the_final_reads_can_show_a_fix() {
         return;
     }
     let plan = edited(CALLS, &[]).plan(1);
-    let plan = sim::plan::Plan { bursts: Vec::new(), steps: Vec::new(), recovery: None, duration_ns: 1_000_000, ..plan };
+    let plan =
+        sim::plan::Plan { bursts: Vec::new(), steps: Vec::new(), recovery: None, duration_ns: 1_000_000, ..plan };
     let (scenario, expects) = ("cluster".to_owned(), "workload: stale".to_owned());
     let tape = sim::tape::Tape { scenario, seed: 1, expects, plan, decisions: Default::default() };
     let mut json: serde_json::Value = serde_json::from_str(&tape.write::<Server>()).expect("a tape is JSON");

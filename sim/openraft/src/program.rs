@@ -47,7 +47,11 @@ impl<S: Service> Program for Server<S> {
     #[cfg(openraft_09)]
     const USES_TOKIO: bool = true;
     // It is not tested whether the state that the adapter shows stays consistent if a task stops halfway.
-    const OPTIONS: sim::Options = sim::Options::new().without_held_tasks().leads_without_vote().redirects_joint_changes().learns_commits_while_leading();
+    const OPTIONS: sim::Options = sim::Options::new()
+        .without_held_tasks()
+        .leads_without_vote()
+        .redirects_joint_changes()
+        .learns_commits_while_leading();
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let host = Host::new(node.clone());

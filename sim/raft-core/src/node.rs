@@ -222,7 +222,18 @@ impl<A: Application> Subject for Node<A> {
     const FEATURES: &'static [&'static str] = FEATURES;
     const CHECKERS: &'static [About] =
         &[CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS];
-    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS).keeps_next_above_match().outpaces_stale_voters().applies_only_durable().ends_requests().with_limits().leads_only_by_durable_votes().only_members_campaign().paced().progresses_under_load().reads_when_idle();
+    const OPTIONS: Options = Options::new()
+        .empty_when_idle(&WORK_IN_PROGRESS)
+        .keeps_next_above_match()
+        .outpaces_stale_voters()
+        .applies_only_durable()
+        .ends_requests()
+        .with_limits()
+        .leads_only_by_durable_votes()
+        .only_members_campaign()
+        .paced()
+        .progresses_under_load()
+        .reads_when_idle();
 
     fn start(mut setup: Setup<'_, Settings>, disk: &Self::Disk) -> Result<Self, String> {
         let voters = setup.members.iter().filter(|_| setup.members.contains(setup.node)).map(core_id).collect();

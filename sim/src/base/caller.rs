@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A report names at most this many earlier failures.
-const MOST_FOUND: usize = 10;
+const MAX_FOUND: usize = 10;
 
 /// Returns the command that repeats the run of a seed. The watchdog calls it on its own thread.
 type Replay = Box<dyn Fn(u64) -> String + Send + Sync>;
@@ -60,7 +60,7 @@ impl Caller {
     /// Keeps a failure, so that it is reported even if a later run ends the process.
     pub(crate) fn keep(&self, seed: u64, signature: &str, text: String) {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
-        if found.len() < MOST_FOUND && found.iter().all(|(_, known, _)| known != signature) {
+        if found.len() < MAX_FOUND && found.iter().all(|(_, known, _)| known != signature) {
             found.push((seed, signature.to_owned(), text));
         }
     }

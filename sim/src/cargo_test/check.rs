@@ -10,13 +10,13 @@ use super::remembered::{Again, Remembered};
 use super::replay;
 use crate::base::{Environment, IS_HERMETIC, SCREEN_WIDTH, wrapped, wrapped_within};
 use crate::cargo_test;
+use crate::plan::{Engine, Pct, PlanError};
 use crate::report::active_checkers::{ActiveCheckers, Sample};
 use crate::report::conclusion::Verdict;
 use crate::report::ledger::{Ledger, open_verdicts, run_warnings};
 use crate::report::stages::stages_in_words;
 use crate::run::any_world::work_of_thread;
 use crate::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
-use crate::schedule::{Engine, Pct, PlanError};
 use crate::subject::Subject;
 
 /// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.

@@ -7,15 +7,15 @@ use std::fmt::Write;
 
 use crate::base::{sort_by_key, wrapped};
 use crate::findings::{Class, Failure};
+use crate::plan::PlanError;
 use crate::report::active_checkers::Sample;
 use crate::report::connection::likely_mistake;
 use crate::run::any_world::work_of_thread;
 use crate::run::{AnyScenario, CampaignReport};
-use crate::schedule::PlanError;
 use crate::subject::SubjectInfo;
 
 /// The list of failures has at most so many rows.
-const MOST_ROWS: usize = 4;
+const MAX_ROWS: usize = 4;
 /// Fewer runs do not show that nearly all fail.
 const FEW_RUNS: u64 = 3;
 
@@ -135,10 +135,10 @@ impl Results {
         }
         let (failed, runs) = (self.failures.iter().map(|one| one.runs).sum::<u64>(), self.report.runs);
         let mut text = format!("{failed} of the first {runs} runs have failed. Their signatures, the gravest first:\n");
-        for (first, runs, signature) in rows.iter().take(MOST_ROWS) {
+        for (first, runs, signature) in rows.iter().take(MAX_ROWS) {
             let _ = writeln!(text, "{runs:>5} like {:<6} {signature}", format!("{:#x}", first.seed));
         }
-        let more = rows.len().saturating_sub(MOST_ROWS);
+        let more = rows.len().saturating_sub(MAX_ROWS);
         let more = if more == 0 { String::new() } else { format!("And {more} more. ") };
         text + &more + "To accept one, name it in `Scenario::with_known_failures`."
     }

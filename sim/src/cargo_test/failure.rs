@@ -9,9 +9,9 @@ use crate::base::Environment;
 use crate::base::outputs::Place;
 use crate::cargo_test;
 use crate::findings::{Failure, FailureKind};
+use crate::plan::Engine;
 use crate::report::nearby::{Search, counts_in_words};
 use crate::run::{AnyScenario, AnyWorld, RunReport};
-use crate::schedule::Engine;
 use crate::shrink::claim::{Claim, keep_shorter};
 use crate::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts,

@@ -88,7 +88,7 @@ impl<'a> Screen<'a> {
         let failure = self.shrunk.map_or(self.failure, |(short, _)| short);
         match Story::of(world, failure) {
             Some(story) => without_middle(&story.text(), room),
-            None => decisive_events(world.schedule().nodes, world.records(), failure, room),
+            None => decisive_events(world.plan().nodes, world.records(), failure, room),
         }
     }
 }

@@ -240,7 +240,7 @@ impl Observer for Acknowledged {
             Response::Done { index: None, .. } => self.check_done_without_index(id, committed).map(|_| ()),
             Response::NotLeader { .. } | Response::NoEffect => {
                 let Some(digest) = self.check_refused(id, committed)? else { return Ok(()) };
-                for node in NodeId::all(cluster.schedule.nodes) {
+                for node in NodeId::all(cluster.plan.nodes) {
                     let log = &cluster.view.nodes[node].log;
                     // `running` lacks the node that is in the middle of its step.
                     let is_up = node == answered.node || cluster.running.contains(node);

@@ -97,7 +97,8 @@ impl Observer for Applied {
         {
             self.check_given(*node, now.applied_index, digest)?;
         }
-        if !cluster.subject.options.applies_only_durable || now.applied_index <= cluster.view.nodes[*node].durable_index {
+        if !cluster.subject.options.applies_only_durable || now.applied_index <= cluster.view.nodes[*node].durable_index
+        {
             return Ok(());
         }
         // The node may have started from a snapshot that is only in the page cache.

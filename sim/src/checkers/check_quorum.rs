@@ -10,7 +10,7 @@ use std::hash::{Hash, Hasher};
 use super::About;
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
 use crate::findings::Finding;
-use crate::schedule::Effect;
+use crate::plan::Effect;
 use crate::subject::Role;
 use crate::world::{Checked, Cluster, Envelope, Observer, Start};
 
@@ -111,11 +111,11 @@ impl Observer for Checker {
         let is_first_start = !self.is_prepared;
         self.is_prepared = true;
         if is_first_start && cluster.knows_timers() {
-            let schedule = &cluster.schedule;
+            let plan = &cluster.plan;
             let has_check_quorum = |node| cluster.rules[node].check_quorum_ns.is_some();
             // An upgrade may switch CheckQuorum on.
-            let upgrades = schedule.has(|effect| *effect == Effect::Upgrade);
-            let may_step_down = upgrades || NodeId::all(schedule.nodes).any(has_check_quorum);
+            let upgrades = plan.has(|effect| *effect == Effect::Upgrade);
+            let may_step_down = upgrades || NodeId::all(plan.nodes).any(has_check_quorum);
             self.contacts = may_step_down.then(Box::default);
         }
         Ok(())

@@ -166,7 +166,7 @@ fn not_durable(index: u64, membership: Membership, holding: NodeSet) -> Box<Find
 
 impl Observer for Durability {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
-        self.nodes = cluster.schedule.nodes;
+        self.nodes = cluster.plan.nodes;
         Ok(())
     }
 
@@ -179,7 +179,7 @@ impl Observer for Durability {
     }
 
     fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
-        let in_force = cluster.view.current_memberships(NodeSet::all(cluster.schedule.nodes));
+        let in_force = cluster.view.current_memberships(NodeSet::all(cluster.plan.nodes));
         self.check_disk_gone(node, disk, &in_force, &cluster.view.committed)
     }
 

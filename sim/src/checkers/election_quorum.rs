@@ -65,13 +65,13 @@ impl Observer for Checker {
             // A candidate does not send itself its own vote.
             has_sent_vote || (*voter == node && change.now.term_and_vote.voted_for == Some(node))
         };
-        let voters: NodeSet = NodeId::all(cluster.schedule.nodes).filter(has_voted).collect();
+        let voters: NodeSet = NodeId::all(cluster.plan.nodes).filter(has_voted).collect();
         check_elected(node, term, cluster.view.won_by(change), voters)?;
 
         // The node may have won by an outdated configuration. Then the nodes that did not vote for it must not be a
         // quorum of the last committed configuration, if its log has that one.
         let configurations = &cluster.view.configurations;
-        let others = NodeSet::all(cluster.schedule.nodes).difference(voters);
+        let others = NodeSet::all(cluster.plan.nodes).difference(voters);
         match configurations.last_committed().filter(|last| configurations.logged(node).contains(last)) {
             Some((index, membership)) if cluster.subject.options.applies_members && membership.is_quorum(others) => {
                 Err(Finding::OutdatedQuorum { node, term, voters: voters.into(), index, membership }.boxed())

@@ -50,7 +50,7 @@ pub(super) struct Checker;
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
-        for leader in NodeId::all(cluster.schedule.nodes) {
+        for leader in NodeId::all(cluster.plan.nodes) {
             // A vote in the leader's own term, or in an earlier one, takes nothing from the leader.
             if term <= cluster.seen(leader).term_and_vote.term {
                 continue;

@@ -44,7 +44,7 @@ impl Observer for Checker {
         }
         let committed = cluster.view.committed.last_index();
         let has_uncommitted_change = |node| cluster.view.configurations.open(node, committed).is_some();
-        if NodeId::all(cluster.schedule.nodes).any(has_uncommitted_change) {
+        if NodeId::all(cluster.plan.nodes).any(has_uncommitted_change) {
             self.counts[Mark::InstalledDuringChange] += 1;
         }
         Ok(())

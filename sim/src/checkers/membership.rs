@@ -378,7 +378,10 @@ impl Observer for Checker {
         if cluster.subject.options.applies_members && (applies || change.reconfigures) {
             check_applied(&cluster.view.configurations, node, now)?;
         }
-        if cluster.subject.options.leads_without_vote || now.role != Role::Leader || !(moves_commit || applies || is_elected) {
+        if cluster.subject.options.leads_without_vote
+            || now.role != Role::Leader
+            || !(moves_commit || applies || is_elected)
+        {
             return Ok(());
         }
         // A leader may notice its removal only when it applies that entry.

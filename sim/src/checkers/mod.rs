@@ -75,8 +75,7 @@ use crate::subject::{
 };
 use crate::trace::advice::Advice;
 use crate::trace::{History, MarkCounts, Stamp};
-use crate::world::facts::Change;
-use crate::world::facts::with_facts;
+use crate::world::facts::{Change, with_facts};
 use crate::world::view::LoneCommit;
 use crate::world::{
     Answered, Appended, Arrival, Checked, Cluster, Envelope, LogChange, Observer, Parts, Question, SearchedObserver,
@@ -144,7 +143,7 @@ macro_rules! checkers {
             fn ignores(&self, checker: &str) -> bool {
                 // `crash` names both a fault class and the failure of a node that panics. Opting out of the fault
                 // must not hide the failure.
-                let is_off = self.off.contains(&checker) && checker != crate::schedule::FaultClass::Crash.name();
+                let is_off = self.off.contains(&checker) && checker != crate::plan::FaultClass::Crash.name();
                 is_off || (self.has_missed_entries() && NEED_ALL_ENTRIES.contains(&checker))
             }
         }

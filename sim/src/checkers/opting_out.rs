@@ -2,8 +2,8 @@
 
 use super::all_of;
 use crate::base::{RUNAWAY, one_line};
-use crate::schedule::without::PARTS_OF_PLANS;
-use crate::schedule::{FaultClass, PlanError};
+use crate::plan::without::PARTS_OF_PLANS;
+use crate::plan::{FaultClass, PlanError};
 use crate::subject::SubjectInfo;
 use crate::world::recovery::optional_stages;
 

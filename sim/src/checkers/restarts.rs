@@ -10,9 +10,8 @@ use crate::base::logs::OutsideNodes;
 use crate::base::{Aside, Choices, NodeId, NodeSet, PerNode, ignore_panic};
 use crate::context::RunContext;
 use crate::findings::Finding;
-use crate::schedule::Effect;
-use crate::subject::AnyNode;
-use crate::subject::{AnyAdapter, Claim, Promise, Role};
+use crate::plan::Effect;
+use crate::subject::{AnyAdapter, AnyNode, Claim, Promise, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer};
 
@@ -85,9 +84,7 @@ impl Observer for Checker {
 
 /// True if nodes may restart, and only a copy of a node can read its disk.
 fn is_needed(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
-    !cluster.is_searched
-        && !cluster.shows_disks(adapter)
-        && (cluster.schedule.disk.loses || cluster.schedule.has(loses_memory))
+    !cluster.is_searched && !cluster.shows_disks(adapter) && (cluster.plan.disk.loses || cluster.plan.has(loses_memory))
 }
 
 /// True if a node starts again from its disk after this effect.

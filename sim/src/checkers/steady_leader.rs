@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 use super::About;
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
-use crate::schedule::{Action, Effect, Engine, Outside, RecoveryPhase, Step};
+use crate::plan::{Action, Effect, Engine, Outside, RecoveryPhase, Step};
 use crate::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -107,7 +107,7 @@ impl Observer for Checker {
         let is_first_start = !self.is_prepared;
         self.is_prepared = true;
         if is_first_start && cluster.knows_timers() {
-            let weakened = cluster.schedule.steps.iter().map(weakened_by);
+            let weakened = cluster.plan.steps.iter().map(weakened_by);
             self.excused = weakened.fold(NodeSet::default(), NodeSet::union);
             self.answers = Some(Box::default());
         }
@@ -152,13 +152,13 @@ impl Observer for Checker {
         let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
         // In the recovery phase, the disk of a leader outside the healthy quorum may hang.
         let hangs = |recovery: &RecoveryPhase| recovery.outside.contains(&Outside::HungDisk);
-        if cluster.now_ns >= cluster.schedule.duration_ns && cluster.schedule.recovery.as_ref().is_some_and(hangs) {
+        if cluster.now_ns >= cluster.plan.duration_ns && cluster.plan.recovery.as_ref().is_some_and(hangs) {
             return Ok(());
         }
         // If a write can take half the CheckQuorum timeout, the leader may conclude that its disk has stalled. Under
         // random priorities, a write can take any time.
-        let (_, longest_write_ns) = cluster.schedule.disk.write_ns;
-        if longest_write_ns >= check_quorum_ns / 2 || cluster.schedule.engine != Engine::Time {
+        let (_, longest_write_ns) = cluster.plan.disk.write_ns;
+        if longest_write_ns >= check_quorum_ns / 2 || cluster.plan.engine != Engine::Time {
             return Ok(());
         }
         // Only replies within half the timeout count, so a leader that steps down a little early passes.

@@ -11,7 +11,7 @@ use super::fuzz::{FuzzArgs, MergeArgs};
 use super::narrowing::Narrowing;
 use super::regress::RegressArgs;
 use crate::checkers::to_switch_off;
-use crate::schedule::without::changes_plans;
+use crate::plan::without::changes_plans;
 use crate::subject::SubjectInfo;
 
 /// The commands that every program has. [`Program`](super::Program) adds its own, and the name of the program.

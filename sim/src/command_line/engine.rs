@@ -3,8 +3,8 @@
 use clap::{Args as ClapArgs, ValueEnum};
 
 use super::numbers::grouped;
+use crate::plan::{Engine, MAX_EVENTS_BY_PRIORITY, Pct};
 use crate::run::CampaignReport;
-use crate::schedule::{Engine, MOST_EVENTS_BY_PRIORITY, Pct};
 
 /// The engines that can run a single seed. The third, exhaustive search, is the command `explore`.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -61,8 +61,8 @@ impl EngineArgs {
         if pct.events == 0 {
             return Err("--events: 0 is out of range; a run has at least 1 event".to_owned());
         }
-        if pct.events > MOST_EVENTS_BY_PRIORITY {
-            return Err(format!("--events: {} is out of range; the limit is {MOST_EVENTS_BY_PRIORITY}", pct.events));
+        if pct.events > MAX_EVENTS_BY_PRIORITY {
+            return Err(format!("--events: {} is out of range; the limit is {MAX_EVENTS_BY_PRIORITY}", pct.events));
         }
         Ok(Engine::Pct(pct))
     }

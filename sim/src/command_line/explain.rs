@@ -13,19 +13,19 @@ use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
 use super::watch::Watch;
-use crate::schedule::{Decision, Decisions, Effect, Otherwise, PlanError};
 use crate::base::wrapped;
+use crate::checkers;
 use crate::findings::{Failure, FailureKind};
 use crate::plan::parts::Part;
+use crate::plan::{Decision, Decisions, Effect, Otherwise, PlanError};
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
-use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::shrink::explain::{Explanation, Inquiry, Necessity, Stop, TurningPoint, Turns};
 use crate::shrink::folder::summary_of;
+use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Record, Slice, with_legend};
-use crate::checkers;
 
 /// If fewer of the runs with other seeds fail, the same number of runs cannot show that a fault matters.
 const TELLING: u64 = 4;
@@ -179,13 +179,9 @@ impl Page<'_> {
         let (Run { tape, replay, is_shrunk }, records) = (self.run, self.world.records());
         let lines = |world: &AnyWorld, failure: &Failure, length| match Story::of(world, failure) {
             Some(story) => story.text(),
-            None => with_legend(
-                world.schedule().nodes,
-                world.records(),
-                &Slice::of(world.records(), failure),
-                length,
-                width(),
-            ),
+            None => {
+                with_legend(world.plan().nodes, world.records(), &Slice::of(world.records(), failure), length, width())
+            }
         };
         let events = counted(Slice::of(records, self.failure).len() as u64, "event");
         let shrink = |effort: &Effort<'_>| shrink_tape_to(tape.clone(), Sizes::default(), effort);

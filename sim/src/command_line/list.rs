@@ -12,9 +12,9 @@ use super::protocol::{AnyProtocol, Outcome};
 use crate::base::{SCREEN_WIDTH, wrapped_within};
 use crate::checkers;
 use crate::coverage::engine;
+use crate::plan::FaultClass;
+use crate::plan::without::PARTS_OF_PLANS;
 use crate::run::AnyScenario;
-use crate::schedule::FaultClass;
-use crate::schedule::without::PARTS_OF_PLANS;
 use crate::trace::Mark;
 use crate::world::recovery::optional_stages;
 

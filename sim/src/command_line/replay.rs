@@ -18,19 +18,19 @@ use super::tape_file::TapeFile;
 use crate::base::outputs::{has_entries, new_folder};
 use crate::base::{outputs, text_file, wrapped_within};
 use crate::findings::Failure;
+use crate::plan::PlanError;
 use crate::report::conclusion::{Cause, Conclusion};
 use crate::report::ledger::run_warnings;
 use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
-use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::subject::SubjectInfo;
 use crate::trace::{
-    Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
+    Divergence, Length, MAX_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
 };
-use crate::world::length::MOST_RECORDED;
+use crate::world::length::MAX_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
 const SLOW_TO_RECORD: u64 = 250_000;
@@ -150,7 +150,7 @@ fn show_part(
     let mut world = world.map_err(|problem| problem.to_string())?.recorded_with_log_lines();
     let at_disks = |folder: &Path, problem: &dyn std::fmt::Display| format!("--disks: {}: {problem}", folder.display());
     match &args.disks {
-        Some(_) if world.schedule().settings.deployment.is_none() => {
+        Some(_) if world.plan().settings.deployment.is_none() => {
             return Err("--disks: only real servers have files; see --cluster".to_owned());
         }
         Some(folder) => new_folder("--disks", folder)?,
@@ -194,9 +194,9 @@ fn show(
             return exit::conclude(code, &problems);
         }
     }
-    if report.totals.events > MOST_RECORDED {
+    if report.totals.events > MAX_RECORDED {
         let events = counted(report.totals.events, "event");
-        let problem = format!("the run has {events}; the limit for a timeline is {}", grouped(MOST_RECORDED));
+        let problem = format!("the run has {events}; the limit for a timeline is {}", grouped(MAX_RECORDED));
         if args.html.is_some()
             || args.history.is_some()
             || !matches!(args.trace, TraceFormat::Short | TraceFormat::Full)
@@ -248,11 +248,11 @@ fn text(
     report: &RunReport,
 ) -> Result<String, String> {
     let slice = report.failure.as_ref().map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
-    let (nodes, records, _names) = (world.schedule().nodes, world.records(), world.schedule().settings.names().enter());
+    let (nodes, records, _names) = (world.plan().nodes, world.records(), world.plan().settings.names().enter());
     let length = match args.trace {
         _ if args.slice => Length::Slice,
         TraceFormat::Full => Length::Full,
-        _ if records.len() <= MOST_ON_A_PAGE => Length::Full,
+        _ if records.len() <= MAX_ON_A_PAGE => Length::Full,
         _ => Length::Short,
     };
     Ok(match args.trace {
@@ -307,7 +307,7 @@ fn run_in_page(file: &Path) -> Result<Value, String> {
 
 /// The text before the timeline: the cluster and its plan.
 fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) -> String {
-    let (plan, Run { scenario, about, .. }) = (world.schedule(), run);
+    let (plan, Run { scenario, about, .. }) = (world.plan(), run);
     let heal = match (world.checks_progress(), world.exposes_raft()) {
         (true, true) => ", then a phase in which one quorum works normally",
         (true, false) => ", then a phase in which all nodes work normally",

@@ -9,7 +9,7 @@ use super::protocol::Files;
 use crate::base::{parse_seed, text_file};
 use crate::shrink::folder::{ORIGINAL_TAPE, TAPE};
 use crate::subject::{SubjectInfo, TapePaths};
-use crate::tape::{AnyTape, Evidence, MOST_BYTES, label, warnings};
+use crate::tape::{AnyTape, Evidence, MAX_BYTES, label, warnings};
 
 /// What the argument `SEED|TAPE` names.
 pub(super) enum SeedOrTape<'a> {
@@ -69,7 +69,7 @@ impl<'a> TapeFile<'a> {
             None => Cow::Borrowed(path),
         };
         let at = |problem: String| format!("{}: {problem}", path.display());
-        let text = text_file::read_at_most(&path, MOST_BYTES).map_err(|error| at(error.to_string()))?;
+        let text = text_file::read_at_most(&path, MAX_BYTES).map_err(|error| at(error.to_string()))?;
         let label = label(&text).map_err(|problem| at(problem.to_string()))?;
         Ok(Self { path, text, subject: label.subject })
     }

@@ -25,7 +25,7 @@ pub(crate) use self::orders::{LinkSetting, Order};
 pub(crate) use self::processes::{ProcessFaults, Signal, TaskHold};
 pub(crate) use self::remarks::{Remark, RemarkKind};
 use crate::base::{NodeId, RequestId};
-use crate::schedule::Milestone;
+use crate::plan::Milestone;
 
 /// A `World` holds these, and must stay `UnwindSafe`.
 type RunValue = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;

@@ -2,7 +2,7 @@
 
 use super::RunContext;
 use crate::base::{HostSet, NodeId};
-use crate::schedule::Fault;
+use crate::plan::Fault;
 
 #[derive(Clone, Debug)]
 #[cfg_attr(not(all(feature = "io", feature = "tokio")), allow(dead_code))]

@@ -4,7 +4,7 @@ use std::mem::take;
 
 use super::RunContext;
 use crate::base::{HostSet, NodeId};
-use crate::schedule::HoldPoint;
+use crate::plan::HoldPoint;
 
 /// What the faults ask of one node.
 #[derive(Clone, Copy, Debug, Default)]

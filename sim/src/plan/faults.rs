@@ -4,7 +4,8 @@
 //! [`Nemesis`](crate::Nemesis) draws steps from a list of [`FaultClass`]es. Some classes, such as the loss of messages,
 //! have no `Fault`: they are properties of the network, the disks or the clocks.
 
-pub use crate::schedule::{
-    Action, Aim, CallTrigger, Calls, CutLinks, Direction, Effect, Fault, FaultClass, FaultCounts, HoldPoint, Milestone,
-    Moment, Shape, StartOrder, Step, Trigger, WriteError,
-};
+pub use super::classes::{FaultClass, FaultCounts};
+pub use super::effect::{CutLinks, Direction, Effect, HoldPoint, Shape, StartOrder, WriteError};
+pub use super::fault::Fault;
+pub use super::step::{Action, Step};
+pub use super::triggers::{Aim, CallTrigger, Calls, Milestone, Moment, Trigger};

@@ -2,8 +2,8 @@
 //!
 //! A nemesis draws only the chosen classes. This is for the faults that a scenario adds by itself.
 
-use crate::schedule::without::{CONNECTED_SERVERS, DEAF_SERVERS};
-use crate::schedule::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger, WriteError, class_of};
+use crate::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS};
+use crate::plan::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger, WriteError, class_of};
 
 impl<Settings> Plan<Settings> {
     /// Removes each fault whose class is not among `classes`. What has no class stays, such as fault points.
@@ -68,7 +68,9 @@ fn classes_of(fault: &Fault, trigger: Option<Trigger>) -> Vec<FaultClass> {
         Effect::CrashTogether { .. } => FaultClass::ShuffledRestart,
         Effect::Kill => FaultClass::ProcessCrash,
         Effect::Upgrade => FaultClass::RollingUpgrade,
-        Effect::Pause | Effect::ReorderingPause { .. } | Effect::HoldThreads { .. } | Effect::HoldCaller => FaultClass::Pause,
+        Effect::Pause | Effect::ReorderingPause { .. } | Effect::HoldThreads { .. } | Effect::HoldCaller => {
+            FaultClass::Pause
+        }
         Effect::StallDisk => FaultClass::DiskStall,
         Effect::SlowDisk { .. } => FaultClass::SlowDisk,
         Effect::FailWrites { error: WriteError::Io, .. } => FaultClass::IoError,

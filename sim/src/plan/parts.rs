@@ -1,6 +1,6 @@
 //! The parts of a plan that can be removed one by one. `explain` tries a run without each.
 
-use crate::schedule::{Action, Background, Burst, Entry, Plan, Step, TimedOperation, Wording};
+use crate::plan::{Action, Background, Burst, Entry, Plan, Step, TimedOperation, Wording};
 
 /// A part of a plan that can be removed.
 #[derive(Clone, PartialEq, Debug)]
@@ -102,9 +102,9 @@ impl Part {
     /// The time in milliseconds at which the part takes effect. `None` for one that lasts for the whole run.
     pub(crate) fn starts_ms(&self) -> Option<u64> {
         match self {
-            Self::Step(Step { at_ns, .. }) | Self::Burst(Burst { at_ns, .. }) | Self::Operation(TimedOperation { at_ns, .. }) => {
-                Some(at_ns / 1_000_000)
-            }
+            Self::Step(Step { at_ns, .. })
+            | Self::Burst(Burst { at_ns, .. })
+            | Self::Operation(TimedOperation { at_ns, .. }) => Some(at_ns / 1_000_000),
             _ => None,
         }
     }

@@ -4,7 +4,7 @@ use std::fmt::{self, Debug};
 
 use super::parts::Part;
 use crate::base::{WIDTH, wrapped_within};
-use crate::schedule::{Engine, Pct, Plan, clocks_in_words};
+use crate::plan::{Engine, Pct, Plan, clocks_in_words};
 
 impl<Settings: Debug> Plan<Settings> {
     /// The settings, network, disks, clocks and clients, as rows of a table.

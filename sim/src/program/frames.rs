@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::base::Scope;
 
 /// A report names so many lines for one task.
-const MOST_LINES: usize = 4;
+const MAX_LINES: usize = 4;
 /// Parts of the paths of the standard library and of dependencies.
 const FOREIGN: [&str; 5] = ["/rustc/", "/rust/deps/", "/rustlib/", "/registry/src/", "/git/checkouts/"];
 
@@ -41,7 +41,7 @@ impl Frames {
         });
         let last = all.next()?;
         let mut lines = all.fold(last, |best, other| if other.ends_with(&best) { other } else { best });
-        lines.truncate(MOST_LINES);
+        lines.truncate(MAX_LINES);
         (!lines.is_empty()).then(|| lines.join(", called at "))
     }
 }

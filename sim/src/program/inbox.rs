@@ -9,7 +9,7 @@ use super::Program;
 use super::executor::Executor;
 use super::node::{Ask, Node};
 use crate::base::NodeId;
-use crate::schedule::Operation;
+use crate::plan::Operation;
 use crate::subject::{RequestId, Response};
 
 /// What [`Node::recv_any`] returns.

@@ -660,7 +660,6 @@ pub trait Program: Sized + 'static {
         let _ = (settings, node);
         None
     }
-
 }
 
 /// The type of [`Program::EVENTUALLY`] and [`Program::AT_END`]. The error says what does not hold.

@@ -3,7 +3,7 @@
 use std::task::{Context, Poll};
 
 use super::IoSetup;
-use crate::schedule::WriteError;
+use crate::plan::WriteError;
 
 /// No value of this type exists.
 #[derive(Clone, Debug)]

@@ -19,7 +19,7 @@ use super::view::Decided;
 use super::waits::DISK;
 use super::{IoAsk, IoSetup, Program};
 use crate::base::{NO_BACKOFF, NodeId, NodeSet};
-use crate::schedule::WriteError;
+use crate::plan::WriteError;
 use crate::subject::{Disk, LogEntry, RequestId, Response, Setup};
 
 /// One running node, as its [program](Program) sees it. A clone is the same node, so that each task can have one.
@@ -71,7 +71,7 @@ pub(super) const DATA: u8 = 1;
 const DATAGRAM: u8 = 5;
 
 /// The largest number of things that a program may ask for in one step. Correct programs stay far below it.
-const MOST_ASKED: usize = 100_000;
+const MAX_ASKED: usize = 100_000;
 
 impl<P: Program> Node<P> {
     // ---- The node and its disk ----
@@ -489,7 +489,7 @@ impl<P: Program> Node<P> {
 
 fn add<P: Program>(asked: &RefCell<Vec<Ask<P>>>, node: NodeId, ask: Ask<P>) {
     let mut asked = asked.borrow_mut();
-    assert!(asked.len() < MOST_ASKED, "{node} sends, writes or shows without end in one step");
+    assert!(asked.len() < MAX_ASKED, "{node} sends, writes or shows without end in one step");
     asked.push(ask);
 }
 

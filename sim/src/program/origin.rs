@@ -2,10 +2,10 @@
 
 use std::panic::Location;
 
-use crate::base::{Names, static_name};
 use crate::base::checker_names::{MAIN_TASK, RUN_OF_PROGRAM};
 use crate::base::panics::on_any_machine;
 use crate::base::sorting::sort_by_key;
+use crate::base::{Names, static_name};
 
 /// The call that spawned a task. `None` for the first task of a node, which runs [`Program::run`](super::Program::run).
 pub(super) type Origin = Option<&'static Location<'static>>;

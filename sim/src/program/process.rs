@@ -8,7 +8,7 @@ use crate::base::logs::Heard;
 use crate::base::{About, Choice, Membership, NodeId, NodeSet};
 use crate::context::RunContext;
 use crate::linearizability::{Access, Op, Outcome, Verdict};
-use crate::schedule::WriteError;
+use crate::plan::WriteError;
 use crate::subject::{
     Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
     conditions_of,
@@ -222,7 +222,12 @@ impl<P: Program> Subject for Process<P> {
         true => Self::KINDS_WITH_SEGMENTS.split_at(P::MESSAGE_KINDS.len() + SEGMENT_KINDS.len()).0,
         false => P::MESSAGE_KINDS,
     };
-    const OPTIONS: Options = Options { uses_tokio: P::USES_TOKIO, shows_decided: P::View::SHOWS_DECIDED, writes_may_overtake: P::FILES > 1 || P::Disk::HAS_FILES, ..P::OPTIONS };
+    const OPTIONS: Options = Options {
+        uses_tokio: P::USES_TOKIO,
+        shows_decided: P::View::SHOWS_DECIDED,
+        writes_may_overtake: P::FILES > 1 || P::Disk::HAS_FILES,
+        ..P::OPTIONS
+    };
     const USES_TCP: bool = P::USES_TCP;
     const CLIENT_HOSTS: u8 = P::CLIENT_HOSTS;
     const FEATURES: &'static [&'static str] = P::FEATURES;

@@ -13,7 +13,7 @@ use crate::base::hermetic::IS_HERMETIC;
 use crate::base::panics::{on_any_machine, without_task_ids};
 use crate::base::{HostSet, in_ms};
 use crate::context::{LinkSetting, Order, RunContext};
-use crate::schedule::{Effect, Fault, LONGEST_NS, WriteError};
+use crate::plan::{Effect, Fault, LONGEST_NS, WriteError};
 
 pub use super::per_run::PerRun;
 pub use crate::subject::system::System;

@@ -18,11 +18,11 @@ use super::local::Local;
 use super::promise::Promise;
 use crate::base::{Choice, NodeId, one_line};
 use crate::context::{RemarkKind, RunContext, Signal};
-use crate::schedule::{Operation, WriteError};
+use crate::plan::{Operation, WriteError};
 use crate::subject::{Layout, Options, RequestId};
 
 /// The largest number of writes that may complete at one instant. Correct programs stay far below it.
-const MOST_WRITES_AT_ONCE: u32 = 100_000;
+const MAX_WRITES_AT_ONCE: u32 = 100_000;
 
 /// Reports show so many characters of a client's error.
 const LONGEST_ERROR: usize = 300;
@@ -139,7 +139,7 @@ impl NodeState {
     fn count_write(&self) {
         let (instant, (last, count)) = ((self.executor.now_ns(), self.arrivals.get()), self.writes_at_once.get());
         assert!(
-            instant != last || count < MOST_WRITES_AT_ONCE,
+            instant != last || count < MAX_WRITES_AT_ONCE,
             "{} writes without end, on a disk whose writes take no time. Its tasks are: {}",
             self.executor.node(),
             self.executor.waiting_tasks().join(", ")

@@ -14,7 +14,7 @@ use super::view::{Followers, View};
 use super::{Disk, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
 use crate::base::{About, Choice, Membership, NodeId};
 use crate::linearizability::{Access, Outcome, Value, Verb};
-use crate::schedule::{Operation, WriteError};
+use crate::plan::{Operation, WriteError};
 use crate::subject::{
     self, ChangeOutcome, Claim, ImplicitClaim, LeadershipMessage, LogEntry, Observation, Options, Response, Role,
     Setup, Silence, Subject,

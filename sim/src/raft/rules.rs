@@ -8,8 +8,7 @@ use super::messages::{KINDS, Meaning};
 use super::nanos;
 use crate::base::About;
 use crate::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
-use crate::plan::{Nemesis, Outside};
-use crate::schedule::OperationClass;
+use crate::plan::{Nemesis, OperationClass, Outside};
 use crate::subject::{Options, Silence};
 
 /// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares something that no run can

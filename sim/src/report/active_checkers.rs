@@ -13,10 +13,10 @@ use crate::checkers::{
     CALM, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, NEED_ALL_ENTRIES, SPLIT_VOTES,
     STRANDED_REQUESTS, all_of,
 };
+use crate::plan::{Engine, Operation, PlanError};
 use crate::raft_facts::RULES;
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE, RunReport, Totals};
-use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, AnyNode, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::recovery::LEFTOVERS;
 use crate::world::recovery::kinds::Goal;
@@ -287,7 +287,7 @@ impl Sample {
         }
         self.has_gap = true;
         scenario.run_once_and(seed, &mut |world, adapter| {
-            if world.failure().is_none() && world.schedule().opt_outs().next().is_none() && !is_long(world.schedule()) {
+            if world.failure().is_none() && world.plan().opt_outs().next().is_none() && !is_long(world.plan()) {
                 // An error or a panic must not hide the failure of a later seed. It comes again after the campaign.
                 let _ = catch_panic(|| self.has_gap = self.add(world, adapter, seed).is_err());
             }
@@ -327,12 +327,12 @@ impl Sample {
         }
         self.silent = self.silent.or(Some(world.silent_nodes()).filter(|nodes| !nodes.is_empty()));
         self.has_fault_points |= world.has_fault_points();
-        let (schedule, cluster) = (world.schedule(), world.cluster());
-        self.shows_members |= NodeId::all(schedule.nodes).any(|node| cluster.seen(node).membership.is_some());
+        let (plan, cluster) = (world.plan(), world.cluster());
+        self.shows_members |= NodeId::all(plan.nodes).any(|node| cluster.seen(node).membership.is_some());
         self.changes_members |=
-            schedule.operations.iter().any(|it| matches!(it.operation, Operation::ChangeMembership { .. }));
+            plan.operations.iter().any(|it| matches!(it.operation, Operation::ChangeMembership { .. }));
         let names_sizes = |node| cluster.node(adapter, node).is_some_and(AnyNode::names_sizes);
-        self.names_sizes |= NodeId::all(schedule.nodes).any(names_sizes);
+        self.names_sizes |= NodeId::all(plan.nodes).any(names_sizes);
         let (asked, answered) = world.history().asked_and_answered();
         (self.asked, self.answered) = (self.asked + asked, self.answered + answered);
         (self.runs, self.last_seed) = (self.runs + 1, seed);
@@ -523,7 +523,9 @@ impl ActiveCheckers {
             let _ = write!(text, "\nTo check {part}{checker}, print:\n  {}", lines.join("\n  "));
         }
         if let Some(name) = &self.to_end_requests {
-            text += &line(&format!("With ends_requests() in {name}, liveness also finds requests and operations that never end."));
+            text += &line(&format!(
+                "With ends_requests() in {name}, liveness also finds requests and operations that never end."
+            ));
         }
         if let Some(why) = &self.without_progress {
             text += &line(&format!("Progress was not checked. {why}."));
@@ -579,7 +581,8 @@ fn why_progress_is_unchecked(scenario: &AnyScenario, is_raft: bool, off: &[&str]
         ),
         false
             if !is_raft
-                && (0..scenario.subject().platform.sample.0 as u64).any(|seed| scenario.plan(seed).recovery.is_some()) =>
+                && (0..scenario.subject().platform.sample.0 as u64)
+                    .any(|seed| scenario.plan(seed).recovery.is_some()) =>
         {
             format!("For this protocol, `Plan::heal` is not enough. {switch_on}")
         }
@@ -612,7 +615,7 @@ fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<
 /// Adds what the nodes of a run have shown.
 fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut Vec<Part>) {
     let cluster = world.cluster();
-    let (subject, plan, view) = (&cluster.subject, &cluster.schedule, &cluster.view);
+    let (subject, plan, view) = (&cluster.subject, &cluster.plan, &cluster.view);
     let mut add = |part, is_shown: bool| {
         if is_shown && !shown.contains(&part) {
             shown.push(part);
@@ -672,9 +675,14 @@ fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -
     let (cluster, subject) = (world.cluster(), world.subject());
     check_invariant_is_asked(subject, || adapter.invariant(cluster.running))?;
     let has_decided = |node| cluster.node(adapter, node).is_some_and(|node| node.decided(1).next().is_some());
-    if !subject.options.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.schedule.nodes).any(has_decided) {
-        let problem =
-            format!("{} implements `decided`, but it is never checked: add shows_decided() to its OPTIONS", subject.name);
+    if !subject.options.shows_decided
+        && !shown.contains(&Part::State)
+        && NodeId::all(cluster.plan.nodes).any(has_decided)
+    {
+        let problem = format!(
+            "{} implements `decided`, but it is never checked: add shows_decided() to its OPTIONS",
+            subject.name
+        );
         return Err(PlanError { field: "decided", problem });
     }
     Ok(())

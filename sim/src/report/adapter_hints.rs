@@ -133,10 +133,11 @@ fn decided_ignores_from(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<St
 
 /// A command at position 0. A placeholder there is correct, and so is treating 0 as 1.
 fn decided_counts_from_zero(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<String> {
-    let (node, _) = visible_nodes(world, adapter).filter(|_| world.subject().options.shows_decided).find(|(_, subject)| {
-        let at_zero = subject.decided(0).next();
-        at_zero.is_some_and(|digest| digest != LogEntry::NO_COMMAND) && at_zero != subject.decided(1).next()
-    })?;
+    let (node, _) =
+        visible_nodes(world, adapter).filter(|_| world.subject().options.shows_decided).find(|(_, subject)| {
+            let at_zero = subject.decided(0).next();
+            at_zero.is_some_and(|digest| digest != LogEntry::NO_COMMAND) && at_zero != subject.decided(1).next()
+        })?;
     Some(format!(
         "Subject::decided counts from 0: {node} has a command at position 0, which the checkers never see. The first \
          command has position 1, also in Response::Done"
@@ -181,6 +182,6 @@ fn visible_nodes<'a>(
     adapter: &'a dyn AnyAdapter,
 ) -> impl Iterator<Item = (NodeId, &'a dyn AnyNode)> {
     let nodes =
-        NodeId::all(world.schedule().nodes).filter_map(move |node| Some((node, world.cluster().node(adapter, node)?)));
+        NodeId::all(world.plan().nodes).filter_map(move |node| Some((node, world.cluster().node(adapter, node)?)));
     nodes.filter(|(_, subject)| subject.shows_state())
 }

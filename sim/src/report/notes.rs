@@ -1,8 +1,8 @@
 //! What follows the timeline of a failing run: things that the run has done, and that may explain its failure.
 
 use crate::base::{quoted, wrapped};
+use crate::plan::Effect;
 use crate::run::AnyWorld;
-use crate::schedule::Effect;
 
 const HELD: &str = "This run holds tasks up at an `.await` while others go on, as a runtime with several workers can. HELD marks each \
     hold, except in a step that panics. If your tasks share one thread in production, as those of `spawn_local` do, set `const \
@@ -14,15 +14,15 @@ const SET_OPTION: &str = "set `const OPTIONS: sim::Options = sim::Options::new()
 const ABORTED: &str = "This run has met a limit of the simulator: it has aborted a `spawn_blocking` that had begun. Its \
     handle then ends at once with a `JoinError`. In tokio, it waits for the thread and returns its result.";
 
-const MOST_WAITS: usize = 30;
+const MAX_WAITS: usize = 30;
 
 /// Each note is a paragraph, with an empty line before it.
 pub(crate) fn notes_on(world: &AnyWorld) -> String {
     let mut text = String::new();
-    let holds_tasks = world.schedule().has(|effect| matches!(effect, Effect::HoldTasks { .. }));
+    let holds_tasks = world.plan().has(|effect| matches!(effect, Effect::HoldTasks { .. }));
     if holds_tasks && !world.subject().options.is_on_one_thread {
         let option = "call `.options(sim::Options::new().on_one_thread())`";
-        let is_test = world.schedule().settings.layout().is_some();
+        let is_test = world.plan().settings.layout().is_some();
         text +=
             &format!("\n{}\n", wrapped(&if is_test { HELD.replace(SET_OPTION, option) } else { HELD.to_owned() }, 0));
     }
@@ -34,9 +34,9 @@ pub(crate) fn notes_on(world: &AnyWorld) -> String {
         world
             .waits()
             .iter()
-            .take(MOST_WAITS)
+            .take(MAX_WAITS)
             .for_each(|line| text += &format!("{}\n", wrapped(&format!("- {line}"), 2)));
-        if let Some(more) = world.waits().len().checked_sub(MOST_WAITS).filter(|more| *more > 0) {
+        if let Some(more) = world.waits().len().checked_sub(MAX_WAITS).filter(|more| *more > 0) {
             text += &format!("  and {more} more\n");
         }
     }

@@ -5,8 +5,8 @@
 //! it is made for a few seeds, and its result is a warning.
 
 use crate::base::IS_HERMETIC;
+use crate::plan::PlanError;
 use crate::run::{AnyScenario, AnyWorld};
-use crate::schedule::PlanError;
 use crate::trace::Divergence;
 use crate::trace::divergence::CAPTURED_STATE;
 
@@ -29,7 +29,7 @@ pub(crate) fn warning(scenario: &AnyScenario, seed: u64) -> Result<Option<String
         record()?;
     }
     let (first, second) = (record()?, record()?);
-    let settings = &first.schedule().settings;
+    let settings = &first.plan().settings;
     let _names = settings.names().enter();
     Ok(Divergence::between(first.records(), second.records()).map(|divergence| {
         if settings.layout().is_some() {

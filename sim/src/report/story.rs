@@ -14,21 +14,21 @@ use super::timestamps::without_time;
 use crate::base::logs::{Line, MachineFact};
 use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use crate::findings::{Code, Failure};
+use crate::plan::{Effect, WriteError};
 use crate::raft_facts::{Place, Quote};
 use crate::run::AnyWorld;
-use crate::schedule::{Effect, WriteError};
 use crate::subject::{Role, ShownClient};
 use crate::trace::{Change, Record, ShownRequest, What, concerns_of, has_raft_facts};
 
 /// How many of each a story has at most.
-const MOST_REQUESTS: usize = 5;
-const MOST_FAULTS: usize = 6;
-const MOST_WARNINGS: usize = 6;
-const MOST_ELECTIONS: usize = 4;
-const MOST_LINES: usize = 7;
-const MOST_RARE_LINES: usize = 5;
-const MOST_DAMAGES: usize = 2;
-const MOST_OPERATIONS: usize = 2;
+const MAX_REQUESTS: usize = 5;
+const MAX_FAULTS: usize = 6;
+const MAX_WARNINGS: usize = 6;
+const MAX_ELECTIONS: usize = 4;
+const MAX_LINES: usize = 7;
+const MAX_RARE_LINES: usize = 5;
+const MAX_DAMAGES: usize = 2;
+const MAX_OPERATIONS: usize = 2;
 /// A longer line of a server is data rather than a message. So many characters are shown at its beginning and at its
 /// end, which often has the error.
 const LINE_PARTS: (usize, usize) = (700, 300);
@@ -69,14 +69,14 @@ impl Row {
 impl Story {
     /// `None` unless the platform has stories. The run must be recorded.
     pub(crate) fn of(world: &AnyWorld, failure: &Failure) -> Option<Self> {
-        let (records, _names) = (world.records(), world.schedule().settings.names().enter());
+        let (records, _names) = (world.records(), world.plan().settings.names().enter());
         let last =
             records.get(failure.event as usize).or(records.last()).filter(|_| world.subject().platform.has_story)?;
-        let requests = world.history().requests_of(failure, MOST_REQUESTS);
+        let requests = world.history().requests_of(failure, MAX_REQUESTS);
         // The other half of a workload's anomaly may come after the request at fault.
         let halves = requests.iter().filter(|_| failure.code == Code::Anomaly).map(|request| request.called);
         let records = records.get(..=halves.fold(last.event, u64::max) as usize).unwrap_or(records);
-        let servers = world.schedule().nodes - world.subject().client_hosts;
+        let servers = world.plan().nodes - world.subject().client_hosts;
         let suspect = suspect(world, requests.first(), servers);
         // The cause of a lost write mostly comes soon after its acknowledgement, which may be long before the failure.
         let answers = requests.iter().skip(1).filter_map(|request| request.answered);
@@ -94,7 +94,7 @@ impl Story {
             rows.iter().map(|row| row.event).min().or(requests.iter().map(|call| call.called).min()).unwrap_or(0);
         let warnings = lines(records).filter(|(record, line)| line.level <= WARN && record.event >= from);
         let warnings = warnings.map(|(record, line)| Row::at(record, Kind::Machine, words_of(line)));
-        rows.extend(nearest(warnings.collect(), &centres, MOST_WARNINGS));
+        rows.extend(nearest(warnings.collect(), &centres, MAX_WARNINGS));
         rows.extend(operations(records, centres[0]));
         rows.extend(new_lines(records, from));
         for row in damage(records, suspect).into_iter().chain(rare_lines(records, suspect)) {
@@ -139,8 +139,8 @@ fn setting(world: &AnyWorld, failure: &Failure, records: &[Record]) -> String {
     let faults = match records.iter().filter(|record| is_fault(record)).count() {
         0 => "No fault is injected".to_owned(),
         1 => "One fault is injected".to_owned(),
-        count @ ..=MOST_FAULTS => format!("{count} faults are injected"),
-        count => format!("Of {count} faults, the nearest {MOST_FAULTS} are shown"),
+        count @ ..=MAX_FAULTS => format!("{count} faults are injected"),
+        count => format!("Of {count} faults, the nearest {MAX_FAULTS} are shown"),
     };
     format!("{faults}.{promise}")
 }
@@ -169,8 +169,8 @@ fn contradicting_lines(records: &[Record]) -> Vec<Row> {
 /// on any server.
 fn damage(records: &[Record], suspect: Option<NodeId>) -> Vec<Row> {
     let newest = |fact| lines(records).rev().filter(move |(_, line)| line.fact == Some(fact));
-    let serious = newest(MachineFact::Damage).take(MOST_DAMAGES);
-    let unsynced = newest(MachineFact::LostWrites).filter(|(_, line)| Some(line.node) == suspect).take(MOST_DAMAGES);
+    let serious = newest(MachineFact::Damage).take(MAX_DAMAGES);
+    let unsynced = newest(MachineFact::LostWrites).filter(|(_, line)| Some(line.node) == suspect).take(MAX_DAMAGES);
     let is_power_failure = |effect: &Effect| matches!(effect, Effect::Crash | Effect::CrashTogether { .. });
     let mut rows = Vec::new();
     for (record, line) in serious.chain(unsynced) {
@@ -229,7 +229,7 @@ fn faults(records: &[Record], events: &[u64]) -> Vec<Row> {
     let struck = records.iter().filter(|record| is_fault(record) || is_lull(record));
     let struck = struck.map(|record| Row::at(record, Kind::Fault, String::new()));
     let (mut rows, mut is_any_open) = (Vec::<Row>::new(), false);
-    for row in nearest(struck.collect(), events, MOST_FAULTS) {
+    for row in nearest(struck.collect(), events, MAX_FAULTS) {
         let [record @ Record { what: What::Fault { number, says }, .. }, later @ ..] = &records[row.event as usize..]
         else {
             continue;
@@ -262,7 +262,7 @@ fn awaited_call(record: &Record) -> Option<Row> {
 fn elections(records: &[Record], events: &[u64]) -> Vec<Row> {
     let leads = |change: &&Change| matches!(change, Change::State(state) if state.role == Some(Role::Leader));
     let row = |record: &Record| Some(Row::at(record, Kind::Machine, record.changes.iter().find(leads)?.to_string()));
-    nearest(records.iter().filter_map(row).collect(), events, MOST_ELECTIONS)
+    nearest(records.iter().filter_map(row).collect(), events, MAX_ELECTIONS)
 }
 
 /// Which of the first `servers` nodes sends most before each of the rows about `faults`, whenever that has changed.
@@ -301,7 +301,7 @@ fn operations(records: &[Record], event: u64) -> Vec<Row> {
     let starts =
         lines(records).filter(|(record, line)| record.event <= event && line.fact == Some(MachineFact::Operation));
     let starts = starts.map(|(record, line)| Row::at(record, Kind::Request, words_of(line)));
-    nearest(starts.collect(), &[event], MOST_OPERATIONS)
+    nearest(starts.collect(), &[event], MAX_OPERATIONS)
 }
 
 /// The line with its node, and without its level, its target and its time.
@@ -343,7 +343,7 @@ fn rare_lines(records: &[Record], suspect: Option<NodeId>) -> Vec<Row> {
     sort_by_key(&mut rare, |&(rank, place, ..)| (rank, place));
     // The further lines of an event are often only a stack.
     rare.dedup_by_key(|(.., record, _)| record.event);
-    rare.iter().take(MOST_RARE_LINES).map(|(.., record, line)| Row::at(record, Kind::Line, words_of(line))).collect()
+    rare.iter().take(MAX_RARE_LINES).map(|(.., record, line)| Row::at(record, Kind::Line, words_of(line))).collect()
 }
 
 /// The first line of each kind that did not occur before the first fault, from the event `from` on. If there are too many, the first and the last ones.
@@ -360,8 +360,8 @@ fn new_lines(records: &[Record], from: u64) -> Vec<Row> {
             rows.push(Row::at(record, Kind::Line, words_of(line)));
         }
     }
-    if rows.len() > MOST_LINES {
-        rows.drain(MOST_LINES.div_ceil(2)..rows.len() - MOST_LINES / 2);
+    if rows.len() > MAX_LINES {
+        rows.drain(MAX_LINES.div_ceil(2)..rows.len() - MAX_LINES / 2);
     }
     rows
 }

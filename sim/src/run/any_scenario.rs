@@ -5,10 +5,14 @@ use std::sync::Arc;
 use super::supported::{add_supported_faults, names_sizes};
 use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, label_of};
 use crate::checkers::to_switch_off;
-use crate::plan::{AimedErrors, BUSY_ONE_IN, HostRole, LostSnapshot, Nemesis, Pace, ShortPlans, add_busy_operator, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run, make_race_run, services, shrink_knobs_of_first_fault_points, spread, vary_held_tasks};
+use crate::plan::without::{SHUTDOWNS, SMALL_CLUSTERS};
+use crate::plan::{
+    AimedErrors, BUSY_ONE_IN, Decisions, Engine, FaultClass, HostRole, LostSnapshot, Moment, Nemesis, Pace, Plan,
+    PlanError, ShortPlans, add_busy_operator, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks,
+    add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run, make_race_run,
+    services, shrink_knobs_of_first_fault_points, spread, vary_held_tasks,
+};
 use crate::program::kind_of_data;
-use crate::schedule::{Decisions, Engine, FaultClass, Moment, Plan, PlanError};
-use crate::schedule::without::{SHUTDOWNS, SMALL_CLUSTERS};
 use crate::subject::{AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::base::hermetic::on_new_thread;
 use crate::base::{Scope, catch_panic};
 use crate::checkers::{Checkers, all_of, to_switch_off};
-use crate::schedule::{Decisions, PlanError};
+use crate::plan::{Decisions, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, SubjectInfo};
 use crate::trace::Totals;
 
@@ -53,9 +53,9 @@ impl DerefMut for AnyWorld {
 
 impl fmt::Debug for AnyWorld {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (schedule, failure) = (self.schedule(), self.failure());
+        let (plan, failure) = (self.plan(), self.failure());
         let mut run = f.debug_struct("Run");
-        run.field("plan", schedule)
+        run.field("plan", plan)
             .field("now_ns", &self.now_ns())
             .field("events", &self.events())
             .field("failure", &failure);
@@ -73,26 +73,26 @@ fn checkers_of(plan: &AnyPlan) -> Result<Checkers, PlanError> {
 }
 
 impl AnyWorld {
-    /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
-    pub(crate) fn new(schedule: AnyPlan, seed: u64) -> Result<Self, PlanError> {
-        let checkers = checkers_of(&schedule)?;
-        Simulator::new(schedule, seed, checkers).map(Self)
+    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
+    pub(crate) fn new(plan: AnyPlan, seed: u64) -> Result<Self, PlanError> {
+        let checkers = checkers_of(&plan)?;
+        Simulator::new(plan, seed, checkers).map(Self)
     }
 
-    /// The run of `seed` with `schedule`, except that `decisions` decide what they name.
-    pub(crate) fn taped(schedule: AnyPlan, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
-        Self::by_timetable(schedule, seed, decisions, None)
+    /// The run of `seed` with `plan`, except that `decisions` decide what they name.
+    pub(crate) fn taped(plan: AnyPlan, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
+        Self::by_timetable(plan, seed, decisions, None)
     }
 
     /// Like [`taped`](Self::taped). A `timetable` replaces what `decisions` say about messages and writes.
     pub(crate) fn by_timetable(
-        schedule: AnyPlan,
+        plan: AnyPlan,
         seed: u64,
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
-        let checkers = checkers_of(&schedule)?;
-        Simulator::taped(schedule, seed, decisions, timetable, checkers).map(Self)
+        let checkers = checkers_of(&plan)?;
+        Simulator::taped(plan, seed, decisions, timetable, checkers).map(Self)
     }
 
     /// The same run, in which no checker looks. For a run that has not begun.
@@ -113,7 +113,7 @@ impl AnyWorld {
     }
 
     fn lend_nodes(&mut self, action: &mut (dyn FnMut(&mut Self, &mut dyn AnyAdapter) + Send)) {
-        let (settings, nodes) = (self.schedule().settings.clone(), self.schedule().nodes);
+        let (settings, nodes) = (self.plan().settings.clone(), self.plan().nodes);
         on_new_thread(self.first_seed(), &mut || {
             let _scope = self.enter();
             settings.with_adapter(nodes, |adapter| {
@@ -213,8 +213,8 @@ impl AnyWorld {
         self.0.stop_run(adapter);
     }
 
-    pub(crate) fn schedule(&self) -> &AnyPlan {
-        &self.0.cluster().schedule
+    pub(crate) fn plan(&self) -> &AnyPlan {
+        &self.0.cluster().plan
     }
 
     pub(crate) fn totals(&self) -> Totals {

@@ -6,7 +6,7 @@ use super::RunReport;
 use super::scenario::Scenario;
 use crate::base::Threads;
 use crate::findings::Failure;
-use crate::schedule::PlanError;
+use crate::plan::PlanError;
 use crate::subject::Subject;
 
 pub use crate::run::goals::{RUNS_THAT_MEET_ALL, RUNS_THAT_REACH_ALL, never_met};

@@ -5,7 +5,7 @@
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
 use crate::base::static_name;
-use crate::schedule::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError, class_of};
+use crate::plan::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError, class_of};
 use crate::subject::{AnyPlan, Subject};
 use crate::trace::{Mark, Totals};
 
@@ -152,8 +152,8 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
         if missing.is_empty() {
             break;
         }
-        let schedule = scenario.plan(seed);
-        missing.retain(|class| !contains(&schedule, *class));
+        let plan = scenario.plan(seed);
+        missing.retain(|class| !contains(&plan, *class));
     }
     if missing.is_empty() {
         return Ok(());
@@ -164,17 +164,17 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
     Err(format!("scenario {}: it names the faults {names}, but none of its plans contains them{why}", scenario.name))
 }
 
-/// True if faults of this class may happen in a run of `schedule`.
-pub(crate) fn contains(schedule: &AnyPlan, class: FaultClass) -> bool {
-    let Plan { network, disk, .. } = schedule;
-    let has = |is_meant| schedule.has(is_meant);
+/// True if faults of this class may happen in a run of `plan`.
+pub(crate) fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
+    let Plan { network, disk, .. } = plan;
+    let has = |is_meant| plan.has(is_meant);
     let writes_take_time = disk.write_ns.1 > 0;
     match class {
         FaultClass::Loss => network.loss_ppm > 0,
         FaultClass::Duplication => network.duplication_ppm > 0,
         FaultClass::Reordering => network.reordering_ppm > 0,
         FaultClass::StaleReplay => network.stale_ppm > 0,
-        FaultClass::UnevenLatency => !schedule.links.is_empty(),
+        FaultClass::UnevenLatency => !plan.links.is_empty(),
         FaultClass::Clog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: false, .. })),
         FaultClass::SwizzleClog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: true, .. })),
         FaultClass::Partition => has(|effect| matches!(effect, Effect::Partition { .. })),
@@ -184,7 +184,7 @@ pub(crate) fn contains(schedule: &AnyPlan, class: FaultClass) -> bool {
         | FaultClass::Ring
         | FaultClass::LinkCut
         | FaultClass::ScatteredCuts => {
-            schedule.faults().any(|fault| matches!(fault.effect, Effect::Cut { shape, .. } if class_of(shape) == class))
+            plan.faults().any(|fault| matches!(fault.effect, Effect::Cut { shape, .. } if class_of(shape) == class))
         }
         FaultClass::ClientPartition => has(|effect| matches!(effect, Effect::ClientPartition)),
         FaultClass::Crash => has(crashes),
@@ -192,14 +192,14 @@ pub(crate) fn contains(schedule: &AnyPlan, class: FaultClass) -> bool {
         FaultClass::LostWrite => disk.loses,
         FaultClass::TornWrite => disk.tears,
         FaultClass::ReorderedWrites => disk.overtakes,
-        FaultClass::ShuffledRestart => schedule.faults().any(|fault| match fault.effect {
+        FaultClass::ShuffledRestart => plan.faults().any(|fault| match fault.effect {
             Effect::Crash => fault.hosts.len() > 1,
             effect => matches!(effect, Effect::CrashTogether { .. }),
         }),
         FaultClass::RollingUpgrade => has(|effect| matches!(effect, Effect::Upgrade)),
         FaultClass::Wipe => has(|effect| matches!(effect, Effect::Wipe { .. })),
         FaultClass::Pause => has(|effect| matches!(effect, Effect::Pause)),
-        FaultClass::ClockDrift => schedule.clock_drift_ppm.iter().any(|drift| *drift != 0),
+        FaultClass::ClockDrift => plan.clock_drift_ppm.iter().any(|drift| *drift != 0),
         FaultClass::ClockForward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns > 0)),
         FaultClass::ClockBackward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns < 0)),
         FaultClass::ClockFreeze => has(|effect| matches!(effect, Effect::FreezeClock)),
@@ -215,7 +215,7 @@ pub(crate) fn contains(schedule: &AnyPlan, class: FaultClass) -> bool {
         FaultClass::ProcessCrash => has(|effect| matches!(effect, Effect::Kill)),
         FaultClass::ConnectionReset => has(|effect| matches!(effect, Effect::ResetConnections)),
         FaultClass::AcceptError => has(|effect| matches!(effect, Effect::FailAccepts)),
-        FaultClass::Ambush => schedule.steps.iter().any(|step| matches!(step.action, Action::OnMoment(..))),
+        FaultClass::Ambush => plan.steps.iter().any(|step| matches!(step.action, Action::OnMoment(..))),
     }
 }
 

@@ -12,7 +12,7 @@ use sim_system::count_freed;
 use super::AnyWorld;
 use crate::base::{GROWTH, NodeId, catch_panic};
 use crate::findings::Finding;
-use crate::schedule::{Effect, PROLONGED};
+use crate::plan::{Effect, PROLONGED};
 use crate::subject::{AnyAdapter, AnyNode, AnyPlan};
 
 /// The run is measured after so many 128ths of its events, and at its end. Each stage ends before half of the next one.
@@ -75,20 +75,20 @@ pub(crate) fn counts_memory() -> bool {
 }
 
 /// True for the plan of a long run.
-pub(crate) fn is_long(schedule: &AnyPlan) -> bool {
-    schedule.has(|effect| *effect == Effect::MeasureGrowth)
+pub(crate) fn is_long(plan: &AnyPlan) -> bool {
+    plan.has(|effect| *effect == Effect::MeasureGrowth)
 }
 
 impl AnyWorld {
     /// Fails a long run that has just ended, if some size has not levelled off. Does nothing at other times. The nodes of
     /// `adapter` are dropped; without it, the whole run is made again.
     pub(super) fn settle_growth(&mut self, adapter: Option<&mut dyn AnyAdapter>) {
-        let schedule = self.schedule();
+        let plan = self.plan();
         if self.failure().is_some()
-            || self.now_ns() < schedule.duration_ns
-            || !is_long(schedule)
-            || schedule.opts_out_of(GROWTH)
-            || !schedule.settings.is_bounded()
+            || self.now_ns() < plan.duration_ns
+            || !is_long(plan)
+            || plan.opts_out_of(GROWTH)
+            || !plan.settings.is_bounded()
         {
             return;
         }
@@ -127,11 +127,11 @@ impl AnyWorld {
 
     /// The sizes in a new run of the same plan and seed, after so many `events`. These may be more than this run has.
     fn sizes_after(&self, events: u64) -> Vec<(Size, u64)> {
-        let mut schedule = self.schedule().clone();
+        let mut plan = self.plan().clone();
         if events > self.events() {
-            schedule.prolong();
+            plan.prolong();
         }
-        let Ok(mut world) = Self::new(schedule, self.first_seed()) else { return Vec::new() };
+        let Ok(mut world) = Self::new(plan, self.first_seed()) else { return Vec::new() };
         world.with_nodes(|world, adapter| {
             let run = || while world.events() < events && world.run_until(adapter, events) {};
             if catch_panic(run).is_ok() { world.take_sizes(adapter) } else { Vec::new() }
@@ -140,7 +140,7 @@ impl AnyWorld {
 
     /// Measures all running nodes and all disks, and drops them. The sizes that the subject names come first.
     fn take_sizes(&mut self, adapter: &mut dyn AnyAdapter) -> Vec<(Size, u64)> {
-        let (mut sizes, nodes) = (Vec::new(), self.schedule().nodes);
+        let (mut sizes, nodes) = (Vec::new(), self.plan().nodes);
         for node in NodeId::all(nodes) {
             let in_memory = adapter.node(node).map(AnyNode::sizes).unwrap_or_default();
             for (place, named) in [("memory", in_memory), ("disk", adapter.disk(node).named_sizes())] {

@@ -30,14 +30,14 @@ use std::sync::Arc;
 use self::repeating::repeated;
 use crate::base::IS_HERMETIC;
 use crate::base::logs::SingleRun;
-use crate::schedule::{Plan, PlanError};
-use crate::schedule::decisions::Decisions;
+use crate::checkers;
+use crate::plan::decisions::Decisions;
+use crate::plan::{Plan, PlanError};
 use crate::subject::Subject;
 use crate::subject::adapter::{AnyPlan, SubjectInfo};
 use crate::tape::{AnyTape, Tape, TapeError};
 use crate::trace::Divergence;
 use crate::world::tape::timetable::Timetable;
-use crate::checkers;
 
 pub use self::world::World;
 pub use crate::findings::{Failure, FailureKind};
@@ -71,7 +71,7 @@ impl RunReport {
             (world.observer.has_missed_entries() && world.failure().is_none()).into();
         Self {
             seed,
-            nodes: world.schedule().nodes,
+            nodes: world.plan().nodes,
             trace_hash: world.trace_hash(),
             totals,
             failure: world.failure().cloned(),
@@ -108,28 +108,28 @@ fn own_checkers(subject: &SubjectInfo) -> Vec<&'static str> {
     checkers::all_of(subject).skip(checkers::ALL.len()).map(|about| about.name).collect()
 }
 
-fn run_any_plan(schedule: AnyPlan, seed: u64) -> Result<RunReport, PlanError> {
-    let world = AnyWorld::new(schedule, seed)?.finished();
+fn run_any_plan(plan: AnyPlan, seed: u64) -> Result<RunReport, PlanError> {
+    let world = AnyWorld::new(plan, seed)?.finished();
     world.within_limits().map(|()| RunReport::of(&world, seed))
 }
 
-/// Runs `schedule` with `seed`, except for what `decisions` says.
+/// Runs `plan` with `seed`, except for what `decisions` says.
 pub(crate) fn run_taped(
-    schedule: &AnyPlan,
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
 ) -> Result<(AnyWorld, RunReport), PlanError> {
-    run_by_timetable(schedule, seed, decisions, None)
+    run_by_timetable(plan, seed, decisions, None)
 }
 
 /// Like [`run_taped`]. A `timetable` replaces what `decisions` say about messages and writes.
 pub(crate) fn run_by_timetable(
-    schedule: &AnyPlan,
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,
 ) -> Result<(AnyWorld, RunReport), PlanError> {
-    let world = AnyWorld::by_timetable(schedule.clone(), seed, Arc::clone(decisions), timetable)?.finished();
+    let world = AnyWorld::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?.finished();
     world.within_limits()?;
     let report = RunReport::of(&world, seed);
     Ok((world, report))

@@ -3,8 +3,8 @@
 use super::AnyWorld;
 use crate::base::{Caller, IS_HERMETIC, Interest};
 use crate::findings::{Class, Code, Failure, Finding};
+use crate::plan::PlanError;
 use crate::run::RunReport;
-use crate::schedule::PlanError;
 use crate::trace::Divergence;
 use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, usual_causes};
 
@@ -53,7 +53,7 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
         second.failure.iter().for_each(keep);
         return Ok(second);
     }
-    let _names = again.schedule().settings.names().enter();
+    let _names = again.plan().settings.names().enter();
     let (mut failure, divergence) = divergence(run)?;
     if Interest::is_lost_here() {
         return Ok(first);
@@ -78,7 +78,7 @@ fn divergence(run: Again<'_>) -> Result<(Failure, Option<Divergence>), PlanError
     // The simulator promises to control everything that a real process can see.
     let finding = if first.subject().platform.promises_determinism {
         Finding::Uncontrolled { report: report + "\na process has read something that the simulator does not control" }
-    } else if first.schedule().settings.layout().is_some() {
+    } else if first.plan().settings.layout().is_some() {
         let report = format!("{}\n{CAPTURED_STATE}\nother {}", report.trim_end_matches(HASH_ORDER), usual_causes());
         Finding::Diverges { difference, report }
     } else {

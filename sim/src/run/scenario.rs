@@ -9,8 +9,7 @@ use serde::Serialize;
 
 use super::any_scenario::{AnyScenario, RunSource};
 use crate::base::Choice;
-use crate::plan::Nemesis;
-use crate::schedule::{Engine, FaultClass, Moment, Plan};
+use crate::plan::{Engine, FaultClass, Moment, Nemesis, Plan};
 use crate::subject::{AnyPlan, AnySettings, Subject, SubjectInfo};
 
 /// A named kind of run. From each seed it makes one [`Plan`].

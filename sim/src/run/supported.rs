@@ -1,8 +1,8 @@
 //! The faults and runs that a scenario gets because its subject supports them.
 
 use crate::base::{Choices, NodeId, NodeSet};
+use crate::plan::FaultClass::{Crash, LostWrite, ProcessCrash, RollingUpgrade, TornWrite};
 use crate::plan::Nemesis;
-use crate::schedule::FaultClass::{Crash, LostWrite, ProcessCrash, RollingUpgrade, TornWrite};
 use crate::subject::{AnySettings, Setup};
 use crate::world::nodes::machines::try_start;
 

@@ -6,7 +6,7 @@ use super::any_world::AnyWorld;
 use crate::base::NodeId;
 use crate::base::logs::SingleRun;
 use crate::findings::Failure;
-use crate::schedule::{Decisions, Plan, PlanError};
+use crate::plan::{Decisions, Plan, PlanError};
 use crate::subject::{Adapter, AnyPlan, Subject};
 use crate::trace::{History, Record, Totals};
 
@@ -33,16 +33,16 @@ impl<S: Subject> Drop for World<S> {
 impl<S: Subject> World<S> {
     /// Gives nodes to a run that has not begun.
     pub(crate) fn of(any: AnyWorld) -> Self {
-        let plan = any.schedule().clone().typed();
+        let plan = any.plan().clone().typed();
         Self::of_plan(any, plan)
     }
 
     /// The same, for a run that was made from `plan`.
     pub(crate) fn of_plan(mut any: AnyWorld, mut plan: Plan<S::Settings>) -> Self {
         let _scope = any.enter();
-        let schedule = any.schedule();
-        (plan.clients, plan.members) = (schedule.clients, schedule.members);
-        Self { adapter: Adapter::new(&schedule.settings, schedule.nodes), plan, any: Box::new(any) }
+        let erased = any.plan();
+        (plan.clients, plan.members) = (erased.clients, erased.members);
+        Self { adapter: Adapter::new(&erased.settings, erased.nodes), plan, any: Box::new(any) }
     }
 
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).

@@ -5,7 +5,7 @@ use std::mem::{Discriminant, discriminant};
 use super::rounds;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::findings::FailureKind;
-use crate::schedule::{Background, Effect, Fault, Plan};
+use crate::plan::{Background, Effect, Fault, Plan};
 use crate::subject::AnyPlan;
 
 /// Faults with the same effect, whatever their hosts and numbers are.
@@ -24,43 +24,43 @@ pub(super) fn classes(faults: &mut dyn Iterator<Item = &Fault>) -> Vec<Class> {
 /// has gone wrong after its faults.
 pub(super) fn until_violation(failing: &FailingRun) -> Option<AnyPlan> {
     let mut duration_ns = failing.recording.plan_ns_after(failing.failure.virtual_ms);
-    let subject = failing.schedule.subject();
+    let subject = failing.plan.subject();
     // The wrong reply is still on its way, and the timeline should end with it.
     if subject.platform.shrinks_steps && !subject.uses_tcp {
-        duration_ns = duration_ns.saturating_add(failing.schedule.network.latency_ns.1);
+        duration_ns = duration_ns.saturating_add(failing.plan.network.latency_ns.1);
     }
-    if failing.failure.kind == FailureKind::Liveness || duration_ns >= failing.schedule.duration_ns {
+    if failing.failure.kind == FailureKind::Liveness || duration_ns >= failing.plan.duration_ns {
         return None;
     }
     // With other timing, the failure may come after any of the waits of its round.
-    if failing.schedule.has(Effect::is_fast_forward) {
-        let mut borders = rounds::borders(&failing.schedule).into_iter();
+    if failing.plan.has(Effect::is_fast_forward) {
+        let mut borders = rounds::borders(&failing.plan).into_iter();
         duration_ns = borders.find(|at_ns| *at_ns >= duration_ns).unwrap_or(duration_ns);
     }
-    let mut schedule = Plan { duration_ns, recovery: None, ..failing.schedule.clone() };
-    schedule.retain_times(&|at_ns| at_ns < duration_ns);
-    Some(schedule)
+    let mut plan = Plan { duration_ns, recovery: None, ..failing.plan.clone() };
+    plan.retain_times(&|at_ns| at_ns < duration_ns);
+    Some(plan)
 }
 
 /// Ends the run there. That changes nothing before it.
 pub(super) fn end_at_violation(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
-    let Some(schedule) = until_violation(&failing) else { return failing };
-    tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing)
+    let Some(plan) = until_violation(&failing) else { return failing };
+    tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing)
 }
 
 /// Removes whole classes of faults from a plan, beginning with all those that last for the whole run.
 pub(super) fn remove_classes(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let classes = classes(&mut failing.schedule.faults());
+    let classes = classes(&mut failing.plan.faults());
     for class in [None].into_iter().chain(classes.into_iter().map(Some)) {
-        let mut schedule = failing.schedule.clone();
+        let mut plan = failing.plan.clone();
         match class {
-            None => Background::FAULTS.iter().filter(|it| it.is_of_network()).for_each(|it| schedule.remove(*it)),
+            None => Background::FAULTS.iter().filter(|it| it.is_of_network()).for_each(|it| plan.remove(*it)),
             Some(class) => {
-                schedule.steps.retain_mut(|step| step.retain_faults(&mut |fault| discriminant(&fault.effect) != class));
+                plan.steps.retain_mut(|step| step.retain_faults(&mut |fault| discriminant(&fault.effect) != class));
             }
         }
-        if schedule != failing.schedule
-            && let Some(simpler) = tries.first(vec![Candidate::new(schedule, failing.decisions.clone())])
+        if plan != failing.plan
+            && let Some(simpler) = tries.first(vec![Candidate::new(plan, failing.decisions.clone())])
         {
             failing = end_at_violation(tries, simpler);
         }

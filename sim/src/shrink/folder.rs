@@ -9,17 +9,17 @@ use serde::Serialize;
 use super::Shrunk;
 use super::claim::{checksum, checksum_of_tree};
 use super::test_source::test_source;
-use crate::base::{NodeId, WIDTH, wrapped};
 use crate::base::outputs::{Checksums, head_of, replace, write};
+use crate::base::{NodeId, WIDTH, wrapped};
 use crate::findings::Failure;
 use crate::plan::parts::Part;
+use crate::plan::{Otherwise, Plan, PlanError};
 use crate::report::adapter_hints::hints_at;
 use crate::report::nearby::{Search, is_weaker};
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
-use crate::schedule::{Otherwise, Plan, PlanError};
 use crate::shrink::AnyShrunk;
 use crate::subject::{AnyAdapter, Subject};
 use crate::tape::{AnyTape, Evidence, Tape, Variations};
@@ -58,7 +58,7 @@ pub(super) const WHOLE_PAGE: &str = "whole.html";
 /// The folder with the files of real servers.
 pub(crate) const DISKS: &str = "disks";
 /// A page with more events would be slow.
-const MOST_EVENTS_ON_A_PAGE: usize = 200_000;
+const MAX_EVENTS_ON_A_PAGE: usize = 200_000;
 
 /// All files that the folder of a failing run may have. The report comes first.
 pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
@@ -119,7 +119,7 @@ pub(crate) fn write_counts(folder: &Path, shrunk: &AnyShrunk, evidence: Evidence
 }
 
 /// Of a run with more events, only the last ones are written as a trace, and only the turning points as a timeline.
-const MOST_RECORDS: usize = 50_000;
+const MAX_RECORDS: usize = 50_000;
 
 /// The run that was shrunk.
 pub(crate) struct Original<'a> {
@@ -147,12 +147,12 @@ pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &s
 pub(crate) fn original_page_of(world: &AnyWorld, report: &RunReport, scenario: &str, replay: &str) -> Option<String> {
     let title = title_of(world, scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
-    (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(world, report.failure.as_ref(), title))
+    (world.records().len() <= MAX_EVENTS_ON_A_PAGE).then(|| run_page(world, report.failure.as_ref(), title))
 }
 
 /// The title of the page of a run.
 pub(crate) fn title_of(world: &AnyWorld, scenario: &str, seed: u64) -> String {
-    format!("{}, seed {seed:#x}", world.schedule().settings.title(scenario))
+    format!("{}, seed {seed:#x}", world.plan().settings.title(scenario))
 }
 
 /// True if `title` is that of the page of this run, also in early versions, which did not name the cluster file.
@@ -173,7 +173,7 @@ pub(crate) fn write_run(
 ) -> Result<(), String> {
     let problem = |error: PlanError| error.to_string();
     let (world, report) = shrunk.tape.record().map_err(problem)?;
-    let (is_long, _names) = (world.records().len() > MOST_RECORDS, shrunk.tape.plan.settings.names().enter());
+    let (is_long, _names) = (world.records().len() > MAX_RECORDS, shrunk.tape.plan.settings.names().enter());
     let title = Title {
         title: &title_of(&world, &shrunk.tape.label(), original.seed),
         note: &summary_of(shrunk),
@@ -188,7 +188,7 @@ pub(crate) fn write_run(
         report_text(shrunk, &world, original, replay_tape),
         with_stored_counts(&folder.join(TAPE), shrunk.tape.to_json()),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
-        json_lines(world.records()[world.records().len().saturating_sub(MOST_RECORDS)..].iter().map(Named::record)),
+        json_lines(world.records()[world.records().len().saturating_sub(MAX_RECORDS)..].iter().map(Named::record)),
         world.history().json_lines().into_iter().map(|line| line + "\n").collect(),
         test_source(&shrunk.tape, original.seed),
         page,
@@ -227,7 +227,7 @@ pub(crate) fn whole_text(world: &AnyWorld, failure: &Failure) -> String {
 /// A run as a page of the usual size.
 pub(crate) fn page_of(world: &AnyWorld, failure: &Failure, title: &str) -> String {
     let title = Title { title, ..Title::default() };
-    match world.records().len() > MOST_EVENTS_ON_A_PAGE {
+    match world.records().len() > MAX_EVENTS_ON_A_PAGE {
         true => excerpt_page(world, failure, title),
         false => run_page(world, Some(failure), title),
     }
@@ -256,13 +256,13 @@ fn write_disks(folder: &Path, tape: &AnyTape) -> io::Result<u64> {
 pub(crate) fn export_disks(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, folder: &Path) -> io::Result<()> {
     // Writes through memory mappings reach a disk when its processes end.
     world.drop_nodes(adapter);
-    let mut servers = NodeId::all(world.schedule().nodes - world.subject().client_hosts);
+    let mut servers = NodeId::all(world.plan().nodes - world.subject().client_hosts);
     servers.try_for_each(|node| adapter.export_disk(node, &folder.join(node.to_string())))
 }
 
 /// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.
 fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, Option<String>) {
-    if world.records().len() > MOST_EVENTS_ON_A_PAGE {
+    if world.records().len() > MAX_EVENTS_ON_A_PAGE {
         return (excerpt_page(world, failure, title), None);
     }
     let whole = run_page(world, Some(failure), title);
@@ -386,7 +386,7 @@ pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
 fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
     let records = world.records();
     let timeline = if length == Length::Page { with_legend } else { with_all_ticks };
-    timeline(world.schedule().nodes, records, &Slice::of(records, failure), length, WIDTH) + &notes_on(world)
+    timeline(world.plan().nodes, records, &Slice::of(records, failure), length, WIDTH) + &notes_on(world)
 }
 
 /// Each item as one line of JSON.

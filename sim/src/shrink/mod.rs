@@ -40,12 +40,12 @@ pub(crate) use self::tries::Sizes;
 use self::tries::{FailingRun, Tries};
 use crate::base::Choices;
 use crate::findings::{Code, Failure, FailureKind};
+use crate::plan::{Engine, Otherwise, Plan, PlanError};
+use crate::run;
 use crate::run::{AnyScenario, AnyWorld, Scenario};
-use crate::schedule::{Engine, Otherwise, Plan, PlanError};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 use crate::world::Recording;
-use crate::run;
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
 
@@ -219,7 +219,7 @@ fn shrink_any(
         && failure.kind != FailureKind::Divergence
         && failure.code != Code::Grows
         && tape.subject().platform.has_further_runs;
-    let plan = coarse::until_violation(&original).unwrap_or_else(|| original.schedule.clone());
+    let plan = coarse::until_violation(&original).unwrap_or_else(|| original.plan.clone());
     let scope = Scope { sizes, others: has_others.then_some(others) };
     let mut work = Work { events_left: how.budget, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
@@ -281,10 +281,10 @@ struct Work {
 
 /// Runs `tape` and records it. Returns `None` if the run does not fail.
 fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
-    let (schedule, decisions) = (tape.plan.clone(), tape.decisions.clone());
-    let (mut world, report) = run::run_taped(&schedule, tape.seed, &Arc::new(decisions.clone()))?;
+    let (plan, decisions) = (tape.plan.clone(), tape.decisions.clone());
+    let (mut world, report) = run::run_taped(&plan, tape.seed, &Arc::new(decisions.clone()))?;
     let (seed, recording) = (tape.seed, world.take_recording());
-    Ok(report.failure.map(|failure| FailingRun { seed, schedule, decisions, recording, failure }))
+    Ok(report.failure.map(|failure| FailingRun { seed, plan, decisions, recording, failure }))
 }
 
 /// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
@@ -318,7 +318,7 @@ fn shrink_one(tape: &AnyTape, failing: FailingRun, scope: Scope<'_>, how: &Effor
             scenario: tape.scenario.clone(),
             seed: failing.seed,
             expects: failing.failure.signature.clone(),
-            plan: failing.schedule,
+            plan: failing.plan,
             decisions: failing.decisions,
         },
         failure: failing.failure,
@@ -336,28 +336,23 @@ pub fn spell_out<S: Subject>(tape: &Tape<S::Settings>) -> Result<Tape<S::Setting
 
 fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
     let decisions = Arc::new(tape.decisions.clone());
-    let mut schedule = tape.plan.clone();
-    let (mut world, report) = run::run_taped(&schedule, tape.seed, &decisions)?;
+    let mut plan = tape.plan.clone();
+    let (mut world, report) = run::run_taped(&plan, tape.seed, &decisions)?;
     // Under random priorities, a run ends after a number of events instead of a time, and has no recovery phase.
-    if schedule.engine != Engine::Time {
-        (schedule.duration_ns, schedule.recovery) = (world.now_ns() + 1, None);
+    if plan.engine != Engine::Time {
+        (plan.duration_ns, plan.recovery) = (world.now_ns() + 1, None);
     }
-    Ok(spelled_out(tape, &schedule, &world.take_recording(), report.failure.as_ref()))
+    Ok(spelled_out(tape, &plan, &world.take_recording(), report.failure.as_ref()))
 }
 
-/// `tape` with all decisions of a run of `schedule`.
-pub(crate) fn spelled_out(
-    tape: &AnyTape,
-    schedule: &AnyPlan,
-    run: &Recording,
-    failure: Option<&Failure>,
-) -> AnyTape {
-    let (schedule, recording) = run.keep(schedule, |_| true);
-    let (schedule, recording) = recording.in_order(&schedule);
+/// `tape` with all decisions of a run of `plan`.
+pub(crate) fn spelled_out(tape: &AnyTape, plan: &AnyPlan, run: &Recording, failure: Option<&Failure>) -> AnyTape {
+    let (plan, recording) = run.keep(plan, |_| true);
+    let (plan, recording) = recording.in_order(&plan);
     Tape {
         expects: failure.map_or(CLEAN, |failure| &failure.signature).to_owned(),
-        decisions: recording.decisions(&schedule),
-        plan: schedule,
+        decisions: recording.decisions(&plan),
+        plan,
         ..tape.clone()
     }
 }

@@ -6,7 +6,7 @@ use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::Turn;
 use super::{Others, coarse, first_faults, plans, rounds, search, short_plans, streams, times};
 use crate::findings::{Code, FailureKind};
-use crate::schedule::{Background, Decision, Effect, Jitter, Otherwise, Plan};
+use crate::plan::{Background, Decision, Effect, Jitter, Otherwise, Plan};
 use crate::subject::AnyPlan;
 use crate::world::{Recording, Undelivered};
 
@@ -23,27 +23,27 @@ const SECOND_ORDER: &[Effects] =
 pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun, others: Option<Others<'_>>) -> FailingRun {
     if failing.failure.code == Code::Grows {
         // Growth needs a long run. It may not need the crashes.
-        let mut schedule = failing.schedule.clone();
-        schedule.steps.retain_mut(|step| step.retain_faults(&mut |fault| fault.effect == Effect::MeasureGrowth));
-        return tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing);
+        let mut plan = failing.plan.clone();
+        plan.steps.retain_mut(|step| step.retain_faults(&mut |fault| fault.effect == Effect::MeasureGrowth));
+        return tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing);
     }
     // A storm of dials needs all of its steps.
     let failing = match failing.failure.code.is_failure_to_recover() || failing.failure.code == Code::NoBackoff {
-        _ if !failing.schedule.subject().platform.shrinks_steps => {
+        _ if !failing.plan.subject().platform.shrinks_steps => {
             let failing = coarse::end_at_violation(tries, failing);
             let failing = match short_plans::find(tries, &failing).map(|found| found.made_reliable(tries)) {
                 // The other passes would take away its triggers. But a last fault may be needless too.
-                Some(short) if short.schedule.fault_count() > 1 => return short,
+                Some(short) if short.plan.fault_count() > 1 => return short,
                 short => short.unwrap_or(failing),
             };
             let failing = first_faults::shrink(tries, failing);
             // A few rounds alone, or a failed sync with its power failure, cost less than the run without one class.
-            let has_rounds = failing.schedule.has(Effect::is_fast_forward) || !failing.schedule.bursts.is_empty();
+            let has_rounds = failing.plan.has(Effect::is_fast_forward) || !failing.plan.bursts.is_empty();
             let has_cheaper_tries = has_rounds || failing.recording.has_lost_failed_sync;
             let failing = if has_cheaper_tries { failing } else { coarse::remove_classes(tries, failing) };
             let failing = rounds::shrink(tries, failing);
             // Such a plan fits itself to other timing, as a regression test needs. So it keeps its load and its waits.
-            match failing.schedule.has(Effect::is_fast_forward) {
+            match failing.plan.has(Effect::is_fast_forward) {
                 true => plans::remove_background(tries, failing),
                 false => plans::shrink(tries, failing),
             }
@@ -73,7 +73,7 @@ fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun, others: Option<Other
 /// Lets removals and the search for a smaller run take turns, for as long as the result is too long for one turn.
 /// `drawn` is a run in which the seed decides.
 fn remove_and_search(tries: &mut Tries<'_>, mut drawn: FailingRun, others: Others<'_>) -> FailingRun {
-    let mut work = Turn::usual(drawn.schedule.subject());
+    let mut work = Turn::usual(drawn.plan.subject());
     let mut best = remove_in_turns(tries, drawn.clone(), work);
     while Turn::is_too_long(best.before_heal(), work) && !tries.are_over() {
         let removed = match search::smaller_run(tries, &drawn, others) {
@@ -170,7 +170,7 @@ fn default_write_times(tries: &mut Tries<'_>, mut failing: FailingRun) -> Failin
             let part = from..(from + size).min(writes.len());
             let mut decisions = failing.decisions.clone();
             decisions.values.retain(|decision, _| !writes[part.clone()].contains(decision));
-            let simpler = tries.first(vec![Candidate::new(failing.schedule.clone(), decisions)]);
+            let simpler = tries.first(vec![Candidate::new(failing.plan.clone(), decisions)]);
             match simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()) {
                 Some(simpler) => {
                     failing = simpler;
@@ -189,28 +189,28 @@ fn end_at_failure(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     if failing.recording.until_healed.is_some() || failing.failure.kind == FailureKind::Liveness {
         return failing;
     }
-    let schedule = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
-    tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing)
+    let plan = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.plan.clone() };
+    tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing)
 }
 
 /// Replays the recording alone, without the seed. Returns `None` if that run does not fail in the same way.
 fn replay_recording_alone(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<FailingRun> {
     let mut candidates = Vec::new();
-    let whole = |schedule: &AnyPlan, jitter: Jitter| {
-        let (schedule, recording) = failing.recording.keep(schedule, |_| true);
-        Candidate::of(&schedule, &Recording { jitter, ..recording })
+    let whole = |plan: &AnyPlan, jitter: Jitter| {
+        let (plan, recording) = failing.recording.keep(plan, |_| true);
+        Candidate::of(&plan, &Recording { jitter, ..recording })
     };
     if failing.failure.kind != FailureKind::Liveness {
-        let schedule = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
-        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&schedule, jitter)));
+        let plan = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.plan.clone() };
+        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
     }
-    candidates.push(whole(&failing.schedule, failing.decisions.jitter));
+    candidates.push(whole(&failing.plan, failing.decisions.jitter));
     // If disks do not show their logs, durability is checked only in plans with crashes or lost writes. The recording
     // lacks the crashes that were planned for after the failure, so lost writes must keep the check on.
-    if failing.failure.code == Code::LostInCrash && !failing.schedule.disk.loses {
-        let mut schedule = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
-        schedule.disk.loses = true;
-        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&schedule, jitter)));
+    if failing.failure.code == Code::LostInCrash && !failing.plan.disk.loses {
+        let mut plan = Plan { duration_ns: failing.ends_ns(), recovery: None, ..failing.plan.clone() };
+        plan.disk.loses = true;
+        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
     }
     tries.first(candidates)
 }
@@ -222,17 +222,17 @@ fn simplify_plan(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let mut simplest: Vec<&[Background]> =
         lasting.chunk_by(|one, next| one.is_of_network() && next.is_of_network()).collect();
     simplest.push(&[Background::DiskLatency]);
-    let changes = simplest.len() + failing.schedule.settings.simpler().len();
+    let changes = simplest.len() + failing.plan.settings.simpler().len();
     for change in 0..changes {
-        let mut schedule = failing.schedule.clone();
+        let mut plan = failing.plan.clone();
         match simplest.get(change) {
-            Some(parts) => parts.iter().for_each(|part| schedule.remove(*part)),
-            None => match schedule.settings.simpler().into_iter().nth(change - simplest.len()) {
-                Some(settings) => schedule.settings = settings,
+            Some(parts) => parts.iter().for_each(|part| plan.remove(*part)),
+            None => match plan.settings.simpler().into_iter().nth(change - simplest.len()) {
+                Some(settings) => plan.settings = settings,
                 None => break,
             },
         }
-        let simpler = Candidate::of(&schedule, &failing.recording_before_heal());
+        let simpler = Candidate::of(&plan, &failing.recording_before_heal());
         failing = tries.first(vec![simpler]).unwrap_or(failing);
     }
     let failing = plans::remove_small_knobs(tries, failing);
@@ -246,8 +246,8 @@ fn make_writes_immediate(tries: &mut Tries<'_>, failing: FailingRun) -> FailingR
     if decisions.values.len() == failing.decisions.values.len() {
         return failing;
     }
-    let mut schedule = failing.schedule.clone();
-    schedule.disk.write_ns = (0, 0);
-    let simpler = tries.first(vec![Candidate::new(schedule, decisions)]);
+    let mut plan = failing.plan.clone();
+    plan.disk.write_ns = (0, 0);
+    let simpler = tries.first(vec![Candidate::new(plan, decisions)]);
     simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()).unwrap_or(failing)
 }

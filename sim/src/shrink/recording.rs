@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use litemap::LiteMap;
 
 use crate::base::{MAX_HOSTS, NodeId};
-use crate::schedule::decisions::{Message, Request};
-use crate::schedule::{Decision, Decisions, Effect, Engine, LONGEST_NS, Otherwise, Plan, TimedOperation};
+use crate::plan::decisions::{Message, Request};
+use crate::plan::{Decision, Decisions, Effect, Engine, LONGEST_NS, Otherwise, Plan, TimedOperation};
 use crate::subject::AnyPlan;
 use crate::world::tape::recording::Step;
 use crate::world::{Cause, Recording};
@@ -17,10 +17,10 @@ const APART_NS: u64 = 1_000;
 impl Recording {
     /// Keeps only the steps for which `is_kept` is true, and removes all steps that were caused by the others. Returns
     /// the plan with the faults and operations that are left, and the new recording.
-    pub(crate) fn keep(&self, schedule: &AnyPlan, is_kept: impl Fn(usize) -> bool) -> (AnyPlan, Self) {
+    pub(crate) fn keep(&self, plan: &AnyPlan, is_kept: impl Fn(usize) -> bool) -> (AnyPlan, Self) {
         let mut place = vec![None; self.steps.len()];
         let mut steps: Vec<Step> = Vec::new();
-        let healed_from = self.until_healed.filter(|_| schedule.recovery.is_some()).unwrap_or(self.steps.len());
+        let healed_from = self.until_healed.filter(|_| plan.recovery.is_some()).unwrap_or(self.steps.len());
         let mut until_healed = None;
         for (number, step) in self.steps.iter().enumerate() {
             if number == healed_from {
@@ -29,7 +29,7 @@ impl Recording {
             let can_be = match step.parent() {
                 // In the recovery phase, only what was already under way when the faults ended.
                 Some(parent) => place[parent].is_some() && (number < healed_from || parent < healed_from),
-                None => number < healed_from || step.asked_before(self.origin_ns + schedule.duration_ns),
+                None => number < healed_from || step.asked_before(self.origin_ns + plan.duration_ns),
             };
             // The consequences of a step, such as the end of a write, stay as long as the step does.
             if !can_be || step.counts() && !is_kept(number) {
@@ -46,17 +46,17 @@ impl Recording {
             }
             steps.push(step);
         }
-        if self.until_healed.is_some() && schedule.recovery.is_some() {
+        if self.until_healed.is_some() && plan.recovery.is_some() {
             until_healed = until_healed.or(Some(steps.len()));
         }
         let recording =
             Self { reigns: Vec::new(), steps, until_healed, skips: self.skips.clone(), struck: Vec::new(), ..*self };
-        (recording.planned(schedule), recording)
+        (recording.planned(plan), recording)
     }
 
-    /// `schedule` with the faults and operations of this recording, at the times when they happened. Events are then
+    /// `plan` with the faults and operations of this recording, at the times when they happened. Events are then
     /// executed in the order of time, whatever the engine was, because the recording says when everything happens.
-    fn planned(&self, schedule: &AnyPlan) -> AnyPlan {
+    fn planned(&self, plan: &AnyPlan) -> AnyPlan {
         let faults = self.steps.iter().filter_map(|step| {
             let Cause::Fault(fault) = &step.cause else { return None };
             let mut fault = **fault;
@@ -64,7 +64,7 @@ impl Recording {
             if let Effect::Wipe { ask_every_ns } = &mut fault.effect {
                 *ask_every_ns = LONGEST_NS;
             }
-            Some(crate::schedule::Step::at(step.at_ns - self.origin_ns, fault))
+            Some(crate::plan::Step::at(step.at_ns - self.origin_ns, fault))
         });
         let operations = self.steps.iter().filter_map(|step| match step.cause {
             Cause::Operation(operation) => Some(TimedOperation { at_ns: step.at_ns, operation }),
@@ -76,15 +76,15 @@ impl Recording {
             operations: operations.collect(),
             engine: Engine::Time,
             // While the faults last, the recording says how long messages travel.
-            links: if schedule.recovery.is_some() { schedule.links.clone() } else { Vec::new() },
-            ..schedule.clone()
+            links: if plan.recovery.is_some() { plan.links.clone() } else { Vec::new() },
+            ..plan.clone()
         }
     }
 
     /// Removes the node `gone`, and renumbers those after it. Returns `None` if no node would be left.
-    pub(crate) fn without_node(&self, schedule: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)> {
+    pub(crate) fn without_node(&self, plan: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)> {
         let place = |node: NodeId| node.renumbered_without(gone);
-        let (mut schedule, mut recording) = self.keep(schedule, |number| {
+        let (mut plan, mut recording) = self.keep(plan, |number| {
             let step = &self.steps[number];
             match &step.cause {
                 Cause::Fault(fault) if fault.effect.loses_durable_data() => !fault.hosts.contains(gone),
@@ -110,9 +110,9 @@ impl Recording {
                 _ => {}
             }
         }
-        (schedule.nodes > 1).then(|| {
-            schedule.remove_node(gone);
-            (recording.planned(&schedule), recording)
+        (plan.nodes > 1).then(|| {
+            plan.remove_node(gone);
+            (recording.planned(&plan), recording)
         })
     }
 
@@ -133,7 +133,7 @@ impl Recording {
     }
 
     /// The same steps at other times. `moved` returns the new time for an old one, and must not change the order.
-    pub(crate) fn retimed(&self, schedule: &AnyPlan, moved: impl Fn(u64) -> u64) -> (AnyPlan, Self) {
+    pub(crate) fn retimed(&self, plan: &AnyPlan, moved: impl Fn(u64) -> u64) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         for step in &mut recording.steps {
             // A write takes as long as the time between its moved start and its moved end.
@@ -150,12 +150,12 @@ impl Recording {
             // A run begins at 0, whatever happens later.
             step.at_ns = if step.is_first_start() { 0 } else { moved(at_ns) };
         }
-        (recording.planned(schedule), recording)
+        (recording.planned(plan), recording)
     }
 
     /// Gives each step a time of its own. Steps at the same time keep their order, and each comes a nanosecond after
     /// the one before it. All later steps are delayed by as much.
-    pub(crate) fn in_order(&self, schedule: &AnyPlan) -> (AnyPlan, Self) {
+    pub(crate) fn in_order(&self, plan: &AnyPlan) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         let (mut put_off_ns, mut now_ns) = (0, None);
         let mut moved: Vec<(u64, u64)> = Vec::with_capacity(recording.steps.len());
@@ -188,12 +188,12 @@ impl Recording {
         }
         let until = recording.until_healed.unwrap_or(recording.steps.len());
         let healed_put_off_ns = moved[..until].last().map_or(0, |(from_ns, to_ns)| to_ns - from_ns);
-        let duration_ns = schedule.duration_ns + healed_put_off_ns;
-        (Plan { duration_ns, ..recording.planned(schedule) }, recording)
+        let duration_ns = plan.duration_ns + healed_put_off_ns;
+        (Plan { duration_ns, ..recording.planned(plan) }, recording)
     }
 
     /// The decisions that repeat this recording.
-    pub(crate) fn decisions(&self, schedule: &AnyPlan) -> Decisions {
+    pub(crate) fn decisions(&self, plan: &AnyPlan) -> Decisions {
         let mut values = BTreeMap::new();
         let (mut timers, mut crashes, mut damages) = ([0; MAX_HOSTS], [0; MAX_HOSTS], [0; MAX_HOSTS]);
         let (mut writes, mut written_ns) = ([0; MAX_HOSTS], [0; MAX_HOSTS]);
@@ -202,8 +202,8 @@ impl Recording {
         // For each step, the numbers of the messages that it sent.
         let mut numbers: Vec<Vec<u32>> = Vec::with_capacity(self.steps.len());
         let next = |count: &mut u32| std::mem::replace(count, *count + 1);
-        let median_ns = schedule.disk.write_ns.0.midpoint(schedule.disk.write_ns.1);
-        let healed_from = self.until_healed.filter(|_| schedule.recovery.is_some()).unwrap_or(self.steps.len());
+        let median_ns = plan.disk.write_ns.0.midpoint(plan.disk.write_ns.1);
+        let healed_from = self.until_healed.filter(|_| plan.recovery.is_some()).unwrap_or(self.steps.len());
         for (place, step) in self.steps.iter().enumerate() {
             let node = step.node;
             match step.cause {

@@ -1,4 +1,4 @@
-//! Builds a [short plan](crate::schedule::short_plan) from the facts of a failing run.
+//! Builds a [short plan](crate::plan::short_plan) from the facts of a failing run.
 //!
 //! The removal of one fault changes all later timing, so most faults of a seed cannot be removed. But a bug of a Raft
 //! mostly needs only a few leaders that go at the right moments, and the facts tell those moments.
@@ -7,22 +7,22 @@ use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::{Choice, Choices, HostSet};
 use crate::findings::FailureKind;
-use crate::schedule::short_plan::{FAULTS, ISOLATION, Outage, Scale};
-use crate::schedule::{Background, Clients, Effect, Fault, Moment, Plan};
+use crate::plan::short_plan::{FAULTS, ISOLATION, Outage, Scale};
+use crate::plan::{Background, Clients, Effect, Fault, Moment, Plan};
 use crate::subject::AnyPlan;
 use crate::world::Reign;
 
 /// The search for a plan gets this part of the budget, and at most so many tries.
 const PARTS_OF_BUDGET: u64 = 5;
-const MOST_TRIES: u64 = 256;
+const MAX_TRIES: u64 = 256;
 /// A change of a plan gets up to so many seeds.
 const SEEDS: u64 = 8;
 /// A plan is reliable once it has failed in this share of at least so many seeds.
 const ENOUGH_PER_MILLE: u64 = 750;
 const ENOUGH_SEEDS: u64 = 20;
-const MOST_CHANGES: u64 = 256;
+const MAX_CHANGES: u64 = 256;
 
-/// A short plan, and the rest of its schedule.
+/// A short plan, and the rest of its plan.
 #[derive(Clone, PartialEq)]
 struct ShortPlan {
     rest: AnyPlan,
@@ -59,16 +59,16 @@ fn as_outage(fault: &Fault) -> Option<Effect> {
 }
 
 impl Source {
-    fn of(FailingRun { schedule, recording, failure, .. }: &FailingRun, timeout_ns: u64) -> Option<Self> {
+    fn of(FailingRun { plan, recording, failure, .. }: &FailingRun, timeout_ns: u64) -> Option<Self> {
         let scale = Scale::new(
-            &schedule.network,
-            &schedule.disk,
-            (schedule.nodes, schedule.nodes.saturating_sub(schedule.subject().client_hosts)),
+            &plan.network,
+            &plan.disk,
+            (plan.nodes, plan.nodes.saturating_sub(plan.subject().client_hosts)),
             timeout_ns,
         );
         let ends_ns = (failure.virtual_ms + 1) * 1_000_000;
         // The next leader could be a host that the test spares, though not its links.
-        let mut roles = schedule.settings.layout().into_iter().flat_map(|layout| &layout.roles);
+        let mut roles = plan.settings.layout().into_iter().flat_map(|layout| &layout.roles);
         let spares = roles.any(|role| role.hosts.is_within(scale.servers) && role.most_struck < role.hosts.len());
         let may_repeat = |fault: &Fault| as_outage(fault).is_some() && (!spares || fault.effect.closes_links());
         let faults: Vec<_> =
@@ -100,7 +100,7 @@ impl Source {
         };
         let reigns = recording.reigns.iter().take_while(|reign| reign.elected_ns < ends_ns).count();
         let outages: Vec<_> = recording.reigns[..reigns].windows(2).map(outage).collect();
-        let at_ns = schedule.steps.iter().map(|step| step.at_ns).min()?;
+        let at_ns = plan.steps.iter().map(|step| step.at_ns).min()?;
         (!outages.is_empty()).then_some(Self { scale, at_ns, outages, effects })
     }
 
@@ -161,17 +161,17 @@ pub(super) fn find(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<Found>
         return None;
     }
     // A script may rely on the length of its faults.
-    if !failing.schedule.subject().platform.has_kernel && failing.failure.kind != FailureKind::Safety {
+    if !failing.plan.subject().platform.has_kernel && failing.failure.kind != FailureKind::Safety {
         return None;
     }
     let source = Source::of(failing, tries.heal()?.election_timeout_ns.1)?;
-    let mut rest = AnyPlan { steps: Vec::new(), bursts: Vec::new(), ..failing.schedule.clone() };
+    let mut rest = AnyPlan { steps: Vec::new(), bursts: Vec::new(), ..failing.plan.clone() };
     // Without their bursts, the clients of a dense run would be nearly idle.
-    if let (Clients::Closed { count, think_ns, .. }, [_, ..]) = (&mut rest.clients, &failing.schedule.bursts[..]) {
+    if let (Clients::Closed { count, think_ns, .. }, [_, ..]) = (&mut rest.clients, &failing.plan.bursts[..]) {
         *think_ns = (0, u64::from(*count) * source.scale.timeout_ns / 8);
     }
     let reserve = tries.events_left() - tries.events_left() / PARTS_OF_BUDGET;
-    for number in 1..=MOST_TRIES {
+    for number in 1..=MAX_TRIES {
         if tries.events_left() < reserve || tries.are_over() {
             break;
         }
@@ -255,7 +255,7 @@ impl Found {
         let Self { source, plan, failing } = self;
         let (choice, mut simpler) = (&mut Choices::new(failing.seed).other_plans(), source.simpler(&plan));
         let mut best = Entrant { plan, runs: 0, failures: 0, failing };
-        for _ in 0..MOST_CHANGES {
+        for _ in 0..MAX_CHANGES {
             // The winner of each contest has had luck, which further seeds correct.
             best.run(tries, &source, choice);
             let plan = match simpler.pop() {

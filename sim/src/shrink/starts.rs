@@ -5,18 +5,18 @@ use super::turn::Turn;
 use super::{Effort, Others, Work};
 use crate::base::sort_by_key;
 use crate::findings::{Failure, FailureKind};
-use crate::schedule::{PlanError, Plan};
+use crate::plan::{Plan, PlanError};
 use crate::tape::AnyTape;
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.
 pub(super) const SHORT: usize = 12;
 
 /// Limits of the search: the number of runs and of events, and the number of failing runs that is enough. Of those, the
-/// `MOST_STARTS` shortest are shrunk.
-const MOST_RUNS: u64 = 400;
-const MOST_EVENTS: u64 = 1_000_000;
+/// `MAX_STARTS` shortest are shrunk.
+const MAX_RUNS: u64 = 400;
+const MAX_EVENTS: u64 = 1_000_000;
 const ENOUGH: usize = 8;
-const MOST_STARTS: usize = 3;
+const MAX_STARTS: usize = 3;
 
 /// A failure after more events than this is late. Each try on such a run is slow.
 const LATE: u64 = 3_000;
@@ -34,8 +34,8 @@ pub(super) fn find(
     others: Others<'_>,
 ) -> Result<Vec<AnyTape>, PlanError> {
     let mut found = Vec::new();
-    let reserve = work.events_left.saturating_sub(MOST_EVENTS);
-    for number in 1..=MOST_RUNS {
+    let reserve = work.events_left.saturating_sub(MAX_EVENTS);
+    for number in 1..=MAX_RUNS {
         if work.events_left <= reserve || found.len() >= ENOUGH || !(how.may_go_on)() {
             break;
         }
@@ -45,12 +45,12 @@ pub(super) fn find(
         }
     }
     sort_by_key(&mut found, |(event, number, _)| (*event, *number));
-    Ok(found.into_iter().take(MOST_STARTS).map(|(_, _, tape)| tape).collect())
+    Ok(found.into_iter().take(MAX_STARTS).map(|(_, _, tape)| tape).collect())
 }
 
 /// If `failure` is late, looks for a tape of `others` that fails in the same way in less than half as many events.
 pub(super) fn find_sooner(
-    FailingRun { failure, schedule, .. }: &FailingRun,
+    FailingRun { failure, plan, .. }: &FailingRun,
     work: &mut Work,
     how: &Effort<'_>,
     others: Others<'_>,
@@ -59,10 +59,10 @@ pub(super) fn find_sooner(
     if failure.event <= LATE || failure.kind == FailureKind::Liveness {
         return Ok(None);
     }
-    let most = failure.event.saturating_mul(RUNS_FOR_SOONER).min(TURNS_FOR_SOONER * Turn::usual(schedule.subject()));
+    let most = failure.event.saturating_mul(RUNS_FOR_SOONER).min(TURNS_FOR_SOONER * Turn::usual(plan.subject()));
     let reserve = work.events_left - most.min(work.events_left / 2);
     let (mut sooner, mut most_events) = (None, failure.event / 2);
-    for number in 1..=MOST_RUNS {
+    for number in 1..=MAX_RUNS {
         if work.events_left <= reserve || !(how.may_go_on)() {
             break;
         }
@@ -96,11 +96,10 @@ fn fails_like(
 pub(super) fn end_faults_earlier(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let is_slow = failing.failure.kind == FailureKind::Liveness;
     let Some(heal) = tries.heal().cloned().filter(|_| is_slow) else { return failing };
-    let ends_ns = failing.ends_ns().min(failing.schedule.duration_ns);
+    let ends_ns = failing.ends_ns().min(failing.plan.duration_ns);
     let candidates = [64, 32, 16, 12, 8, 6, 4, 3, 2].into_iter().map(|part| {
-        let schedule =
-            Plan { duration_ns: (ends_ns / part).max(1), recovery: Some(heal.clone()), ..failing.schedule.clone() };
-        Candidate::new(schedule, failing.decisions.clone())
+        let plan = Plan { duration_ns: (ends_ns / part).max(1), recovery: Some(heal.clone()), ..failing.plan.clone() };
+        Candidate::new(plan, failing.decisions.clone())
     });
     tries.first(candidates.collect()).unwrap_or(failing)
 }

@@ -6,7 +6,7 @@ use super::coarse::classes;
 use super::starts::SHORT;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::NodeId;
-use crate::schedule::Fault;
+use crate::plan::Fault;
 use crate::subject::AnyPlan;
 use crate::world::tape::recording::Step;
 use crate::world::{Cause, Recording, Undelivered};
@@ -23,14 +23,14 @@ pub(super) enum Effects {
 /// First tries to remove whole groups of steps, such as all steps of one node or one client. Then tries smaller and
 /// smaller parts, until every remaining step is needed. Parts of each size are tried in each of the ways in `order`.
 pub(super) fn remove_steps(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
-    for group in groups(&failing.recording_before_heal(), &failing.schedule) {
+    for group in groups(&failing.recording_before_heal(), &failing.plan) {
         if tries.are_over() {
             return failing;
         }
         let recording = failing.recording_before_heal();
         if recording.steps.iter().any(&group) {
             let is_gone = |number: usize| group(&recording.steps[number]);
-            let candidate = candidate_without(&failing.schedule, &recording, Effects::Removed, is_gone);
+            let candidate = candidate_without(&failing.plan, &recording, Effects::Removed, is_gone);
             failing = tries.first(vec![candidate]).filter(|shorter| is_shorter(shorter, &failing)).unwrap_or(failing);
         }
     }
@@ -62,9 +62,8 @@ fn remove_parts(tries: &mut Tries<'_>, mut failing: FailingRun, size: usize, eff
             return (failing, has_less);
         }
         let parts: Vec<&[usize]> = counting[from..].chunks(size).take(tries.jobs()).collect();
-        let part = |part: &&[usize]| {
-            candidate_without(&failing.schedule, &recording, effects, |number| part.contains(&number))
-        };
+        let part =
+            |part: &&[usize]| candidate_without(&failing.plan, &recording, effects, |number| part.contains(&number));
         match tries.first_numbered(parts.iter().map(part).collect()) {
             Some((number, shorter)) if is_shorter(&shorter, &failing) => {
                 // The parts after the removed one have moved up to its place.
@@ -80,10 +79,10 @@ fn remove_parts(tries: &mut Tries<'_>, mut failing: FailingRun, size: usize, eff
 /// Tries to remove each node of the cluster, or as many at once as the next smaller cluster lacks. The nodes after a
 /// removed one get the next lower number.
 pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let mut last = failing.schedule.nodes;
+    let mut last = failing.plan.nodes;
     while last > 0 && !tries.are_over() {
         last -= 1;
-        let nodes = failing.schedule.nodes;
+        let nodes = failing.plan.nodes;
         let Some(size) = tries.smaller_size(nodes) else { break };
         // The node `last`, and those before it.
         let gone = (last + 1).saturating_sub(nodes - size)..=last;
@@ -91,7 +90,7 @@ pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> Fa
             && let Some(candidate) = without_nodes(&failing, gone)
         {
             failing = tries.first(vec![candidate]).unwrap_or(failing);
-            last = last.min(failing.schedule.nodes);
+            last = last.min(failing.plan.nodes);
         }
     }
     failing
@@ -99,25 +98,25 @@ pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> Fa
 
 /// The run without these nodes. `None` if nothing would be left.
 fn without_nodes(failing: &FailingRun, gone: std::ops::RangeInclusive<u8>) -> Option<Candidate> {
-    let (mut schedule, mut recording) = (failing.schedule.clone(), failing.recording_before_heal());
+    let (mut plan, mut recording) = (failing.plan.clone(), failing.recording_before_heal());
     for node in gone.rev() {
-        (schedule, recording) = recording.without_node(&schedule, NodeId(node))?;
+        (plan, recording) = recording.without_node(&plan, NodeId(node))?;
     }
-    Some(Candidate::of(&schedule, &recording))
+    Some(Candidate::of(&plan, &recording))
 }
 
 /// Removes faults and operations from the plan, where the run can only be repeated with its seed.
 pub(super) fn remove_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let mut size = (failing.schedule.entry_count() + failing.schedule.operations.len()).max(1);
+    let mut size = (failing.plan.entry_count() + failing.plan.operations.len()).max(1);
     while size > 0 && !tries.are_over() {
         let mut from = 0;
-        while from < failing.schedule.entry_count() + failing.schedule.operations.len() && !tries.are_over() {
-            let mut schedule = failing.schedule.clone();
+        while from < failing.plan.entry_count() + failing.plan.operations.len() && !tries.are_over() {
+            let mut plan = failing.plan.clone();
             let mut number = 0..;
             let mut is_kept = || number.next().is_none_or(|number| !(from..from + size).contains(&number));
-            schedule.retain_entries(&mut is_kept);
-            schedule.operations.retain(|_| is_kept());
-            match tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]) {
+            plan.retain_entries(&mut is_kept);
+            plan.operations.retain(|_| is_kept());
+            match tries.first(vec![Candidate::new(plan, failing.decisions.clone())]) {
                 Some(smaller) => failing = smaller,
                 None => from += size,
             }
@@ -128,19 +127,17 @@ pub(super) fn remove_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> F
 }
 
 fn candidate_without(
-    schedule: &AnyPlan,
+    plan: &AnyPlan,
     recording: &Recording,
     effects: Effects,
     is_gone: impl Fn(usize) -> bool,
 ) -> Candidate {
     match effects {
         Effects::Removed => {
-            let (schedule, recording) = recording.keep(schedule, |number| !is_gone(number));
-            Candidate::of(&schedule, &recording)
+            let (plan, recording) = recording.keep(plan, |number| !is_gone(number));
+            Candidate::of(&plan, &recording)
         }
-        Effects::Kept(undelivered) => {
-            Candidate::by_timetable(schedule, recording, undelivered, |number| !is_gone(number))
-        }
+        Effects::Kept(undelivered) => Candidate::by_timetable(plan, recording, undelivered, |number| !is_gone(number)),
     }
 }
 
@@ -158,15 +155,15 @@ type Group = Box<dyn Fn(&Step) -> bool>;
 
 /// Steps that may all be useless together: everything on one node; all faults, or those of one class; all operations or
 /// requests; everything of one client; the messages or the deadlines of one node.
-fn groups(recording: &Recording, schedule: &AnyPlan) -> Vec<Group> {
+fn groups(recording: &Recording, plan: &AnyPlan) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
-    let nodes = || NodeId::all(schedule.nodes);
+    let nodes = || NodeId::all(plan.nodes);
     for node in nodes() {
         groups.push(Box::new(move |step| step.node == node && !matches!(step.cause, Cause::Fault(_))));
     }
     groups.push(Box::new(|step| matches!(step.cause, Cause::Fault(_))));
     // This saves tries, and may end with more steps. The tries of state machines are cheap.
-    for class in classes(&mut faults_of(recording).filter(|_| schedule.subject().platform.is_service)) {
+    for class in classes(&mut faults_of(recording).filter(|_| plan.subject().platform.is_service)) {
         groups.push(Box::new(move |step| matches!(&step.cause, Cause::Fault(it) if discriminant(&it.effect) == class)));
     }
     groups.push(Box::new(|step| matches!(step.cause, Cause::Operation(_))));

@@ -9,7 +9,7 @@ use std::mem::discriminant;
 use super::coarse::classes;
 use super::steps::faults_of;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::schedule::{Clients, Plan};
+use crate::plan::{Clients, Plan};
 use crate::subject::AnyPlan;
 use crate::world::{Cause, Recording};
 
@@ -45,12 +45,12 @@ fn remove_parts(tries: &mut Tries<'_>, failing: &mut FailingRun, is_meant: &dyn 
     let mut end = steps_of(&failing.recording, is_meant).len();
     let size = end.div_ceil(parts);
     while end > 0 && !tries.are_over() {
-        let (schedule, recording) = without_healed_phase(failing);
+        let (plan, recording) = without_healed_phase(failing);
         let (inputs, meant) = (steps_of(&recording, &is_input), steps_of(&recording, is_meant));
         let start = end.min(meant.len()).saturating_sub(size);
         let gone = &meant[start..end.min(meant.len())];
         let is_kept = |number| inputs.binary_search(&number).is_ok() && gone.binary_search(&number).is_err();
-        let shorter = tries.first(vec![Candidate::lenient(&schedule, &recording, is_kept)]);
+        let shorter = tries.first(vec![Candidate::lenient(&plan, &recording, is_kept)]);
         if let Some(shorter) = shorter.filter(|shorter| steps_of(&shorter.recording, &is_input).len() < inputs.len()) {
             *failing = shorter;
         }
@@ -72,7 +72,7 @@ fn steps_of(recording: &Recording, is_meant: &dyn Fn(&Cause) -> bool) -> Vec<usi
 /// ordinary requests.
 fn without_healed_phase(failing: &FailingRun) -> (AnyPlan, Recording) {
     let (mut recording, mut count) = (Recording { until_healed: None, ..failing.recording.clone() }, 0);
-    let heals_ns = if failing.recording.until_healed.is_some() { failing.schedule.duration_ns } else { u64::MAX };
+    let heals_ns = if failing.recording.until_healed.is_some() { failing.plan.duration_ns } else { u64::MAX };
     for step in &mut recording.steps {
         match &mut step.cause {
             Cause::Fault(fault) => fault.set_lasts_ns(fault.lasts_ns().min(heals_ns.saturating_sub(step.at_ns))),
@@ -80,17 +80,17 @@ fn without_healed_phase(failing: &FailingRun) -> (AnyPlan, Recording) {
             _ => {}
         }
     }
-    let clients = match failing.schedule.clients {
+    let clients = match failing.plan.clients {
         Clients::Closed { think_ns, timeout_ns, .. } => Clients::Closed { count, think_ns, timeout_ns },
         Clients::Stream { every_ns, timeout_ns } => {
             Clients::Closed { count, think_ns: (every_ns, every_ns), timeout_ns }
         }
         open @ Clients::Open { .. } => open,
     };
-    let duration_ns = if failing.schedule.recovery.is_some() {
+    let duration_ns = if failing.plan.recovery.is_some() {
         failing.ends_ns()
     } else {
-        failing.schedule.duration_ns.max(failing.ends_ns())
+        failing.plan.duration_ns.max(failing.ends_ns())
     };
-    (Plan { duration_ns, recovery: None, clients, ..failing.schedule.clone() }, recording)
+    (Plan { duration_ns, recovery: None, clients, ..failing.plan.clone() }, recording)
 }

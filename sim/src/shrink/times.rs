@@ -1,7 +1,7 @@
 //! Makes the times in a recording shorter and rounder.
 
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::schedule::Plan;
+use crate::plan::Plan;
 
 const MS: u64 = 1_000_000;
 
@@ -66,11 +66,10 @@ fn try_times(tries: &mut Tries<'_>, failing: &FailingRun, from: &[u64], to: &[u6
         let later_ns = to[before].saturating_add(at_ns - from[before]);
         to.get(place).map_or(later_ns, |next| later_ns.min(*next))
     };
-    let (schedule, recording) = failing.recording_before_heal().retimed(&failing.schedule, moved);
+    let (plan, recording) = failing.recording_before_heal().retimed(&failing.plan, moved);
     let last_ns =
-        failing.recording.steps.last().filter(|_| failing.schedule.recovery.is_none()).map_or(0, |step| step.at_ns + 1);
-    let duration_ns = moved(failing.schedule.duration_ns.max(last_ns));
-    let shorter =
-        tries.first(vec![Candidate::of(&Plan { duration_ns: duration_ns.max(1), ..schedule }, &recording)])?;
+        failing.recording.steps.last().filter(|_| failing.plan.recovery.is_none()).map_or(0, |step| step.at_ns + 1);
+    let duration_ns = moved(failing.plan.duration_ns.max(last_ns));
+    let shorter = tries.first(vec![Candidate::of(&Plan { duration_ns: duration_ns.max(1), ..plan }, &recording)])?;
     (shorter.before_heal() <= failing.before_heal()).then_some(shorter)
 }

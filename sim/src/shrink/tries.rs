@@ -8,8 +8,8 @@ use super::Effort;
 use super::turn::Turn;
 use crate::base::{Caller, Interest};
 use crate::findings::{Failure, FailureKind};
+use crate::plan::{Decisions, PlanError, RecoveryPhase};
 use crate::run::{AnyScenario, AnyWorld, RunReport, run_by_timetable};
-use crate::schedule::{Decisions, PlanError, RecoveryPhase};
 use crate::subject::AnyPlan;
 use crate::world::{Recording, Timetable, Undelivered};
 
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_millis(250);
 #[derive(Clone, Debug)]
 pub(super) struct FailingRun {
     pub(super) seed: u64,
-    pub(super) schedule: AnyPlan,
+    pub(super) plan: AnyPlan,
     pub(super) decisions: Decisions,
     pub(super) recording: Recording,
     pub(super) failure: Failure,
@@ -35,14 +35,14 @@ impl FailingRun {
     /// The recording up to the end of the faults.
     pub(super) fn recording_before_heal(&self) -> Recording {
         match self.recording.until_healed {
-            Some(_) if self.schedule.recovery.is_some() => self.recording.keep(&self.schedule, |_| true).1,
+            Some(_) if self.plan.recovery.is_some() => self.recording.keep(&self.plan, |_| true).1,
             _ => self.recording.clone(),
         }
     }
 
     /// True for any other failure than one of liveness, in a program that uses TCP.
     pub(super) fn is_unsafe_over_tcp(&self) -> bool {
-        self.schedule.subject().uses_tcp && self.failure.kind != FailureKind::Liveness
+        self.plan.subject().uses_tcp && self.failure.kind != FailureKind::Liveness
     }
 
     /// The number of steps up to the end of the faults.
@@ -50,7 +50,7 @@ impl FailingRun {
     /// TCP sends lost segments again. So a run without any delivery could still fail, in a long recovery phase. There
     /// all steps count.
     pub(super) fn before_heal(&self) -> usize {
-        let ends_count = self.schedule.recovery.is_some() && !self.is_unsafe_over_tcp();
+        let ends_count = self.plan.recovery.is_some() && !self.is_unsafe_over_tcp();
         let until = self.recording.until_healed.filter(|_| ends_count).unwrap_or(self.recording.steps.len());
         self.recording.steps[..until].iter().filter(|step| step.counts()).count()
     }
@@ -59,7 +59,7 @@ impl FailingRun {
 /// A run that may still fail in the same way.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
-    schedule: AnyPlan,
+    plan: AnyPlan,
     decisions: Decisions,
     /// Replaces what `decisions` say about messages and writes.
     timetable: Option<Timetable>,
@@ -70,9 +70,9 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    pub(super) fn new(mut schedule: AnyPlan, decisions: Decisions) -> Self {
-        schedule.order_bursts();
-        Self { schedule, decisions, timetable: None, seed: None, most_events: None }
+    pub(super) fn new(mut plan: AnyPlan, decisions: Decisions) -> Self {
+        plan.order_bursts();
+        Self { plan, decisions, timetable: None, seed: None, most_events: None }
     }
 
     /// The same with another seed.
@@ -85,32 +85,32 @@ impl Candidate {
         Self { most_events: Some(events), ..self }
     }
 
-    pub(super) fn of(schedule: &AnyPlan, recording: &Recording) -> Self {
-        let (schedule, recording) = recording.in_order(schedule);
-        let decisions = recording.decisions(&schedule);
-        Self::new(schedule, decisions)
+    pub(super) fn of(plan: &AnyPlan, recording: &Recording) -> Self {
+        let (plan, recording) = recording.in_order(plan);
+        let decisions = recording.decisions(&plan);
+        Self::new(plan, decisions)
     }
 
     /// The steps of `recording` for which `is_kept` is true. A delivery stays even if its cause does not.
     pub(super) fn by_timetable(
-        schedule: &AnyPlan,
+        plan: &AnyPlan,
         recording: &Recording,
         undelivered: Undelivered,
         is_kept: impl Fn(usize) -> bool,
     ) -> Self {
-        let (schedule, recording) = recording.in_order(schedule);
+        let (plan, recording) = recording.in_order(plan);
         let timetable = Some(Timetable::of(&recording, undelivered, &is_kept));
-        let (schedule, recording) = recording.keep(&schedule, is_kept);
-        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None, most_events: None }
+        let (plan, recording) = recording.keep(&plan, is_kept);
+        Self { decisions: recording.decisions(&plan), plan, timetable, seed: None, most_events: None }
     }
 
     /// The steps of `recording` for which `is_kept` is true, and all deliveries and deadlines that follow from them.
-    pub(super) fn lenient(schedule: &AnyPlan, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
+    pub(super) fn lenient(plan: &AnyPlan, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
         // Otherwise a fault would come before the step that has triggered it.
-        let (schedule, recording) = recording.in_order(schedule);
+        let (plan, recording) = recording.in_order(plan);
         let timetable = Some(Timetable::lenient(&recording));
-        let (schedule, recording) = recording.keep(&schedule, is_kept);
-        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None, most_events: None }
+        let (plan, recording) = recording.keep(&plan, is_kept);
+        Self { decisions: recording.decisions(&plan), plan, timetable, seed: None, most_events: None }
     }
 }
 
@@ -153,7 +153,7 @@ impl<'a> Tries<'a> {
     pub(super) fn new(failing: &FailingRun, sizes: Sizes, how: Effort<'a>) -> Self {
         let Failure { kind, signature, .. } = failing.failure.clone();
         let (seed, made, events_left) = (failing.seed, 0, how.budget);
-        let heal = failing.schedule.recovery.clone();
+        let heal = failing.plan.recovery.clone();
         Self { seed, kind, signature, heal, sizes, how, made, events_left, is_over: false, turn: None }
     }
 
@@ -235,7 +235,7 @@ impl<'a> Tries<'a> {
     fn run(&mut self, batch: Vec<(usize, Candidate)>) -> Vec<Attempt> {
         let (seed, wanted, counts_calls) = (self.seed, (self.kind, self.signature.as_str()), self.how.counts_calls);
         let run = |(number, candidate)| attempt(number, candidate, seed, wanted, counts_calls);
-        let is_slow = batch.iter().any(|(_, candidate)| candidate.schedule.subject().platform.is_slow);
+        let is_slow = batch.iter().any(|(_, candidate)| candidate.plan.subject().platform.is_slow);
         if batch.len() == 1 && !is_slow {
             return batch.into_iter().map(run).collect();
         }
@@ -277,14 +277,14 @@ struct Attempt {
 
 /// Runs to the end, or for `most_events`.
 fn run_within(
-    schedule: &AnyPlan,
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,
     most_events: Option<u64>,
 ) -> Result<(AnyWorld, RunReport), PlanError> {
-    let Some(most_events) = most_events else { return run_by_timetable(schedule, seed, decisions, timetable) };
-    let mut world = AnyWorld::by_timetable(schedule.clone(), seed, Arc::clone(decisions), timetable)?;
+    let Some(most_events) = most_events else { return run_by_timetable(plan, seed, decisions, timetable) };
+    let mut world = AnyWorld::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?;
     world.with_nodes(|world, adapter| world.advance(adapter, most_events));
     world.within_limits()?;
     let report = RunReport::of(&world, seed);
@@ -299,11 +299,11 @@ fn attempt(
     counts_calls: bool,
 ) -> Attempt {
     let seed = candidate.seed.unwrap_or(seed);
-    let Candidate { schedule, decisions, timetable, most_events, .. } = candidate;
+    let Candidate { plan, decisions, timetable, most_events, .. } = candidate;
     let has_timetable = timetable.is_some();
     let decisions = Arc::new(decisions);
     // A plan that makes no sense is not a shorter run.
-    let Ok((mut world, report)) = run_within(&schedule, seed, &decisions, timetable, most_events) else {
+    let Ok((mut world, report)) = run_within(&plan, seed, &decisions, timetable, most_events) else {
         return Attempt { number, seed, events: 0, failing: None };
     };
     let events = Effort::work_of(counts_calls, &world);
@@ -311,12 +311,12 @@ fn attempt(
     let failing = report.failure.filter(is_same).map(|failure| {
         let recording = world.take_recording();
         drop(world);
-        FailingRun { seed, schedule, decisions: Arc::unwrap_or_clone(decisions), recording, failure }
+        FailingRun { seed, plan, decisions: Arc::unwrap_or_clone(decisions), recording, failure }
     });
     match failing {
         // A tape has no timetable. The run counts only if the tape of its recording fails too.
         Some(failing) if has_timetable => {
-            let taped = Candidate::of(&failing.schedule, &failing.recording_before_heal());
+            let taped = Candidate::of(&failing.plan, &failing.recording_before_heal());
             let second = attempt(number, taped, seed, (kind, signature), counts_calls);
             Attempt { events: events + second.events, ..second }
         }

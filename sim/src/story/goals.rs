@@ -19,7 +19,7 @@ const PATIENCE: u64 = 50;
 /// may still stick to its leader, however much time has passed.
 const PATIENT_ROUNDS: u32 = 3;
 /// A leader gets at most so many proposals to compact its log.
-const MOST_FILLERS: u32 = 2_000;
+const MAX_FILLERS: u32 = 2_000;
 const FILLERS_PER_HEARTBEAT: u32 = 10;
 
 /// Goals. The servers that a goal names talk to its candidate or leader. Other messages that are under way when the
@@ -99,7 +99,7 @@ impl Script<'_> {
         self.begin(format!("compact {request:?}{}", with("with", followers)));
         self.commit_with(request, followers);
         let index = self.requests[request.0].entry.map_or(0, |(index, _)| index);
-        for count in 1..=MOST_FILLERS {
+        for count in 1..=MAX_FILLERS {
             let cluster = self.world.cluster();
             let is_gone = cluster.node(self.adapter, leader).is_some_and(|node| node.log_entry(index).is_none());
             if is_gone && cluster.seen(leader).snapshot_index >= index {
@@ -113,7 +113,7 @@ impl Script<'_> {
             self.commit_with(filler, followers);
         }
         let hint = "With sim::knob, a story can have snapshots after a few entries.".to_owned();
-        self.end(Ending::Missed(format!("{leader} still has {request:?} after {MOST_FILLERS} more entries"), hint));
+        self.end(Ending::Missed(format!("{leader} still has {request:?} after {MAX_FILLERS} more entries"), hint));
     }
 
     fn commit_with(&mut self, request: Request, followers: HostSet) {

@@ -9,11 +9,10 @@ use super::{Script, Story, Transcript};
 use crate::base::{Environment, HostSet, MAX_NODES, NodeSet, catch_panic, file_name, wrapped};
 use crate::cargo_test;
 use crate::cargo_test::screen::{LINES, count, folded, within, without_middle};
-use crate::plan::Nemesis;
+use crate::plan::{Clients, Decisions, DiskPlan, Effect, Fault, Nemesis, Network, Plan, Step};
 use crate::report::ledger::run_warnings;
 use crate::report::unchecked::unexplained_copy;
 use crate::run::{AnyScenario, AnyWorld, RunReport};
-use crate::schedule::{Clients, Decisions, DiskPlan, Effect, Fault, Network, Plan, Step};
 use crate::shrink::folder::timeline_of;
 use crate::subject::AnyPlan;
 use crate::trace::{brief_events, decisive_events};
@@ -46,10 +45,10 @@ impl Story {
     }
 
     /// The plan of `seed`, with all that a script relies on. Without a seed, it has no faults.
-    fn schedule(&self, scenario: &AnyScenario, seed: Option<u64>) -> Result<AnyPlan, String> {
+    fn plan(&self, scenario: &AnyScenario, seed: Option<u64>) -> Result<AnyPlan, String> {
         let drawn = scenario.checked_plan(seed.unwrap_or(SEED)).map_err(|problem| problem.to_string())?;
         let (shortest_ns, longest_ns) = self.rules.election_timeout_ns;
-        let mut schedule = Plan {
+        let mut plan = Plan {
             members: NodeSet::all(self.voters.unwrap_or(self.servers)),
             network: Network { keeps_order: false, ..drawn.network },
             disk: DiskPlan { loses: true, tears: false, overtakes: false, ..drawn.disk },
@@ -64,11 +63,11 @@ impl Story {
         match seed {
             Some(seed) => {
                 let reseed = Effect::Reseed { salt: (seed ^ seed >> 32) as u32 };
-                schedule.steps.insert(0, Step::at(0, Fault::new(HostSet::NONE, reseed, 0)));
+                plan.steps.insert(0, Step::at(0, Fault::new(HostSet::NONE, reseed, 0)));
             }
-            None => (schedule.steps, schedule.operations, schedule.bursts, schedule.recovery) = Default::default(),
+            None => (plan.steps, plan.operations, plan.bursts, plan.recovery) = Default::default(),
         }
-        Ok(schedule)
+        Ok(plan)
     }
 
     /// Makes one run of `script`.
@@ -79,8 +78,8 @@ impl Story {
         is_recorded: bool,
         script: Lines<'_>,
     ) -> Result<(AnyWorld, Outcome), String> {
-        let schedule = self.schedule(scenario, purpose.seed())?;
-        let world = AnyWorld::taped(schedule, SEED, Arc::new(Decisions::default()));
+        let plan = self.plan(scenario, purpose.seed())?;
+        let world = AnyWorld::taped(plan, SEED, Arc::new(Decisions::default()));
         let world = world.map_err(|problem| problem.to_string())?;
         let mut world = if is_recorded { world.recorded_with_log_lines() } else { world };
         let outcome = world.with_nodes(|world, adapter| {
@@ -144,7 +143,7 @@ pub(super) fn problem_of(world: &AnyWorld, Outcome { ending, step, .. }: &Outcom
 /// run, and all of that text.
 pub(super) fn failure_text(transcript: &Transcript, problem: &str, room: usize, environment: &Environment) -> String {
     let (world, subject) = (&transcript.world, transcript.world.subject().name);
-    let (nodes, records) = (world.schedule().nodes, world.records());
+    let (nodes, records) = (world.plan().nodes, world.records());
     let head = format!("The story {} fails for {subject}: {problem}", transcript.name);
     let of_step = transcript
         .outcome

@@ -205,7 +205,7 @@ impl<'a> Script<'a> {
     /// The servers with these names, in the given order.
     #[track_caller]
     pub(super) fn nodes(&self, names: &str) -> Vec<NodeId> {
-        let (servers, mut nodes) = (self.world.schedule().nodes.into(), Vec::new());
+        let (servers, mut nodes) = (self.world.plan().nodes.into(), Vec::new());
         for name in names.split([' ', ',']).filter(|name| !name.is_empty()) {
             match node_names::index_of(&name.to_ascii_lowercase(), servers) {
                 Ok(index) if nodes.contains(&NodeId(index)) => {}

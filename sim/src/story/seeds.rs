@@ -12,10 +12,10 @@ use crate::cargo_test::failure::{of_tape, replay_command};
 use crate::cargo_test::remembered::Remembered;
 use crate::cargo_test::screen::{Screen, files_of};
 use crate::findings::Class;
+use crate::plan::PlanError;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::ledger::Ledger;
 use crate::run::{AnyScenario, AnyWorld, CampaignReport, RunReport, repeated_by};
-use crate::schedule::PlanError;
 use crate::shrink::spelled_out;
 
 impl Story {
@@ -102,8 +102,8 @@ fn failure_text(
     if environment.only_replayed().is_some() {
         return unshrunk(&world, &format!("shrink: {SHRINK}=1 {}", replay_command(seed)));
     }
-    let (schedule, recording) = (world.schedule().clone(), world.take_recording());
-    let tape = spelled_out(&scenario.tape(SEED, scenario.plan(seed)), &schedule, &recording, Some(&failure));
+    let (plan, recording) = (world.plan().clone(), world.take_recording());
+    let tape = spelled_out(&scenario.tape(SEED, scenario.plan(seed)), &plan, &recording, Some(&failure));
     if !tape.run_once().is_ok_and(|run| run.failure.is_some_and(|failure| failure.signature == tape.expects)) {
         return unshrunk(&world, "warning: no tape repeats this run, so it is not shrunk");
     }

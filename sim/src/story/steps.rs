@@ -7,13 +7,13 @@ use super::script::{Asked, Ending, Purpose};
 use super::{Request, Script};
 use crate::base::{HostSet, NodeId, NodeSet};
 use crate::linearizability::{Access, Verb};
+use crate::plan::{Effect, Fault, LONGEST_NS, Operation, WriteError};
 use crate::raft::{Feature, nanos};
-use crate::schedule::{Effect, Fault, LONGEST_NS, Operation, WriteError};
 use crate::subject::{RequestId, Role};
 use crate::world::by_hand::HandMove;
 
 /// A server that lets so many deadlines pass without a sign of life will never show one.
-const MOST_DEADLINES: u32 = 10_000;
+const MAX_DEADLINES: u32 = 10_000;
 
 /// Requests.
 impl Script<'_> {
@@ -314,7 +314,7 @@ impl Script<'_> {
             (seen.role, seen.term_and_vote.term, script.hand.mail.len())
         };
         let before = state(self);
-        for _ in 0..MOST_DEADLINES {
+        for _ in 0..MAX_DEADLINES {
             let Some(alarm_ns) = self.world.alarm_of(node).filter(|at_ns| *at_ns <= until_ns) else { break };
             self.world.skip_to(alarm_ns);
             self.make(HandMove::Wake(node));

@@ -16,7 +16,7 @@ use crate::world::HeldMessage;
 /// A run of so many entries of one term is written as `term×count`.
 const LONG_RUN: usize = 4;
 /// More answers in one step are only counted.
-const MOST_ANSWERS: usize = 4;
+const MAX_ANSWERS: usize = 4;
 
 /// A story that was played. Its `Display` text has each step, and the servers and answers that the step has changed.
 /// It has no times and no messages, so it suits a snapshot test.
@@ -43,7 +43,7 @@ impl Transcript {
     /// Every event, with its time and its message.
     #[must_use]
     pub fn timeline(&self) -> String {
-        with_legend(self.world.schedule().nodes, self.world.records(), &Slice::default(), Length::Full, WIDTH)
+        with_legend(self.world.plan().nodes, self.world.records(), &Slice::default(), Length::Full, WIDTH)
     }
 
     /// The HTML report. A story that fails writes it by itself.
@@ -56,7 +56,7 @@ impl Transcript {
 
     /// The timeline of these events.
     pub(super) fn events(&self, events: Range<u64>) -> String {
-        with_legend(self.world.schedule().nodes, self.world.records(), &Slice::only(events), Length::Slice, WIDTH)
+        with_legend(self.world.plan().nodes, self.world.records(), &Slice::only(events), Length::Slice, WIDTH)
     }
 }
 
@@ -118,8 +118,8 @@ impl Script<'_> {
         for (place, (request, answer)) in answers.iter().enumerate() {
             self.diary.is_answered[request.0] = true;
             match answer {
-                _ if place > MOST_ANSWERS => {}
-                _ if place == MOST_ANSWERS => self.diary.add(&format!("    more answers: {}", answers.len() - place)),
+                _ if place > MAX_ANSWERS => {}
+                _ if place == MAX_ANSWERS => self.diary.add(&format!("    more answers: {}", answers.len() - place)),
                 Answer::Stored => self.diary.add(&format!("    {request:?} is stored")),
                 Answer::Found(Some(found)) => self.diary.add(&format!("    {request:?} finds {found:?}")),
                 Answer::Found(None) => self.diary.add(&format!("    {request:?} finds no value")),
@@ -149,7 +149,7 @@ impl Script<'_> {
             let _ = write!(line, "  snapshot {}", view.seen.snapshot_index);
         }
         let members = cluster.membership_of(node);
-        if members.voters != cluster.schedule.members || !members.outgoing.is_empty() || !members.learners.is_empty() {
+        if members.voters != cluster.plan.members || !members.outgoing.is_empty() || !members.learners.is_empty() {
             let parts = [("voters", members.voters), ("outgoing", members.outgoing), ("learners", members.learners)];
             for (part, nodes) in parts.into_iter().filter(|(_, nodes)| !nodes.is_empty()) {
                 let _ = write!(line, "  {part} {}", super::steps::names(HostSet::from(nodes)));

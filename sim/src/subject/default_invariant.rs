@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use super::SubjectInfo;
-use crate::schedule::PlanError;
+use crate::plan::PlanError;
 
 thread_local! {
     /// Whether the default of [`Subject::invariant`](super::Subject::invariant) was called.
@@ -28,7 +28,8 @@ pub(crate) fn check_invariant_is_asked(
     ask: impl FnOnce() -> Result<(), String>,
 ) -> Result<(), PlanError> {
     if !subject.options.has_invariant && has_own_invariant(ask) {
-        let problem = format!("{} has an invariant that is never checked: add with_invariant() to its OPTIONS", subject.name);
+        let problem =
+            format!("{} has an invariant that is never checked: add with_invariant() to its OPTIONS", subject.name);
         return Err(PlanError { field: "invariant", problem });
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::fmt;
 use super::Subject;
 pub use crate::base::RequestId;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::schedule::Operation;
+use crate::plan::Operation;
 
 /// What a node gets at its start, apart from the contents of its disk.
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use super::Subject;
 use crate::base::{NodeId, RequestId};
 use crate::context::{RemarkKind, RunContext};
 use crate::findings::Failure;
+use crate::plan::{CallTrigger, Fault};
 use crate::raft_facts::Patterns;
-use crate::schedule::{CallTrigger, Fault};
 use crate::workload::Workload;
 
 /// The value of [`Subject::MACHINE`].

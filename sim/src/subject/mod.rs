@@ -23,9 +23,9 @@ mod within;
 
 // What the files of this layer and of higher ones import.
 pub(crate) use self::adapter::{
-    Adapter, AnyAdapter, AnyDisk, AnyInput, AnyNode, AnyPlan, AnySettings, Command, ConditionKind,
-    DiskChange, DiskState, Driver, ElectionRules, Handle, Invariant, Leadership, Searched, SearchedAdapter,
-    SearchedSubject, Shown, SubjectInfo,
+    Adapter, AnyAdapter, AnyDisk, AnyInput, AnyNode, AnyPlan, AnySettings, Command, ConditionKind, DiskChange,
+    DiskState, Driver, ElectionRules, Handle, Invariant, Leadership, Searched, SearchedAdapter, SearchedSubject, Shown,
+    SubjectInfo,
 };
 pub(crate) use self::explorable::Explorable;
 
@@ -36,7 +36,7 @@ use serde::de::DeserializeOwned;
 
 use crate::base::{About, Choice, Fingerprint};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
-use crate::schedule::WriteError;
+use crate::plan::WriteError;
 use crate::workload::Workload;
 
 pub(crate) use claim::ImplicitClaim;
@@ -695,5 +695,4 @@ pub trait Subject: Sized {
         let _ = write;
         None
     }
-
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::schedule::without::Without;
+use crate::plan::without::Without;
 
 /// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in `OPTIONS`.
 ///

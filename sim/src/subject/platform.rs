@@ -1,6 +1,6 @@
 //! All that differs between state machines, services and machines with real servers.
 
-use crate::schedule::{Effect, FaultClass, WriteError};
+use crate::plan::{Effect, FaultClass, WriteError};
 
 /// What the nodes of a subject run on. Other code asks for one of these properties, and never which platform it has.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::base::NodeId;
 use crate::context::{Named, RemarkKind, RunContext};
 use crate::linearizability::Value;
-use crate::schedule::Milestone;
+use crate::plan::Milestone;
 
 // The parts of a campaign's time, as `--json` and checkpoints name them.
 pub(crate) const SET_UP: &str = "set_up";

@@ -7,7 +7,7 @@ use super::{
     Role, Setup, Silence, Subject, delegate_to_inner,
 };
 use crate::base::NodeId;
-use crate::schedule::WriteError;
+use crate::plan::WriteError;
 
 /// Runs a subject whose steps wait for their writes. Whatever `S` asks for after a [write](Outputs::write) happens only
 /// when that write is durable.

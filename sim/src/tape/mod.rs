@@ -19,13 +19,15 @@ use serde_json::value::RawValue;
 pub(crate) use self::origin::Origin;
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub use self::variations::Variations;
-pub(crate) use self::variations::{Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan};
-use crate::base::{Choices, MAX_HOSTS, NodeId, label_of, node_names, one_line, parse_seed, path_of, static_name, without_mark};
+pub(crate) use self::variations::{Evidence, MAX_REPEATS, MAX_VARIATIONS, TestPlan};
+use crate::base::{
+    Choices, MAX_HOSTS, NodeId, label_of, node_names, one_line, parse_seed, path_of, static_name, without_mark,
+};
 use crate::checkers::to_switch_off;
-use crate::schedule::{LONGEST_NS, Plan, PlanError};
+pub use crate::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
+use crate::plan::{LONGEST_NS, Plan, PlanError};
 use crate::stored::plans::{StoredPlan, count_roles};
 use crate::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
-pub use crate::schedule::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
 
 /// The format of the tapes that this version writes. It reads all earlier ones too.
 pub const VERSION: u32 = 5;
@@ -37,11 +39,11 @@ const OS_MODEL: u32 = 2;
 pub const CLEAN: &str = "clean";
 
 /// The size of the largest tape that is read: about a million decisions.
-pub(crate) const MOST_BYTES: usize = 64 << 20;
+pub(crate) const MAX_BYTES: usize = 64 << 20;
 
 /// The largest number of requests that a tape may count, for all clients together. A run draws each of them, also those
 /// that the tape leaves out.
-const MOST_REQUESTS: u64 = 5_000_000;
+const MAX_REQUESTS: u64 = 5_000_000;
 
 /// A run as data.
 #[derive(Clone, PartialEq, Debug)]
@@ -205,14 +207,12 @@ impl std::error::Error for TapeError {}
 /// # Errors
 /// Where the text is no tape, or a tape of another version.
 pub fn label(json: &str) -> Result<Label, TapeError> {
-    if json.len() > MOST_BYTES {
-        return Err(TapeError(format!("it has {} bytes; the limit is {} MiB", json.len(), MOST_BYTES >> 20)));
+    if json.len() > MAX_BYTES {
+        return Err(TapeError(format!("it has {} bytes; the limit is {} MiB", json.len(), MAX_BYTES >> 20)));
     }
     let Head { version, subject } = parse(json)?;
     if !(1..=VERSION).contains(&version) {
-        return Err(TapeError(format!(
-            "version: it is {version}, but this program reads only 1 to {VERSION}"
-        )));
+        return Err(TapeError(format!("version: it is {version}, but this program reads only 1 to {VERSION}")));
     }
     Ok(Label { subject })
 }
@@ -338,9 +338,7 @@ impl AnyTape {
         // Tapes of early releases have no such field.
         let jitter = written.jitter.unwrap_or(if is_scripted { Jitter::Least } else { Jitter::Seed });
         if jitter == Jitter::Least && written.plan.recovery.is_some() {
-            return wrong(
-                "jitter: \"least\" is for runs without a recovery phase, but the plan has one".to_owned(),
-            );
+            return wrong("jitter: \"least\" is for runs without a recovery phase, but the plan has one".to_owned());
         }
         let mut values = BTreeMap::new();
         for (text, value) in written.decisions.0 {
@@ -357,8 +355,8 @@ impl AnyTape {
             }
         }
         let requests = count_requests(&values);
-        if requests > MOST_REQUESTS {
-            return wrong(format!("decisions: the clients count {requests} requests; the limit is {MOST_REQUESTS}"));
+        if requests > MAX_REQUESTS {
+            return wrong(format!("decisions: the clients count {requests} requests; the limit is {MAX_REQUESTS}"));
         }
         let without = to_switch_off(subject, &Vec::from_iter(written.without.iter().map(String::as_str)));
         let without = without.map_err(|problem| TapeError::of_plan(&problem))?;

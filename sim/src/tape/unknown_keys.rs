@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use crate::subject::SubjectInfo;
 
 /// The largest number of keys of the settings that are examined. Each takes a reading of all settings.
-const MOST_EXAMINED: usize = 64;
+const MAX_EXAMINED: usize = 64;
 
 /// A key of a tape's settings that has no effect.
 pub(super) struct UnknownKey {
@@ -113,7 +113,7 @@ impl Search<'_> {
     /// Reads the settings with a change to the object at `place`. `None` if enough keys were examined.
     fn read_changed(&mut self, place: &Place, change: &dyn Fn(&mut Object)) -> Option<serde_json::Result<Read>> {
         self.examined += 1;
-        let mut changed = (self.examined <= MOST_EXAMINED).then(|| self.given.clone())?;
+        let mut changed = (self.examined <= MAX_EXAMINED).then(|| self.given.clone())?;
         change(changed.pointer_mut(&place.pointer)?.as_object_mut()?);
         Some(self.read(&changed))
     }

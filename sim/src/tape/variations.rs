@@ -6,9 +6,9 @@ use super::{Current, TapeError, label};
 use crate::plan::Plan;
 
 /// The most variations that a tape may record, and that one search tries.
-pub(crate) const MOST_VARIATIONS: u64 = 1_000_000;
+pub(crate) const MAX_VARIATIONS: u64 = 1_000_000;
 /// The limit of [`TestPlan::repeats`].
-pub(crate) const MOST_REPEATS: u32 = 64;
+pub(crate) const MAX_REPEATS: u32 = 64;
 /// The level of the test. Its result is doubled, since a change may have made the bug rarer.
 const FALSE_PASS_ONE_IN: u128 = 100;
 
@@ -56,8 +56,8 @@ impl Evidence {
 impl<Settings> Current<Settings> {
     pub(super) fn evidence(&self) -> Result<Option<Evidence>, TapeError> {
         if let Some(TestPlan { repeats, plan }) = &self.test {
-            if !(1..=MOST_REPEATS).contains(repeats) {
-                return Err(TapeError(format!("test.repeats: {repeats} is not between 1 and {MOST_REPEATS}")));
+            if !(1..=MAX_REPEATS).contains(repeats) {
+                return Err(TapeError(format!("test.repeats: {repeats} is not between 1 and {MAX_REPEATS}")));
             }
             plan.iter().try_for_each(Plan::validate).map_err(|problem| TapeError(format!("test: {problem}")))?;
         }
@@ -80,8 +80,8 @@ impl Variations {
         if failed > tried {
             return Err(TapeError(format!("variations: {failed} have failed, but only {tried} were tried")));
         }
-        if tried > MOST_VARIATIONS {
-            return Err(TapeError(format!("variations.tried: it is {tried}; the limit is {MOST_VARIATIONS}")));
+        if tried > MAX_VARIATIONS {
+            return Err(TapeError(format!("variations.tried: it is {tried}; the limit is {MAX_VARIATIONS}")));
         }
         Ok(self)
     }
@@ -93,7 +93,7 @@ impl Variations {
     pub(crate) fn needed(self) -> Option<u64> {
         const CERTAIN: u128 = 1 << 64;
         let mut chance = CERTAIN;
-        for clean in (1..=MOST_VARIATIONS / 2).take_while(|_| self.failed > 0) {
+        for clean in (1..=MAX_VARIATIONS / 2).take_while(|_| self.failed > 0) {
             chance = chance * u128::from(self.tried + clean - self.failed) / u128::from(self.tried + clean);
             if chance * FALSE_PASS_ONE_IN <= CERTAIN {
                 return Some(2 * clean);
@@ -114,6 +114,6 @@ mod tests {
         assert_eq!(needed(10, 10), Some(6));
         assert_eq!(needed(31, 100), Some(28));
         assert_eq!(needed(1, 3), Some(2 * 297));
-        assert_eq!([needed(0, 0), needed(0, 100), needed(1, MOST_VARIATIONS)], [None; 3]);
+        assert_eq!([needed(0, 0), needed(0, 100), needed(1, MAX_VARIATIONS)], [None; 3]);
     }
 }

@@ -6,11 +6,11 @@ use super::{Change, Length, Message, Record, Request, Slice, What, with_legend};
 use crate::base::{WIDTH, one_line};
 
 /// A message or a command keeps so many characters.
-const MOST_OF_MESSAGE: usize = 64;
+const MAX_OF_MESSAGE: usize = 64;
 /// The same for a remark or a log line.
-pub(super) const MOST_OF_LINE: usize = 160;
+pub(super) const MAX_OF_LINE: usize = 160;
 /// An event keeps so many of its remarks, the last ones.
-const MOST_REMARKS: usize = 3;
+const MAX_REMARKS: usize = 3;
 
 /// The timeline of just these `events`, with short texts.
 pub(crate) fn brief_events(nodes: u8, records: &[Record], events: Range<u64>) -> String {
@@ -28,27 +28,27 @@ pub(super) fn record(records: &[Record], place: usize) -> Record {
             it.says = message(it.message, record.details.meaning.as_deref(), &it.says) + &mark;
         }
         What::Ask(Request { says, .. }) | What::Request(Request { says, .. }) | What::Answer { says, .. } => {
-            *says = cut(says, MOST_OF_MESSAGE);
+            *says = cut(says, MAX_OF_MESSAGE);
         }
         _ => {}
     }
     let mut remarks = record.changes.iter().filter(|change| matches!(change, Change::Remark { .. })).count();
     record.changes.retain_mut(|change| {
         let Change::Remark { says } = change else { return true };
-        (*says, remarks) = (cut(says, MOST_OF_LINE), remarks - 1);
-        remarks < MOST_REMARKS
+        (*says, remarks) = (cut(says, MAX_OF_LINE), remarks - 1);
+        remarks < MAX_REMARKS
     });
     record
 }
 
 /// A long message is shown by its `meaning` or its `kind`, and its first fields.
 pub(super) fn message(kind: &str, meaning: Option<&str>, says: &str) -> String {
-    if says.chars().count() <= MOST_OF_MESSAGE {
+    if says.chars().count() <= MAX_OF_MESSAGE {
         return says.to_owned();
     }
-    let start = cut(says, MOST_OF_MESSAGE);
+    let start = cut(says, MAX_OF_MESSAGE);
     match meaning.or(Some(kind).filter(|kind| !start.contains(kind))) {
-        Some(name) => format!("{name}: {}", cut(says, MOST_OF_MESSAGE.saturating_sub(name.len() / 2))),
+        Some(name) => format!("{name}: {}", cut(says, MAX_OF_MESSAGE.saturating_sub(name.len() / 2))),
         None => start,
     }
 }

@@ -3,17 +3,17 @@
 use std::cmp::Reverse;
 use std::fmt::Write;
 
-use super::brief::{self, MOST_OF_LINE};
+use super::brief::{self, MAX_OF_LINE};
 use super::gaps::{Gap, idle_ticks, is_bare_tcp};
 use super::log_lines::counted;
 use super::timeline::{Lane, has_roles, heading, indent, is_turning_point, legend, update_lanes, write_line};
-use super::{MOST_ON_A_PAGE, Record, Slice, What, concerns_of, names_in};
+use super::{MAX_ON_A_PAGE, Record, Slice, What, concerns_of, names_in};
 use crate::base::logs::Line;
 use crate::base::{WIDTH, sort_by_key, wrapped};
 use crate::findings::{Concerns, Failure};
 
 /// An event shows so many of its log lines: the most severe ones, and of one level the latest.
-const MOST_LOG_LINES: usize = 4;
+const MAX_LOG_LINES: usize = 4;
 
 /// How much an event says about the failure, from most to least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,7 +70,7 @@ pub(crate) fn decisive_events(nodes: u8, records: &[Record], failure: &Failure, 
     // If there is room, each gap between these events gets a line.
     let (mut with_gaps, mut gap, mut later) = (String::new(), Gap::default(), rows.iter().peekable());
     each_event(&mut |place, lanes| {
-        let (record, is_short) = (&records[place], records.len() <= MOST_ON_A_PAGE);
+        let (record, is_short) = (&records[place], records.len() <= MAX_ON_A_PAGE);
         if let Some((_, text)) = later.next_if(|(own, _)| *own == place) {
             std::mem::take(&mut gap).write(&mut with_gaps);
             with_gaps += text;
@@ -90,7 +90,7 @@ pub(crate) fn decisive_events(nodes: u8, records: &[Record], failure: &Failure, 
 
 /// The places of at most `most` records, the weightiest first. Of equal weight, later ones come first.
 fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], named: &Concerns, most: usize) -> Vec<usize> {
-    let is_short = records.len() <= MOST_ON_A_PAGE;
+    let is_short = records.len() <= MAX_ON_A_PAGE;
     let has_packets = records.first().is_some_and(|start| start.details.has_packets);
     let is_heal = |record: &Record| record.what == What::Heals && slice.contains(record.event);
     let (stalls_from, suspect) = (records.iter().position(is_heal), named.hosts.first());
@@ -126,11 +126,11 @@ fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], named: &Concerns,
 fn write_log_lines(text: &mut String, record: &Record, indent: usize) {
     let mut lines: Vec<_> = counted(record, true).into_iter().enumerate().collect();
     sort_by_key(&mut lines, |(place, (line, _))| (line.level, Reverse(*place)));
-    lines.truncate(MOST_LOG_LINES);
+    lines.truncate(MAX_LOG_LINES);
     sort_by_key(&mut lines, |(place, _)| *place);
     let time = format!(" {:>7}.{:03}", record.at_ns / 1_000_000, record.at_ns / 1_000 % 1_000);
     for (_, (line, count)) in lines {
         let times = if count > 1 { format!(" (× {count})") } else { String::new() };
-        let _ = writeln!(text, "{time:indent$}| {}{times}", brief::cut(&line.to_string(), MOST_OF_LINE));
+        let _ = writeln!(text, "{time:indent$}| {}{times}", brief::cut(&line.to_string(), MAX_OF_LINE));
     }
 }

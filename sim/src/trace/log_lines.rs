@@ -7,9 +7,9 @@ use crate::base::logs::{Line, Lines};
 use crate::base::{Fingerprint, sort_by_key};
 
 /// If the lines of a run take more memory, the oldest ones are dropped.
-const MOST_BYTES: usize = 16 << 20;
+const MAX_BYTES: usize = 16 << 20;
 /// The number of lines in a timeline that does not show everything.
-pub(super) const MOST_SHOWN: usize = 100;
+pub(super) const MAX_SHOWN: usize = 100;
 
 /// Limits the memory for the lines of a run.
 #[derive(Clone, Debug, Default)]
@@ -30,7 +30,7 @@ impl Store {
         self.bytes += bytes(&lines);
         last.details.lines.dropped += lines.dropped;
         last.details.lines.kept.append(&mut lines.kept);
-        while self.bytes > MOST_BYTES
+        while self.bytes > MAX_BYTES
             && let Some(oldest) = earlier.get_mut(self.oldest)
         {
             let lines = &mut oldest.details.lines;

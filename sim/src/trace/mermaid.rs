@@ -7,7 +7,7 @@ use crate::base::{NodeId, one_line, sort_by_key};
 use crate::subject::ShownClient;
 
 /// The largest number of arrows and notes in a diagram. More would be unreadable.
-const MOST_STEPS: usize = 60;
+const MAX_STEPS: usize = 60;
 
 /// The diagram of the events in `slice`. If there are too many, only the last ones are drawn; if `slice` is empty, the
 /// last events of the run.
@@ -18,7 +18,7 @@ pub fn mermaid(nodes: u8, records: &[Record], slice: &Slice) -> String {
         .filter(|record| slice.is_empty() || slice.contains(record.event))
         .flat_map(|record| steps_of(nodes, records, record))
         .collect();
-    let skipped = steps.len().saturating_sub(MOST_STEPS);
+    let skipped = steps.len().saturating_sub(MAX_STEPS);
     steps.drain(..skipped);
     let mut text = "sequenceDiagram\n".to_owned();
     for node in NodeId::all(nodes) {

@@ -48,7 +48,7 @@ pub(crate) use record::{Details, LogDetails, STALLED_WRITE, ShownFault};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use slice::Slice;
 pub(crate) use slice::concerns_of;
-pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
+pub use timeline::{Length, MAX_ON_A_PAGE, timeline};
 pub(crate) use timeline::{with_all_ticks, with_legend};
 
 use causes::Causes;

@@ -8,8 +8,8 @@ use serde::{Serialize, Serializer};
 use crate::base::logs::Lines;
 use crate::base::{HostSet, Names, NodeId};
 use crate::findings::Finding;
+use crate::plan::Fault;
 use crate::raft_facts::Quote;
-use crate::schedule::Fault;
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
 
 /// The record of one event. In JSON Lines, one line.
@@ -78,7 +78,7 @@ pub(crate) struct Details {
     pub(crate) asked_server: Option<NodeId>,
     /// What client programs have noted about requests.
     pub(crate) notes: Vec<(RequestId, String)>,
-    /// The fault of the schedule that the event injects.
+    /// The fault of the plan that the event injects.
     pub(crate) fault: Option<Box<ShownFault>>,
     /// True if the run enters another phase in this event, or a fault has found its moment.
     pub(crate) is_turning_point: bool,
@@ -478,7 +478,7 @@ impl fmt::Display for Message {
 }
 
 impl What {
-    /// True for what the schedule does to the run.
+    /// True for what the plan does to the run.
     pub(crate) fn is_turning_point(&self) -> bool {
         matches!(self, Self::Fault { .. } | Self::FaultEnds { .. } | Self::Operation { .. } | Self::Heals)
     }

@@ -9,7 +9,7 @@ use crate::findings::{Awaited, Concerns};
 use crate::subject::Role;
 
 /// A list has at most this many rows, the last ones.
-const MOST_ROWS: usize = 12;
+const MAX_ROWS: usize = 12;
 /// The width of the columns for the time and the number of the event.
 const HEAD: usize = 21;
 
@@ -99,7 +99,7 @@ impl Standstill {
 
     /// Each list is a paragraph, with an empty line before it.
     pub(super) fn text(&self, records: &[Record]) -> String {
-        self.lists(records, MOST_ROWS, &|row| wrapped(&one_line(&row.says), HEAD))
+        self.lists(records, MAX_ROWS, &|row| wrapped(&one_line(&row.says), HEAD))
     }
 
     /// The same in at most `room` lines, with short messages.
@@ -112,9 +112,9 @@ impl Standstill {
                 }
                 _ => says.clone(),
             };
-            wrapped(&brief::cut(&says, brief::MOST_OF_LINE), HEAD)
+            wrapped(&brief::cut(&says, brief::MAX_OF_LINE), HEAD)
         };
-        let mut texts = (1..=MOST_ROWS).rev().map(|most| self.lists(records, most, &says));
+        let mut texts = (1..=MAX_ROWS).rev().map(|most| self.lists(records, most, &says));
         texts.find(|text| text.lines().count() <= room).unwrap_or_default()
     }
 
@@ -143,7 +143,7 @@ impl Standstill {
 }
 
 fn shown(rows: &[Row]) -> &[Row] {
-    &rows[rows.len().saturating_sub(MOST_ROWS)..]
+    &rows[rows.len().saturating_sub(MAX_ROWS)..]
 }
 
 fn last_event(records: &[Record], is_wanted: &dyn Fn(&Record) -> bool) -> Option<u64> {
@@ -193,7 +193,7 @@ fn open_work(records: &[Record], flights: &[Flight<'_>], named: &Concerns, stuck
         _ => false,
     };
     rows.extend(later().filter(belongs).map(|record| Row { event: record.event, says: record.happening() }));
-    rows.truncate(MOST_ROWS);
+    rows.truncate(MAX_ROWS);
     sort_by_key(&mut rows, |row| row.event);
     rows
 }
@@ -212,7 +212,7 @@ fn last_configurations(records: &[Record]) -> Vec<Row> {
 /// fate share the row of the first.
 fn rows_of(mut messages: Vec<(&Flight<'_>, String)>) -> Vec<Row> {
     sort_by_key(&mut messages, |(flight, _)| flight.end.unwrap_or(flight.sender).event);
-    let (is_long, mut rows) = (messages.len() > MOST_ROWS, Vec::new());
+    let (is_long, mut rows) = (messages.len() > MAX_ROWS, Vec::new());
     while !messages.is_empty() {
         let (first, note) = messages.remove(0);
         let mut row = first.row();

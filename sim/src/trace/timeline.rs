@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::gaps::{Gap, idle_ticks, is_bare_tcp};
-use super::log_lines::{MOST_SHOWN, Selection, counted};
+use super::log_lines::{MAX_SHOWN, Selection, counted};
 use super::{Change, Record, Slice, What, has_raft_facts, names_in};
 use crate::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped_within};
 use crate::subject::Role;
@@ -22,7 +22,7 @@ pub enum Length {
     Slice,
     /// The slice, the faults, the changes of leader, and the last events before the failure.
     Short,
-    /// Every event of a run of up to [`MOST_ON_A_PAGE`] events. Of a longer run, the slice, and the number of events in
+    /// Every event of a run of up to [`MAX_ON_A_PAGE`] events. Of a longer run, the slice, and the number of events in
     /// each gap.
     Page,
     /// Every event.
@@ -79,7 +79,7 @@ pub(super) fn has_roles(records: &[Record]) -> bool {
 }
 
 /// The length up to which [`Length::Page`] shows a whole run.
-pub const MOST_ON_A_PAGE: usize = 100;
+pub const MAX_ON_A_PAGE: usize = 100;
 
 /// The number of events before a failure that [`Length::Short`] shows.
 const TAIL: usize = 10;
@@ -149,7 +149,7 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     let has_lines = |record: &&Record| length != Length::Slice || slice.contains(record.event);
     let is_summary = matches!(length, Length::Short | Length::Page);
     let hides_tcp = is_summary && folds && records.first().is_some_and(|start| start.details.has_packets);
-    let room = if is_summary { MOST_SHOWN } else { usize::MAX };
+    let room = if is_summary { MAX_SHOWN } else { usize::MAX };
     let folds_lines = is_summary && folds;
     let lines = records.iter().filter(has_lines).flat_map(|record| counted(record, folds_lines));
     let mut selection = Selection::of(&mut lines.map(|(line, _)| line), room);
@@ -166,10 +166,10 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
         let is_shown = match length {
             Length::Full => true,
             Length::Slice => is_cause,
-            Length::Page => records.len() <= MOST_ON_A_PAGE || is_cause,
+            Length::Page => records.len() <= MAX_ON_A_PAGE || is_cause,
             Length::Short => is_cause || place >= tail || is_turning_point(record),
         };
-        let is_bare = hides_tcp && place + 1 < records.len() && is_bare_tcp(record, records.len() <= MOST_ON_A_PAGE);
+        let is_bare = hides_tcp && place + 1 < records.len() && is_bare_tcp(record, records.len() <= MAX_ON_A_PAGE);
         if (!is_shown || is_bare) && lines.is_empty() {
             gap.skipped += usize::from(length != Length::Slice);
             continue;

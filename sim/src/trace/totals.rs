@@ -5,8 +5,8 @@ use super::evidence::Evidence;
 use super::marks::{Mark, MarkCounts};
 use super::stages::StageCounts;
 use crate::context::{Assertions, Named};
+use crate::plan::{FaultClass, FaultCounts};
 use crate::raft_facts::FactCounts;
-use crate::schedule::{FaultClass, FaultCounts};
 
 /// Counts of what happened in one run, or in all runs of a campaign.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -9,9 +9,9 @@ use crate::base::{Choice, NodeId};
 
 /// A list is replaced by a new one after so many appends, so that reads stay short.
 const APPENDS_TO_A_LIST: u32 = 16;
-const MOST_STEPS: u64 = 4;
+const MAX_STEPS: u64 = 4;
 /// A client gives up a lock after so many releases that have not succeeded.
-const MOST_RELEASES: u8 = 8;
+const MAX_RELEASES: u8 = 8;
 
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Clients {
@@ -129,7 +129,7 @@ impl Clients {
     fn draw_steps(&self, choice: &mut Choice) -> Vec<Step> {
         let (keys, mut steps) = (u64::from(self.rules.keys), Vec::new());
         let mut value = self.next_value;
-        for _ in 0..choice.within((1, MOST_STEPS)) {
+        for _ in 0..choice.within((1, MAX_STEPS)) {
             let slot = choice.below(keys);
             let key = slot + keys * u64::from(self.appends[slot as usize] / APPENDS_TO_A_LIST);
             let is_read = choice.chance_ppm(500_000);
@@ -158,7 +158,7 @@ impl Clients {
             Action::Poll { from } => client.position = *from,
             Action::Release { .. } => {
                 client.lock =
-                    client.lock.map(|(owner, tries)| (owner, tries + 1)).filter(|(_, tries)| *tries < MOST_RELEASES);
+                    client.lock.map(|(owner, tries)| (owner, tries + 1)).filter(|(_, tries)| *tries < MAX_RELEASES);
             }
             Action::Acquire { owner } => (client.lock, self.next_value) = (Some((*owner, 0)), owner + 1),
             Action::Put { value, .. }

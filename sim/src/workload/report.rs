@@ -5,7 +5,7 @@ use std::fmt::Write;
 use crate::base::{WIDTH, wrapped};
 
 /// So many cases of each anomaly are described. Losses are all described.
-const MOST_CASES: usize = 3;
+const MAX_CASES: usize = 3;
 
 /// A way to break a guarantee.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +35,7 @@ pub(crate) struct Finding {
 
 impl Finding {
     fn has_room(&self) -> bool {
-        self.cases.len() < MOST_CASES || self.anomaly.name == LOST.name
+        self.cases.len() < MAX_CASES || self.anomaly.name == LOST.name
     }
 }
 

@@ -1,7 +1,7 @@
 //! What others can read of a run, while it goes on and after its end.
 
 use crate::base::{HostSet, NodeId};
-use crate::schedule::{Clients, Decision, Engine, Plan};
+use crate::plan::{Clients, Decision, Engine, Plan};
 use crate::trace::{History, Mark, MarkCounts, Record, Totals};
 use crate::world::{Cluster, Observer, Simulator};
 
@@ -45,7 +45,7 @@ impl<O: Observer> Simulator<O> {
 
     /// True if the plan asks this subject for progress after the faults. Its nodes must have started.
     pub(crate) fn checks_progress(&self) -> bool {
-        let Plan { clients, engine, .. } = &self.cluster.schedule;
+        let Plan { clients, engine, .. } = &self.cluster.plan;
         let has_goal = self.cluster.subject.has_conditions() || !matches!(clients, Clients::Closed { count: 0, .. });
         *engine == Engine::Time && self.has_recovery() && (self.exposes_raft() || has_goal)
     }

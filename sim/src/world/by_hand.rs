@@ -5,13 +5,13 @@
 
 use crate::base::{Kind, NodeId};
 use crate::linearizability::Access;
-use crate::schedule::{Entry, Fault, Operation};
+use crate::plan::{Entry, Fault, Operation};
 use crate::subject::{AnyAdapter, RequestId};
 use crate::trace::{ShownFault, Source, What};
 use crate::world::{Checked, ClientRequest, Event, HeldMessage, NEVER, Observer, Owner, Simulator};
 
 /// A subject with many keys needs many draws for a command on one of them.
-const MOST_DRAWS: u32 = 100_000;
+const MAX_DRAWS: u32 = 100_000;
 
 /// What is under way, outside the simulator's queue.
 #[derive(Debug, Default)]
@@ -132,7 +132,7 @@ impl<O: Observer> Simulator<O> {
                 self.step_with_operation(adapter, node, operation)
             }
             HandMove::Inject(fault) => {
-                let (number, title) = (self.entries.len(), fault.title(self.cluster.schedule.settings.wording()));
+                let (number, title) = (self.entries.len(), fault.title(self.cluster.plan.settings.wording()));
                 self.entries.push(Entry::Now(fault));
                 hand.faults.push((number, fault, now_ns));
                 self.trace.note(now_ns, None, Source::Fault(number), || What::Fault { number, says: title.clone() });
@@ -171,8 +171,8 @@ impl<O: Observer> Simulator<O> {
             _ => {}
         });
         hand.others.retain(|event| match event {
-            Event::Written { node, incarnation, schedule } => {
-                (self.hosts[*node].incarnation, self.hosts[*node].write_schedule) == (*incarnation, *schedule)
+            Event::Written { node, incarnation, generation } => {
+                (self.hosts[*node].incarnation, self.hosts[*node].write_generation) == (*incarnation, *generation)
             }
             _ => true,
         });
@@ -192,7 +192,7 @@ impl<O: Observer> Simulator<O> {
         wanted: &dyn Fn(Access) -> bool,
     ) -> Option<(ClientRequest, RequestId, Access, u64)> {
         let id = self.clients.first_mut()?.begin();
-        for _ in 0..MOST_DRAWS {
+        for _ in 0..MAX_DRAWS {
             let command = self.draw_command(adapter, id);
             if let Some(access) = command.access.filter(|access| wanted(*access)) {
                 let digest = adapter.command_digest(&command);
@@ -214,15 +214,15 @@ impl<O: Observer> Simulator<O> {
             client.choice = client.choice.at_position(choice.below(1 << 32));
         }
         self.schedule_plan(now_ns);
-        let schedule = &mut self.cluster.schedule;
-        schedule.retime(&|at_ns| at_ns.saturating_add(now_ns), false);
-        let (latency_ns, write_ns) = (schedule.network.latency_ns, schedule.disk.write_ns);
-        self.ends_ns = schedule.duration_ns;
+        let plan = &mut self.cluster.plan;
+        plan.retime(&|at_ns| at_ns.saturating_add(now_ns), false);
+        let (latency_ns, write_ns) = (plan.network.latency_ns, plan.disk.write_ns);
+        self.ends_ns = plan.duration_ns;
         for Parcel { is_held, message: HeldMessage { from, to, kind, letter }, .. } in hand.mail {
             let delay_ns = choice.within(if is_held { (1, within_ns) } else { latency_ns });
             self.queue.push(now_ns + delay_ns, Event::Deliver { from, to, kind, letter });
         }
-        for node in NodeId::all(self.cluster.schedule.nodes) {
+        for node in NodeId::all(self.cluster.plan.nodes) {
             self.hosts[node].writes_end_ns = now_ns + choice.within(write_ns);
             let alarm_ns = self.alarms.at_ns[node.index()];
             self.alarms.set(node, alarm_ns.max(now_ns + choice.within(latency_ns)));

@@ -5,40 +5,39 @@ use super::recovery::{Recovery, Responders};
 use super::script::Script;
 use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
 use crate::context::RunContext;
-use crate::schedule::{Clients, Effect, Engine, FaultClass, FaultCounts, LONGEST_NS, PlanError};
+use crate::plan::{Clients, Effect, Engine, FaultClass, FaultCounts, LONGEST_NS, PlanError};
 use crate::subject::AnyPlan;
-use crate::trace::History;
-use crate::trace::{FeatureCounts, Trace};
+use crate::trace::{FeatureCounts, History, Trace};
 use crate::world::{
     Alarms, Ambushes, ByPriority, Client, Cluster, DamageBudget, EARLY_NS, Event, Growth, Host, Links, Observer,
     Simulator, TapedRun, Unfinished, View,
 };
 
 impl<O: Observer> Simulator<O> {
-    /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
+    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
     ///
     /// # Errors
     /// Where the plan makes no sense.
-    pub(crate) fn new(schedule: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
-        Self::with_choices(schedule, Choices::new(seed), None, observer)
+    pub(crate) fn new(plan: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
+        Self::with_choices(plan, Choices::new(seed), None, observer)
     }
 
     /// Like [`new`](Self::new), but with these random numbers, and with a tape if `taped` is given.
     pub(super) fn with_choices(
-        mut schedule: AnyPlan,
+        mut plan: AnyPlan,
         choices: Choices,
         taped: Option<Box<TapedRun>>,
         observer: O,
     ) -> Result<Self, PlanError> {
-        schedule.validate()?;
-        check_against_subject(&schedule)?;
-        schedule.clients = schedule.subject().possible_clients(schedule.clients);
-        let nodes = schedule.nodes;
-        schedule.members = schedule.members.intersection(schedule.subject().servers(nodes));
-        let ready_within = schedule.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
-        let history = History::new(schedule.subject().workload);
-        let mut entries = Vec::with_capacity(schedule.entry_count());
-        schedule.for_entries(&mut |_, entry| entries.push(entry));
+        plan.validate()?;
+        check_against_subject(&plan)?;
+        plan.clients = plan.subject().possible_clients(plan.clients);
+        let nodes = plan.nodes;
+        plan.members = plan.members.intersection(plan.subject().servers(nodes));
+        let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
+        let history = History::new(plan.subject().workload);
+        let mut entries = Vec::with_capacity(plan.entry_count());
+        plan.for_entries(&mut |_, entry| entries.push(entry));
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
@@ -47,11 +46,11 @@ impl<O: Observer> Simulator<O> {
             machines: super::Machines::new(choices.seed(), nodes),
             paused: HostSet::NONE,
 
-            links: Links::of(&schedule, choices),
-            connections: schedule.network.keeps_order.then(|| Connections::new(nodes)),
+            links: Links::of(&plan, choices),
+            connections: plan.network.keeps_order.then(|| Connections::new(nodes)),
             held_messages: Vec::new(),
             holds: Vec::new(),
-            clients: Client::all(choices, schedule.clients),
+            clients: Client::all(choices, plan.clients),
             unfinished: Unfinished::default(),
             entries,
             causes_of_exits: Vec::new(),
@@ -60,11 +59,10 @@ impl<O: Observer> Simulator<O> {
             lull: Default::default(),
             fast_forward: Default::default(),
             damage_budget: DamageBudget::default(),
-            write_ns: schedule.disk.write_ns,
+            write_ns: plan.disk.write_ns,
             slowed_by_ns: 0,
             origin_ns: ready_within.is_none().then_some(0),
-            ends_ns: ready_within
-                .map_or(schedule.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
+            ends_ns: ready_within.map_or(plan.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
             are_faults_over: false,
             recovery: Recovery::default(),
             stage: None,
@@ -75,10 +73,10 @@ impl<O: Observer> Simulator<O> {
             earlier_requests: None,
             history,
             is_undecided: false,
-            script: schedule.settings.layout().map(|layout| Script::new(layout, schedule.entry_count())),
-            stated: super::stated::Stated::of(&schedule),
-            context: RunContext::new(schedule.subject().features, schedule.small_knobs),
-            growth: Growth::new(schedule.subject().platform.has_kernel, nodes),
+            script: plan.settings.layout().map(|layout| Script::new(layout, plan.entry_count())),
+            stated: super::stated::Stated::of(&plan),
+            context: RunContext::new(plan.subject().features, plan.small_knobs),
+            growth: Growth::new(plan.subject().platform.has_kernel, nodes),
             trace: Trace::new(),
             counts: FaultCounts::default(),
             features: FeatureCounts::default(),
@@ -88,13 +86,13 @@ impl<O: Observer> Simulator<O> {
             pause_after: 0,
             is_started: false,
             failure: None,
-            by_priority: ByPriority::new(schedule.engine, nodes, choices),
+            by_priority: ByPriority::new(plan.engine, nodes, choices),
             turn: None,
-            cluster: new_cluster(schedule, if taped.is_some() { EARLY_NS } else { 0 }),
+            cluster: new_cluster(plan, if taped.is_some() { EARLY_NS } else { 0 }),
             taped,
             observer,
         };
-        let drifting = simulator.cluster.schedule.clock_drift_ppm.iter().filter(|drift| **drift != 0).count();
+        let drifting = simulator.cluster.plan.clock_drift_ppm.iter().filter(|drift| **drift != 0).count();
         simulator.counts[FaultClass::ClockDrift] = drifting as u64;
         match simulator.origin_ns {
             Some(origin_ns) => simulator.schedule_plan(origin_ns),
@@ -106,21 +104,21 @@ impl<O: Observer> Simulator<O> {
     /// Schedules the faults and operations of the plan, and the first request of each client. Their times count from `origin_ns`.
     pub(super) fn schedule_plan(&mut self, origin_ns: u64) {
         let mut fault = 0;
-        self.cluster.schedule.for_entries(&mut |at_ns, _| {
+        self.cluster.plan.for_entries(&mut |at_ns, _| {
             self.queue.push(at_ns.saturating_add(origin_ns), Event::FaultStarts { fault });
             fault += 1;
         });
-        for (operation, timed) in self.cluster.schedule.operations.iter().enumerate() {
+        for (operation, timed) in self.cluster.plan.operations.iter().enumerate() {
             self.queue.push(timed.at_ns.saturating_add(origin_ns), Event::OperatorAsks { operation });
         }
         let has_tape = self.has_taped_requests();
         for (client, state) in (0..).zip(&mut self.clients) {
-            let first_ns = match self.cluster.schedule.clients {
+            let first_ns = match self.cluster.plan.clients {
                 // Drawn even if a tape says when the client asks: the numbers after it must stay the same.
                 Clients::Closed { think_ns, .. } => state.choice.within(think_ns),
                 Clients::Stream { every_ns, .. } | Clients::Open { every_ns } => every_ns,
             };
-            let bursts = &self.cluster.schedule.bursts;
+            let bursts = &self.cluster.plan.bursts;
             let first_ns = if bursts.is_empty() { first_ns } else { state.pause_ns(bursts, 0, first_ns) };
             if !has_tape {
                 self.queue.push(origin_ns + first_ns, Event::ClientWakes { client });
@@ -159,58 +157,57 @@ impl<O: Observer> Simulator<O> {
         let choices = self.choices;
         self.links.reroll(choices);
         self.clients.iter_mut().for_each(|client| client.reroll(choices));
-        for (node, host) in NodeId::all(self.cluster.schedule.nodes).zip(&mut self.hosts.0) {
+        for (node, host) in NodeId::all(self.cluster.plan.nodes).zip(&mut self.hosts.0) {
             host.reroll(choices, node);
         }
     }
 }
 
 /// Refuses a plan in which something may happen that the subject does not allow.
-fn check_against_subject(schedule: &AnyPlan) -> Result<(), PlanError> {
-    if schedule.settings.trusts_clocks() && schedule.has(Effect::breaks_clocks) {
+fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
+    if plan.settings.trusts_clocks() && plan.has(Effect::breaks_clocks) {
         let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
         return Err(PlanError { field: "faults", problem });
     }
-    if !schedule.subject().platform.has_other_orders && schedule.engine != Engine::Time {
-        let who = if schedule.subject().has_scripts {
+    if !plan.subject().platform.has_other_orders && plan.engine != Engine::Time {
+        let who = if plan.subject().has_scripts {
             "scripts"
-        } else if schedule.settings.layout().is_some() {
+        } else if plan.settings.layout().is_some() {
             "tests with `after`"
         } else {
             "real servers"
         };
         return Err(PlanError { field: "engine", problem: format!("{who} run only in the order of time") });
     }
-    if usize::from(schedule.nodes) > MAX_NODES && schedule.settings.promises_timing(schedule.nodes) {
+    if usize::from(plan.nodes) > MAX_NODES && plan.settings.promises_timing(plan.nodes) {
         let problem =
-            format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", schedule.nodes);
+            format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", plan.nodes);
         return Err(PlanError { field: "nodes", problem });
     }
-    if let Some(hosts) = schedule.settings.layout().map(|layout| layout.names.all().len())
-        && hosts != usize::from(schedule.nodes)
+    if let Some(hosts) = plan.settings.layout().map(|layout| layout.names.all().len())
+        && hosts != usize::from(plan.nodes)
     {
         return Err(PlanError {
             field: "nodes",
-            problem: format!("{} nodes, but the test has {hosts} hosts", schedule.nodes),
+            problem: format!("{} nodes, but the test has {hosts} hosts", plan.nodes),
         });
     }
-    if schedule.nodes <= schedule.subject().client_hosts {
+    if plan.nodes <= plan.subject().client_hosts {
         let problem = format!(
             "{} nodes leave no server, since the last {} are client hosts",
-            schedule.nodes,
-            schedule.subject().client_hosts
+            plan.nodes,
+            plan.subject().client_hosts
         );
         return Err(PlanError { field: "nodes", problem });
     }
-    let roles = schedule.settings.roles();
-    if let Some(role) = schedule.faults().filter_map(|fault| fault.role).find(|role| usize::from(*role) >= roles.len())
-    {
+    let roles = plan.settings.roles();
+    if let Some(role) = plan.faults().filter_map(|fault| fault.role).find(|role| usize::from(*role) >= roles.len()) {
         let known: Vec<String> = roles.iter().enumerate().map(|(role, (name, _))| format!("{role} ({name})")).collect();
         let known = if known.is_empty() { "has no roles".to_owned() } else { format!("has {}", known.join(", ")) };
         return Err(PlanError { field: "faults", problem: format!("there is no role {role}; the cluster {known}") });
     }
-    if schedule.disk.overtakes && !schedule.subject().options.writes_may_overtake {
-        let problem = format!("writes that overtake each other, which {} does not allow", schedule.subject().name);
+    if plan.disk.overtakes && !plan.subject().options.writes_may_overtake {
+        let problem = format!("writes that overtake each other, which {} does not allow", plan.subject().name);
         return Err(PlanError { field: "disk.overtakes", problem });
     }
     Ok(())
@@ -218,18 +215,18 @@ fn check_against_subject(schedule: &AnyPlan) -> Result<(), PlanError> {
 
 /// The cluster at the start of a run: no node is started. `early_ns` is how much earlier than
 /// its deadline a node may be woken.
-fn new_cluster(schedule: AnyPlan, early_ns: u64) -> Cluster {
-    let drift_ppm = |node: NodeId| schedule.clock_drift_ppm.get(node.index()).copied().unwrap_or_default();
+fn new_cluster(plan: AnyPlan, early_ns: u64) -> Cluster {
+    let drift_ppm = |node: NodeId| plan.clock_drift_ppm.get(node.index()).copied().unwrap_or_default();
     Cluster {
         now_ns: 0,
-        subject: schedule.subject().clone(),
+        subject: plan.subject().clone(),
         running: HostSet::NONE,
-        clocks: PerHost::from_fn(schedule.nodes, |node| Clock::new(drift_ppm(node))),
+        clocks: PerHost::from_fn(plan.nodes, |node| Clock::new(drift_ppm(node))),
         rules: PerNode::default(),
-        view: View::new(schedule.nodes, schedule.subject()),
-        keeps_time: !schedule.has(Effect::breaks_clocks),
+        view: View::new(plan.nodes, plan.subject()),
+        keeps_time: !plan.has(Effect::breaks_clocks),
         is_searched: false,
         early_ns,
-        schedule,
+        plan,
     }
 }

@@ -15,8 +15,8 @@ pub(crate) enum Event {
     /// A stale copy of a message arrives, long after the message itself.
     DeliverStaleCopy { from: NodeId, to: NodeId, kind: u8, letter: Letter },
     /// A write completes. Ignored if the node has gone down since its `incarnation`, or if the event does not belong to
-    /// the current [`write_schedule`](super::nodes::host::Host::write_schedule).
-    Written { node: NodeId, incarnation: u32, schedule: u32 },
+    /// the current [`write_generation`](super::nodes::host::Host::write_generation).
+    Written { node: NodeId, incarnation: u32, generation: u32 },
     /// A client's request arrives at a node.
     // The request is boxed, as is the response below. Few events have one, and every event is as large as the largest
     // kind.

@@ -2,7 +2,7 @@
 
 use crate::context::RunContext;
 use crate::findings::{Code, Failure, Finding};
-use crate::schedule::PlanError;
+use crate::plan::PlanError;
 use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
     /// Ends the run with `finding`, which shows in `event`. It replaces any earlier failure.
     #[cold]
     pub(super) fn fail_at(&mut self, finding: Finding, event: u64, at_ns: u64) {
-        let deployment = self.cluster.schedule.settings.deployment.as_deref();
+        let deployment = self.cluster.plan.settings.deployment.as_deref();
         let mut failure = Failure::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
         RunContext::with(|context| failure.spell_out_site(&context.crash_sites));
         if let Some(choices) =

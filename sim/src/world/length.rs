@@ -5,11 +5,11 @@ use crate::findings::Finding;
 use crate::world::{Observer, Simulator};
 
 /// The largest number of events in a run.
-const MOST_EVENTS: u64 = 100_000_000;
+const MAX_EVENTS: u64 = 100_000_000;
 /// The same for a run that plays a tape. It keeps about 250 bytes for each event.
-pub(super) const MOST_TAPED: u64 = 8_000_000;
+pub(super) const MAX_TAPED: u64 = 8_000_000;
 /// The same for a run that keeps a record of each event, of about 900 bytes.
-pub(crate) const MOST_RECORDED: u64 = 2_000_000;
+pub(crate) const MAX_RECORDED: u64 = 2_000_000;
 
 /// The length of a run is checked after every so many events.
 pub(super) const CHECKED_EVERY: u64 = 250_000;
@@ -21,7 +21,7 @@ impl<O: Observer> Simulator<O> {
     /// Ends the run if it has too many events, or would have too many at its rate so far.
     pub(super) fn check_length(&mut self) {
         let (events, now_ns) = (self.trace.events, self.cluster.now_ns);
-        let (most, kind) = if self.taped.is_some() { (MOST_TAPED, "a tape") } else { (MOST_EVENTS, "a run") };
+        let (most, kind) = if self.taped.is_some() { (MAX_TAPED, "a tape") } else { (MAX_EVENTS, "a run") };
         let ends_ns = if self.are_faults_over && events < STUCK_AFTER { now_ns } else { self.ends_ns };
         let expected = u128::from(events) * u128::from(ends_ns) / u128::from(now_ns.max(1));
         let why = if expected > most.into() {
@@ -35,8 +35,8 @@ impl<O: Observer> Simulator<O> {
                 now_ns / 1_000_000,
                 ends_ns / 1_000_000
             )
-        } else if self.trace.is_recording() && events > MOST_RECORDED {
-            format!("the run has more than {MOST_RECORDED} events, which is the limit for a timeline")
+        } else if self.trace.is_recording() && events > MAX_RECORDED {
+            format!("the run has more than {MAX_RECORDED} events, which is the limit for a timeline")
         } else {
             return;
         };

@@ -1,8 +1,8 @@
 //! A failure that a correct system could cause names what its test can [opt out of](crate::Scenario::without).
 
 use crate::findings::{Class, Code, Finding, OPT_OUT};
-use crate::schedule::without::{CONNECTED_SERVERS, DEAF_SERVERS, SHUTDOWNS, SMALL_CLUSTERS};
-use crate::schedule::{Effect, FaultClass};
+use crate::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS, SHUTDOWNS, SMALL_CLUSTERS};
+use crate::plan::{Effect, FaultClass};
 use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
@@ -30,13 +30,13 @@ impl<O: Observer> Simulator<O> {
 
     /// The names of what this run has, and a system that fails with `code` may not be meant for.
     fn optional_parts(&self, code: Code) -> Vec<&'static str> {
-        let (schedule, stalls) = (&self.cluster.schedule, code.class() == Class::Liveness);
+        let (plan, stalls) = (&self.cluster.plan, code.class() == Class::Liveness);
         // A server may exit on purpose once it has lacked a leader for long, or if its cluster is too small.
         let gives_up = stalls || matches!(code, Code::Stops | Code::CannotStart);
         let (has_deaf, has_connected) = self.outside_servers();
         let parts = [
-            (SMALL_CLUSTERS, self.cluster.view.shows_roles && schedule.nodes <= 2 && gives_up),
-            (SHUTDOWNS, gives_up && schedule.has(|effect| *effect == Effect::Terminate)),
+            (SMALL_CLUSTERS, self.cluster.view.shows_roles && plan.nodes <= 2 && gives_up),
+            (SHUTDOWNS, gives_up && plan.has(|effect| *effect == Effect::Terminate)),
             (DEAF_SERVERS, stalls && has_deaf),
             (CONNECTED_SERVERS, stalls && has_connected),
         ];

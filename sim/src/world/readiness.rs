@@ -10,7 +10,7 @@ impl<O: Observer> Simulator<O> {
     /// Called before the nodes start. Returns false if the set-up has failed, and with it the run.
     #[cold]
     pub(super) fn prepare_machines(&mut self) -> bool {
-        let (settings, caller) = (&self.cluster.schedule.settings, Caller::current());
+        let (settings, caller) = (&self.cluster.plan.settings, Caller::current());
         // A set-up makes runs of its own, and a thread can make only one at a time.
         let _outside = Scope::outside();
         #[cfg(feature = "os")]
@@ -31,9 +31,9 @@ impl<O: Observer> Simulator<O> {
         if self.failure.is_some() || adapter.condition(ConditionKind::Eventually, all, now_ns).is_err() {
             return;
         }
-        let schedule = &self.cluster.schedule;
-        (self.origin_ns, self.ends_ns) = (Some(now_ns), now_ns + schedule.duration_ns);
-        self.links = Links::of(schedule, self.choices);
+        let plan = &self.cluster.plan;
+        (self.origin_ns, self.ends_ns) = (Some(now_ns), now_ns + plan.duration_ns);
+        self.links = Links::of(plan, self.choices);
         self.schedule_plan(now_ns);
         self.trace.events += 1;
         self.trace.fold(now_ns);

@@ -12,21 +12,21 @@ use crate::findings::Finding;
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 
-/// A run may have this many events, and [`MOST_EVENTS_PER_MS`] more for each millisecond since its start. Both are ten
+/// A run may have this many events, and [`MAX_EVENTS_PER_MS`] more for each millisecond since its start. Both are ten
 /// times what the busiest correct runs have.
-const MOST_EVENTS_AT_ONCE: u64 = 20_000;
-const MOST_EVENTS_PER_MS: u64 = 200;
+const MAX_EVENTS_AT_ONCE: u64 = 20_000;
+const MAX_EVENTS_PER_MS: u64 = 200;
 /// The largest number of deadlines that may come at one instant.
-const MOST_ALARMS_AT_ONCE: u64 = 2_000;
+const MAX_ALARMS_AT_ONCE: u64 = 2_000;
 /// The largest number of events that may wait in the queue.
-const MOST_WAITING: usize = 10_000;
+const MAX_WAITING: usize = 10_000;
 /// The limits above are for seven nodes, and for a plan with fewer clients, and fewer faults and operations, than these.
 const USUAL_CLIENTS: usize = 32;
 const USUAL_PLANNED: usize = 1_000;
 /// A request in a burst counts as so many entries of the plan.
 const ENTRIES_OF_A_REQUEST: usize = 50;
 /// So many kinds of messages are named in a failure.
-const MOST_KINDS: usize = 4;
+const MAX_KINDS: usize = 4;
 
 /// Counts what grows in a runaway.
 #[derive(Clone, Debug)]
@@ -50,7 +50,7 @@ impl Growth {
     pub(super) fn new(has_kernel: bool, nodes: u8) -> Self {
         Self {
             stale_to_come: 0,
-            event_limit: FIRST_HISTORY_CHECK.min(MOST_EVENTS_AT_ONCE),
+            event_limit: FIRST_HISTORY_CHECK.min(MAX_EVENTS_AT_ONCE),
             next_history_check: FIRST_HISTORY_CHECK,
             next_length_check: CHECKED_EVERY,
             last_alarm_ns: 0,
@@ -64,7 +64,7 @@ impl Growth {
     pub(super) fn count_deadline(&mut self, at_ns: u64) -> bool {
         let is_same_instant = std::mem::replace(&mut self.last_alarm_ns, at_ns) == at_ns;
         self.alarms_at_once = if is_same_instant { self.alarms_at_once + 1 } else { 0 };
-        self.alarms_at_once > MOST_ALARMS_AT_ONCE
+        self.alarms_at_once > MAX_ALARMS_AT_ONCE
     }
 }
 
@@ -73,7 +73,7 @@ impl<O: Observer> Simulator<O> {
     /// event.
     #[inline]
     pub(super) fn may_be_runaway(&self) -> bool {
-        self.trace.events > self.growth.event_limit || self.queue.len() > MOST_WAITING
+        self.trace.events > self.growth.event_limit || self.queue.len() > MAX_WAITING
     }
 
     /// Makes the run fail if it has had too many events for its time, or if too many wait.
@@ -81,16 +81,15 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn check_growth(&mut self, adapter: &dyn AnyAdapter) {
         let ms = self.cluster.now_ns / 1_000_000;
         // The events of a large plan, of many clients and of many links are not the protocol's fault.
-        let schedule = &self.cluster.schedule;
-        let planned = (self.entries.len() + schedule.operations.len()).saturating_sub(USUAL_PLANNED);
+        let plan = &self.cluster.plan;
+        let planned = (self.entries.len() + plan.operations.len()).saturating_sub(USUAL_PLANNED);
         // Nor are those of the requests in bursts, each of which leaves its timeout in the queue.
-        let requests =
-            self.clients.iter().filter(|_| !schedule.bursts.is_empty()).map(|client| client.requests() as usize);
+        let requests = self.clients.iter().filter(|_| !plan.bursts.is_empty()).map(|client| client.requests() as usize);
         let planned = planned + ENTRIES_OF_A_REQUEST * requests.sum::<usize>();
-        let scale = (1 + self.clients.len() / USUAL_CLIENTS) * usize::from(schedule.nodes).div_ceil(MAX_NODES).pow(2);
-        let most_events = (MOST_EVENTS_AT_ONCE + MOST_EVENTS_PER_MS * ms) * scale as u64 + 4 * planned as u64;
+        let scale = (1 + self.clients.len() / USUAL_CLIENTS) * usize::from(plan.nodes).div_ceil(MAX_NODES).pow(2);
+        let most_events = (MAX_EVENTS_AT_ONCE + MAX_EVENTS_PER_MS * ms) * scale as u64 + 4 * planned as u64;
         let waiting = self.queue.len().saturating_sub(self.growth.stale_to_come);
-        if self.trace.events > most_events || waiting > MOST_WAITING * scale + planned {
+        if self.trace.events > most_events || waiting > MAX_WAITING * scale + planned {
             let messages = self.messages_under_way(adapter);
             self.fail(Finding::TooManyEvents { events: self.trace.events, ms, waiting: waiting as u64, messages });
         }
@@ -118,7 +117,7 @@ impl<O: Observer> Simulator<O> {
         sort_by_key(&mut counts, |(_, count)| Reverse(*count));
         let name = |kind: u8| self.cluster.subject.message_name(kind);
         let shown: Vec<String> =
-            counts.iter().take(MOST_KINDS).map(|(kind, count)| format!("{count} {}", name(*kind))).collect();
+            counts.iter().take(MAX_KINDS).map(|(kind, count)| format!("{count} {}", name(*kind))).collect();
         if shown.is_empty() { String::new() } else { format!("\nmessages under way: {}", shown.join(", ")) }
     }
 
@@ -127,6 +126,6 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     pub(super) fn fail_with_stuck_timer(&mut self, node: NodeId) {
         let ms = self.cluster.now_ns / 1_000_000;
-        self.fail(Finding::StuckTimer { node, times: MOST_ALARMS_AT_ONCE, ms });
+        self.fail(Finding::StuckTimer { node, times: MAX_ALARMS_AT_ONCE, ms });
     }
 }

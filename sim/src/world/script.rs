@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::base::{HostSet, NodeId, catch_panic};
 use crate::context::{LinkSetting, Order, ProcessFaults, RunContext, Signal};
 use crate::findings::Finding;
-use crate::schedule::{Effect, Fault, WriteError};
+use crate::plan::{Effect, Fault, WriteError};
 use crate::subject::{AnyAdapter, AnyInput, AnyNode, Layout};
 use crate::trace::{Source, What};
 use crate::world::{Checked, FOR_GOOD, Observer, Owner, Simulator};
@@ -122,7 +122,7 @@ impl<O: Observer> Simulator<O> {
     /// When [`continue_scripts`](Self::continue_scripts) is called, unless an event comes earlier.
     fn next_look_ns(&self) -> u64 {
         let (Some(script), now_ns) = (&self.script, self.cluster.now_ns) else { return self.ends_ns };
-        let duration_ns = self.cluster.schedule.duration_ns;
+        let duration_ns = self.cluster.plan.duration_ns;
         if script.running.is_empty() {
             return if script.layout.ends_with_scripts() { now_ns + 1 } else { duration_ns.max(now_ns + 1) };
         }
@@ -132,7 +132,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn limit_of_scripts_ns(&self, script: &Script) -> u64 {
-        script.layout.within_ns + if script.layout.has_drawn_faults { self.cluster.schedule.duration_ns } else { 0 }
+        script.layout.within_ns + if script.layout.has_drawn_faults { self.cluster.plan.duration_ns } else { 0 }
     }
 
     /// Called at the end of the phase of the faults. Returns true if a script has not ended, so that the phase goes on.
@@ -155,7 +155,7 @@ impl<O: Observer> Simulator<O> {
             self.fail(Finding::EndlessScript { clients: script.running, more });
             return true;
         }
-        if self.cluster.now_ns >= self.cluster.schedule.duration_ns {
+        if self.cluster.now_ns >= self.cluster.plan.duration_ns {
             // The other faults of the plan end by themselves.
             self.links.calm(self.cluster.all());
             self.ambushes.clear();
@@ -225,7 +225,7 @@ impl<O: Observer> Simulator<O> {
         let now_ns = self.cluster.now_ns;
         // A script may do all its work in its first step, so a hold must be in force by then.
         let is_early_hold = |effect: &Effect| matches!(effect, Effect::HoldTasks { at: Some(_), .. });
-        if self.queue.peek_ns() == Some(0) && self.cluster.schedule.has(is_early_hold) {
+        if self.queue.peek_ns() == Some(0) && self.cluster.plan.has(is_early_hold) {
             return false;
         }
         let is_working = |node: NodeId| {

@@ -5,8 +5,8 @@ use std::cell::{Cell, RefCell};
 use sim::faults::{Effect, Fault, Step};
 use sim::run::Failure;
 use sim::{
-    Choice, Clients, Disk, DiskPlan, Engine, Input, Network, NodeId, NodeSet, Outputs, Plan, RequestId, Response,
-    Setup, Subject, run_plan,
+    Choice, Clients, Disk, Input, Network, NodeId, NodeSet, Outputs, Plan, RequestId, Response, Setup, Subject,
+    run_plan,
 };
 
 use crate::checkers::nodes::{N1, N2, N3};
@@ -125,7 +125,13 @@ fn play(script: &[(NodeId, Act)]) -> Option<Failure> {
         let fault = Fault::new(NodeSet::default().with(*node), Effect::Crash, ACT_NS / 2);
         Step::at((act as u64 + 1) * ACT_NS, fault)
     };
-    let plan = Plan { duration_ns: (script.len() as u64 + 2) * ACT_NS, network: Network { latency_ns: (1, 1), ..Network::default() }, clients: Clients::Closed { count: 1, think_ns: (1, 1), timeout_ns: CLIENT_NS }, steps: script.iter().enumerate().filter(|(_, (_, act))| matches!(act, Crashes)).map(crash).collect(), ..Plan::new(3, ()) };
+    let plan = Plan {
+        duration_ns: (script.len() as u64 + 2) * ACT_NS,
+        network: Network { latency_ns: (1, 1), ..Network::default() },
+        clients: Clients::Closed { count: 1, think_ns: (1, 1), timeout_ns: CLIENT_NS },
+        steps: script.iter().enumerate().filter(|(_, (_, act))| matches!(act, Crashes)).map(crash).collect(),
+        ..Plan::new(3, ())
+    };
     SCRIPT.set(script.to_vec());
     // The first seed of which the first request goes to n1.
     let mut runs = (0..100).map(|seed| run_plan::<Decider>(&plan, seed).expect("the plan makes sense"));

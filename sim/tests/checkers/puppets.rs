@@ -2,9 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 
-use sim::faults::{Effect, Fault, Step};
 use sim::campaign::MarkCounts;
 use sim::checkers::{About, HUNG_DISKS, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::faults::{Effect, Fault, Step};
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::plan::{Operation, TimedOperation};
 use sim::run::Failure;
@@ -278,9 +278,7 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
     FIRST.set(first);
     let strikes = |(act, (node, what)): (usize, &(NodeId, Act))| {
         let fault = match what {
-            Act::Crashes | Act::WakesWith(..) => {
-                Fault::new(NodeSet::default().with(*node), Effect::Crash, ACT_NS / 2)
-            }
+            Act::Crashes | Act::WakesWith(..) => Fault::new(NodeSet::default().with(*node), Effect::Crash, ACT_NS / 2),
             Act::LosesLog => Fault::new(*node, Effect::LoseLog, ACT_NS / 2),
             Act::IsWiped => Fault::new(*node, Effect::Wipe { ask_every_ns: ACT_NS }, 0),
             _ => return None,
@@ -293,14 +291,22 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
     };
     let end_ns = time_ns(script.len());
     let asked = script.iter().position(|(_, act)| matches!(act, Act::IsAsked));
-    let plan = Plan { duration_ns: end_ns, network: Network {
+    let plan = Plan {
+        duration_ns: end_ns,
+        network: Network {
             latency_ns: (1, 1),
             loss_ppm: 0,
             duplication_ppm: 0,
             reordering_ppm: 0,
             reordering_ns: 0,
             ..Network::default()
-        }, disk: DiskPlan { write_ns: (0, 0), loses: true, tears: false, ..DiskPlan::default() }, clients: Clients::Open { every_ns: asked.map_or(end_ns, time_ns) }, steps: script.iter().enumerate().filter_map(strikes).collect(), operations: script.iter().enumerate().filter_map(operates).collect(), ..Plan::new(3, ()) };
+        },
+        disk: DiskPlan { write_ns: (0, 0), loses: true, tears: false, ..DiskPlan::default() },
+        clients: Clients::Open { every_ns: asked.map_or(end_ns, time_ns) },
+        steps: script.iter().enumerate().filter_map(strikes).collect(),
+        operations: script.iter().enumerate().filter_map(operates).collect(),
+        ..Plan::new(3, ())
+    };
     SCRIPT.set(script);
     let scenario =
         Scenario::<Puppet<LEARNS_COMMITS, HAS_DUTIES>>::new("script", "servers that act", &[], move |_| plan.clone());
@@ -382,7 +388,18 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
     type Disk = PaperDisk;
 
     const CHECKERS: &'static [About] = if HAS_DUTIES { &[LEADER_DUTIES, STRANDED_REQUESTS, HUNG_DISKS] } else { &[] };
-    const OPTIONS: Options = { let mut options = (if HAS_DUTIES { Options::new().keeps_next_above_match().relays_reads() } else { Options::new() }).with_limits(); if LEARNS_COMMITS { options = options.learns_commits_while_leading(); } if HAS_DUTIES { options = options.leads_only_by_durable_votes(); } options };
+    const OPTIONS: Options = {
+        let mut options =
+            (if HAS_DUTIES { Options::new().keeps_next_above_match().relays_reads() } else { Options::new() })
+                .with_limits();
+        if LEARNS_COMMITS {
+            options = options.learns_commits_while_leading();
+        }
+        if HAS_DUTIES {
+            options = options.leads_only_by_durable_votes();
+        }
+        options
+    };
     const NAME: &'static str = "puppet";
     const MESSAGE_KINDS: &'static [&'static str] = &["claim"];
 
@@ -474,7 +491,6 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
         let Manners { silence_ns, has_leases, .. } = MANNERS.get();
         silence_ns.map(|for_ns| Silence { for_ns, outlives_restart: has_leases })
     }
-
 
     fn over_limit((): &(), message: &Message) -> Option<String> {
         matches!(message, Message::Claim(Claim::WouldVote { term: TOO_LARGE, .. })).then(|| "too much".to_owned())

@@ -3,7 +3,7 @@
 use std::hash::Hash;
 
 use sim::engine::{Explorable, Fingerprint};
-use sim::{Choice, Clients, Disk, DiskPlan, Engine, Input, Network, NodeId, NodeSet, Outputs, Plan, Setup, Subject};
+use sim::{Choice, Clients, Disk, DiskPlan, Input, Network, NodeId, Outputs, Plan, Setup, Subject};
 
 /// What the nodes do when their timers fire, which they do once, and with what they get.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -139,5 +139,11 @@ impl Explorable for Toy {
 }
 
 pub(crate) fn plan(game: Game, nodes: u8) -> Plan<u8> {
-    Plan { duration_ns: 1_000_000_000, network: Network { latency_ns: (1, 1), ..Network::default() }, disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() }, clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, ..Plan::new(nodes, game as u8) }
+    Plan {
+        duration_ns: 1_000_000_000,
+        network: Network { latency_ns: (1, 1), ..Network::default() },
+        disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() },
+        clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 },
+        ..Plan::new(nodes, game as u8)
+    }
 }

@@ -1,7 +1,7 @@
 //! In one run of three, an operator asks for something every few round trips.
 
-use sim::faults::{Effect, Fault};
 use sim::Nemesis;
+use sim::faults::Effect;
 use sim::plan::{Operation, Plan};
 use sim::raft::scenario;
 
@@ -22,7 +22,8 @@ fn a_third_of_the_plans_with_operations_is_busy_with_those_that_the_rules_declar
     for plan in plans {
         assert!(plan.operations.iter().all(|timed| matches!(timed.operation, Operation::ChangeMembership { .. })));
         let begins_with_operation = |at_ns| plan.operations.iter().any(|timed| timed.at_ns == at_ns);
-        let mut points = plan.steps.iter().filter(|timed| timed.has(|effect| matches!(effect, Effect::FaultPoints { .. })));
+        let mut points =
+            plan.steps.iter().filter(|timed| timed.has(|effect| matches!(effect, Effect::FaultPoints { .. })));
         assert!(points.any(|timed| begins_with_operation(timed.at_ns)));
     }
 }
@@ -31,7 +32,7 @@ fn a_third_of_the_plans_with_operations_is_busy_with_those_that_the_rules_declar
 fn a_scenario_without_fault_points_gets_none_and_keeps_its_knobs() {
     let scenario = scenario::<Server>(Nemesis::raft(), Bug::None as usize).without_buggify();
     let plans = Vec::from_iter((0..30).map(|seed| scenario.plan(seed)).filter(is_busy));
-    let mut faults = plans.iter().flat_map(sim::Plan::faults);
+    let mut faults = plans.iter().flat_map(Plan::faults);
     assert!(!plans.is_empty());
     assert!(faults.all(|fault| !matches!(fault.effect, Effect::FaultPoints { .. })));
     assert!(plans.iter().all(|plan| plan.small_knobs == 0));

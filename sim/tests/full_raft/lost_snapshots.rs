@@ -1,6 +1,5 @@
 //! Some plans end with the loss of a snapshot.
 
-use sim::faults::Fault;
 use sim::raft::scenario;
 use sim::run::run_seed;
 use sim::{FaultClass, Nemesis, Scenario};

@@ -1,6 +1,6 @@
 //! Runs that end with a healed core, of any subject.
 
-use sim::plan::{RecoveryPhase, Outside};
+use sim::plan::{Outside, RecoveryPhase};
 use sim::run::World;
 use sim::trace::{Record, What};
 use sim::{Clients, DiskPlan, Network, Plan, Subject};
@@ -19,14 +19,21 @@ pub(crate) fn heal(outside: &[Outside]) -> RecoveryPhase {
 
 /// `nodes` servers on a fair network, with a client, and then a healed core.
 pub(crate) fn plan<T>(nodes: u8, settings: T, outside: &[Outside]) -> Plan<T> {
-    Plan { duration_ns: FAULTS_END_NS, network: Network {
+    Plan {
+        duration_ns: FAULTS_END_NS,
+        network: Network {
             latency_ns: (MS, 5 * MS),
             loss_ppm: 100_000,
             duplication_ppm: 10_000,
             reordering_ppm: 10_000,
             reordering_ns: 50 * MS,
             ..Network::default()
-        }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() }, clients: Clients::Closed { count: 1, think_ns: (20 * MS, 40 * MS), timeout_ns: 300 * MS }, recovery: Some(heal(outside)), ..Plan::new(nodes, settings) }
+        },
+        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, tears: false, ..DiskPlan::default() },
+        clients: Clients::Closed { count: 1, think_ns: (20 * MS, 40 * MS), timeout_ns: 300 * MS },
+        recovery: Some(heal(outside)),
+        ..Plan::new(nodes, settings)
+    }
 }
 
 /// The events from the heal on.

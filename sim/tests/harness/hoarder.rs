@@ -1,11 +1,11 @@
 //! Growth, a subject's own checkers, and crashes in compound writes.
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Effect, Fault};
-use sim::subject::{HostSet, Observation, RequestId};
 use sim::checkers::{About, STRANDED_REQUESTS};
+use sim::faults::Effect;
 use sim::run::{record_seed, run_seed};
 use sim::shrink::{Shrinking, shrink_seed};
+use sim::subject::{Observation, RequestId};
 use sim::{Choice, Disk, FaultClass, Input, Nemesis, Outputs, Response, Scenario, Setup, Subject, replay_tape};
 
 const MS: u64 = 1_000_000;

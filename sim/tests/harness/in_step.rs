@@ -3,8 +3,8 @@
 use sim::faults::{Effect, Fault, Step};
 use sim::subject::{Observation, Role, TermAndVote};
 use sim::{
-    Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Outputs, Plan,
-    Response, RunReport, Setup, Subject, Synchronous, run_plan,
+    Choice, Clients, Disk, DiskPlan, FaultClass, Input, LogEntry, Network, NodeId, NodeSet, Outputs, Plan, Response,
+    RunReport, Setup, Subject, Synchronous, run_plan,
 };
 
 const MS: u64 = 1_000_000;
@@ -166,7 +166,15 @@ impl Subject for Journal {
 /// durable.
 fn run(habit: u8, seed: u64) -> RunReport {
     let crash = |at_ms| Step::at(at_ms * MS, Fault::new(NodeSet::all(1), Effect::Crash, 10 * MS));
-    let plan = Plan { duration_ns: 1_000 * MS, network: Network { latency_ns: (MS, 2 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 10 * MS), loses: true, ..DiskPlan::default() }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 6, think_ns: (MS, 3 * MS), timeout_ns: 100 * MS }, steps: vec![crash(300), crash(600)], ..Plan::new(1, habit) };
+    let plan = Plan {
+        duration_ns: 1_000 * MS,
+        network: Network { latency_ns: (MS, 2 * MS), ..Network::default() },
+        disk: DiskPlan { write_ns: (MS, 10 * MS), loses: true, ..DiskPlan::default() },
+        clock_drift_ppm: vec![0],
+        clients: Clients::Closed { count: 6, think_ns: (MS, 3 * MS), timeout_ns: 100 * MS },
+        steps: vec![crash(300), crash(600)],
+        ..Plan::new(1, habit)
+    };
     run_plan::<Synchronous<Journal>>(&plan, seed).expect("a plan that makes sense")
 }
 

@@ -1,7 +1,7 @@
 //! Plans far beyond real use are refused, and large ones that users bring are not.
 
-use sim::faults::{Effect, Fault, Step};
 use sim::engine::Pct;
+use sim::faults::{Effect, Fault, Step};
 use sim::tape::{Decision, Decisions, Otherwise, Request, Tape};
 use sim::{Clients, Engine, Nemesis, NodeSet, Plan, Scenario, run_plan, run_seed};
 
@@ -19,7 +19,9 @@ fn clients(count: u16) -> Clients {
 }
 
 fn faults(count: u64) -> Vec<Step> {
-    (0..count).map(|number| Step::at(number * MS, Fault::new(NodeSet(1), Effect::Partition { peers: None }, 1))).collect()
+    (0..count)
+        .map(|number| Step::at(number * MS, Fault::new(NodeSet(1), Effect::Partition { peers: None }, 1)))
+        .collect()
 }
 
 #[test]
@@ -50,7 +52,7 @@ fn many_faults_or_clients_are_no_runaway() {
 fn the_requests_of_a_burst_are_no_runaway() {
     let run = |has_burst: bool| {
         let mut plan = changed(|plan| {
- plan.clear_faults();
+            plan.clear_faults();
             plan.clients = Clients::Closed { count: 20, think_ns: (100 * MS, 200 * MS), timeout_ns: 1_000 * MS };
             (plan.network.latency_ns, plan.network.loss_ppm, plan.duration_ns) = ((1_000, 2_000), 0, 60 * MS);
         });
@@ -123,7 +125,8 @@ impl sim::Subject for Ticker {
 #[test]
 fn deadlines_that_all_fall_on_the_instants_of_requests_are_no_stuck_timer() {
     let mut plan = crate::harness::healed::plan(1, (), &[]);
-    (plan.recovery, plan.network) = (None, sim::Network { latency_ns: (1_000_000, 1_000_000), ..sim::Network::default() });
+    (plan.recovery, plan.network) =
+        (None, sim::Network { latency_ns: (1_000_000, 1_000_000), ..sim::Network::default() });
     plan.clients = Clients::Stream { every_ns: 1_000_000, timeout_ns: 10_000_000 };
     assert_eq!(run_plan::<Ticker>(&plan, 1).expect("a plan").failure, None);
 }

@@ -45,15 +45,20 @@ use toy::{Habit, Toy};
 const MS: u64 = 1_000_000;
 
 fn plan(habit: Habit) -> Plan<u8> {
-    Plan { duration_ns: 500 * MS, network: Network {
+    Plan {
+        duration_ns: 500 * MS,
+        network: Network {
             latency_ns: (MS, 5 * MS),
             loss_ppm: 10_000,
             duplication_ppm: 0,
             reordering_ppm: 0,
             reordering_ns: 0,
             ..Network::default()
-        }, disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() }, // Clients ask any node: the toy has no leader.
-        clients: Clients::Closed { count: 2, think_ns: (10 * MS, 20 * MS), timeout_ns: 50 * MS }, ..Plan::new(3, habit.settings()) }
+        },
+        disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() }, // Clients ask any node: the toy has no leader.
+        clients: Clients::Closed { count: 2, think_ns: (10 * MS, 20 * MS), timeout_ns: 50 * MS },
+        ..Plan::new(3, habit.settings())
+    }
 }
 
 fn slow_disk(at_ns: u64, extra_ns: u64) -> Step {

@@ -1,7 +1,7 @@
 //! Operations: which nodes they reach, and which of them are drawn.
 
-use sim::faults::{Effect, Fault, Step};
 use sim::choices::Choices;
+use sim::faults::{Effect, Fault, Step};
 use sim::plan::{Operation, TimedOperation};
 use sim::run::World;
 use sim::subject::{Observation, Role, TermAndVote};
@@ -114,14 +114,22 @@ const SHRINK: Operation = Operation::ChangeMembership { voters: NodeSet(0b011), 
 /// Three clerks, of whom `leaders` lead, and these operations at 1 ms, 2 ms and so on.
 fn plan(leaders: NodeSet, operations: &[Operation]) -> Plan<NodeSet> {
     let timed = |(operation, at_ms)| TimedOperation { at_ns: at_ms * MS, operation };
-    Plan { members: NodeSet(0b011), duration_ns: 100 * MS, network: Network {
+    Plan {
+        members: NodeSet(0b011),
+        duration_ns: 100 * MS,
+        network: Network {
             latency_ns: (1, 1),
             loss_ppm: 0,
             duplication_ppm: 0,
             reordering_ppm: 0,
             reordering_ns: 0,
             ..Network::default()
-        }, disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() }, clients: Clients::Closed { count: 0, think_ns: (0, 0), timeout_ns: 0 }, operations: operations.iter().copied().zip(1..).map(timed).collect(), ..Plan::new(3, leaders) }
+        },
+        disk: DiskPlan { write_ns: (0, 0), loses: false, tears: false, ..DiskPlan::default() },
+        clients: Clients::Closed { count: 0, think_ns: (0, 0), timeout_ns: 0 },
+        operations: operations.iter().copied().zip(1..).map(timed).collect(),
+        ..Plan::new(3, leaders)
+    }
 }
 
 /// What each of the three was asked for.
@@ -140,10 +148,9 @@ fn an_operation_reaches_the_leader_of_the_latest_term_and_nobody_else() {
 
 #[test]
 fn an_operation_does_not_reach_a_leader_that_is_down_or_stands_still() {
-    for fault in [
-        Fault::new(NodeSet(0b100), Effect::Crash, 500 * MS),
-        Fault::new(NodeSet(0b100), Effect::Pause, 500 * MS),
-    ] {
+    for fault in
+        [Fault::new(NodeSet(0b100), Effect::Crash, 500 * MS), Fault::new(NodeSet(0b100), Effect::Pause, 500 * MS)]
+    {
         let mut plan = plan(NodeSet(0b110), &[TRANSFER]);
         plan.steps.push(Step::at(MS / 2, fault));
         assert_eq!(asked(&plan), [vec![], vec![TRANSFER], vec![]]);

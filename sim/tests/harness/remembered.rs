@@ -26,10 +26,9 @@ fn scenario(bug: Bug) -> Scenario<Pings> {
 }
 
 pub(super) fn plan(settings: Bug) -> sim::Plan<Bug> {
-    let sim::Plan { nodes, members, duration_ns, network, links, disk, clock_drift_ppm, clients, engine, .. } =
-        super::plan(Habit::Chats);
-    let (faults, operations, heal) = (Vec::new(), Vec::new(), None);
-    sim::Plan { members, duration_ns, network, links, disk, clock_drift_ppm, clients, steps: faults, operations, recovery: heal, engine, ..Plan::new(nodes, settings) }
+    let mut plan = super::plan(Habit::Chats).with_settings(settings);
+    plan.clear_faults();
+    sim::Plan { operations: Vec::new(), recovery: None, ..plan }
 }
 
 #[test]

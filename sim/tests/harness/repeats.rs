@@ -5,10 +5,7 @@ use std::collections::BTreeSet;
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::shrink::{Shrinking, shrink_tape};
 use sim::tape::{CLEAN, Decision, Decisions, Otherwise, Tape};
-use sim::{
-    Choice, Clients, DiskPlan, Engine, Input, Network, NodeSet, Outputs, Plan, RequestId, Response, Setup, Subject,
-    run_tape,
-};
+use sim::{Choice, Clients, Input, Network, Outputs, Plan, RequestId, Response, Setup, Subject, run_tape};
 
 use crate::harness::toy::NoDisk;
 
@@ -70,7 +67,13 @@ impl Subject for Moody {
 }
 
 fn tape(seed: u64) -> Tape<()> {
-    let plan = Plan { duration_ns: 10_000 * MS, network: Network { latency_ns: (MS, 5 * MS), loss_ppm: 300_000, ..Network::default() }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 2, think_ns: (20 * MS, 40 * MS), timeout_ns: 100 * MS }, ..Plan::new(1, ()) };
+    let plan = Plan {
+        duration_ns: 10_000 * MS,
+        network: Network { latency_ns: (MS, 5 * MS), loss_ppm: 300_000, ..Network::default() },
+        clock_drift_ppm: vec![0],
+        clients: Clients::Closed { count: 2, think_ns: (20 * MS, 40 * MS), timeout_ns: 100 * MS },
+        ..Plan::new(1, ())
+    };
     Tape { scenario: "repeats".into(), seed, expects: CLEAN.into(), plan, decisions: Decisions::default() }
 }
 

@@ -10,7 +10,7 @@ use sim::run::{Failure, World};
 use sim::shrink::{Shrinking, shrink_tape};
 use sim::tape::{CLEAN, Decisions, Tape};
 use sim::{
-    Choice, Clients, Disk, DiskPlan, Engine, FaultClass, Input, Network, NodeSet, Outputs, Plan, RequestId, Response,
+    Choice, Clients, Disk, DiskPlan, FaultClass, Input, Network, NodeSet, Outputs, Plan, RequestId, Response,
     RunReport, Scenario, Setup, Subject, Synchronous, run_plan,
 };
 
@@ -137,7 +137,15 @@ impl Subject for Shelves {
 /// A busy server that crashes four times, on a disk that loses what is not done.
 fn plan(habit: u8, overtakes: bool) -> Plan<u8> {
     let crash = |at_ms| Step::at(at_ms * MS, Fault::new(NodeSet::all(1), Effect::Crash, 10 * MS));
-    Plan { duration_ns: 2_000 * MS, network: Network { latency_ns: (MS, 2 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 20 * MS), loses: true, tears: false, overtakes }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 6, think_ns: (MS, 10 * MS), timeout_ns: 100 * MS }, steps: (1..=4).map(|number| crash(number * 400)).collect(), ..Plan::new(1, habit) }
+    Plan {
+        duration_ns: 2_000 * MS,
+        network: Network { latency_ns: (MS, 2 * MS), ..Network::default() },
+        disk: DiskPlan { write_ns: (MS, 20 * MS), loses: true, tears: false, overtakes },
+        clock_drift_ppm: vec![0],
+        clients: Clients::Closed { count: 6, think_ns: (MS, 10 * MS), timeout_ns: 100 * MS },
+        steps: (1..=4).map(|number| crash(number * 400)).collect(),
+        ..Plan::new(1, habit)
+    }
 }
 
 fn run<S: Subject<Settings = u8>>(plan: &Plan<u8>, seed: u64) -> RunReport {

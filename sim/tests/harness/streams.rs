@@ -3,7 +3,7 @@
 use sim::faults::{Effect, Fault, Step};
 use sim::run::World;
 use sim::trace::What;
-use sim::{Choice, Clients, DiskPlan, Input, Network, NodeId, NodeSet, Outputs, Plan, Response, Setup, Subject};
+use sim::{Choice, Clients, Input, Network, NodeId, NodeSet, Outputs, Plan, Response, Setup, Subject};
 
 use crate::harness::toy::NoDisk;
 
@@ -64,7 +64,13 @@ impl Subject for Guide {
 /// The client's requests: time and node.
 fn asked(loss_ppm: u32, seed: u64) -> Vec<(u64, NodeId)> {
     let stops = Fault::new(NodeSet::default().with(LEADERS[0]), Effect::Pause, u64::MAX);
-    let plan = Plan { duration_ns: 2 * STOPS_NS, network: Network { latency_ns: (MS, 2 * MS), loss_ppm, ..Network::default() }, clients: Clients::Stream { every_ns: EVERY_NS, timeout_ns: TIMEOUT_NS }, steps: vec![Step::at(STOPS_NS, stops)], ..Plan::new(5, ()) };
+    let plan = Plan {
+        duration_ns: 2 * STOPS_NS,
+        network: Network { latency_ns: (MS, 2 * MS), loss_ppm, ..Network::default() },
+        clients: Clients::Stream { every_ns: EVERY_NS, timeout_ns: TIMEOUT_NS },
+        steps: vec![Step::at(STOPS_NS, stops)],
+        ..Plan::new(5, ())
+    };
     let mut world = World::<Guide>::recording(plan, seed).expect("a plan that makes sense");
     sim::run::finish(&mut world);
     assert_eq!(world.failure(), None);

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use sim::subject::HostSet;
-use sim::faults::{Effect, Fault, Step};
 use sim::explain::{Part, explain};
+use sim::faults::{Effect, Fault, Step};
 use sim::run::{Failure, World};
+use sim::subject::HostSet;
 use sim::tape::Decisions;
-use sim::trace::{Difference, Length, MOST_ON_A_PAGE, Record, SHIVIZ_PARSER, Slice, What, mermaid, shiviz, timeline};
+use sim::trace::{Difference, Length, MAX_ON_A_PAGE, Record, SHIVIZ_PARSER, Slice, What, mermaid, shiviz, timeline};
 use sim::{Choice, Disk, Input, NodeId, NodeSet, Outputs, Plan, Scenario, Setup, Subject, run_plan, run_seed};
 
 use crate::harness::toy::{Habit, Toy};
@@ -91,12 +91,8 @@ fn troubled() -> Plan<u8> {
     let pause = Fault::new(NodeSet(0b010), Effect::Pause, 5 * MS);
     let mut plan = plan(Habit::Chats);
     plan.clock_drift_ppm = vec![100, 0, -100];
-    plan.steps = vec![
-        Step::at(30 * MS, split),
-        Step::at(60 * MS, pause),
-        Step::at(100 * MS, CRASH),
-        Step::at(200 * MS, split),
-    ];
+    plan.steps =
+        vec![Step::at(30 * MS, split), Step::at(60 * MS, pause), Step::at(100 * MS, CRASH), Step::at(200 * MS, split)];
     plan
 }
 
@@ -169,12 +165,12 @@ fn a_page_has_every_event_of_a_short_run_and_the_slice_of_a_long_one() {
     let (world, failure) = failing();
     let slice = Slice::of(world.records(), &failure);
     let shows = |records: &[Record], length| timeline(3, records, &slice, length);
-    let short = &world.records()[..MOST_ON_A_PAGE.min(world.records().len())];
+    let short = &world.records()[..MAX_ON_A_PAGE.min(world.records().len())];
     assert_eq!(shows(short, Length::Page), shows(short, Length::Full));
     let mut long = world.records().to_vec();
     let idle =
         long.iter().find(|record| !slice.contains(record.event) && record.event > 0).expect("there is one").clone();
-    long.resize(10 * MOST_ON_A_PAGE, idle);
+    long.resize(10 * MAX_ON_A_PAGE, idle);
     let page = shows(&long, Length::Page);
     assert_eq!(page.lines().filter(|line| line.starts_with('*')).count(), slice.len());
     assert!(page.lines().count() < 4 * slice.len() && page.contains("... "), "{page}");

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use sim::faults::{Effect, Fault, Step};
 use sim::run::Failure;
-use sim::{Clients, DiskPlan, Engine, Network, NodeSet, Plan, Scenario, run_seed};
+use sim::{Clients, Network, NodeSet, Plan, Scenario, run_seed};
 
 use self::fake::{Behaviour, Fake, Settings};
 
@@ -25,7 +25,13 @@ const SEED: u64 = 1;
 
 /// One node, one client and no faults.
 fn plan(behaviour: Behaviour) -> Plan<Settings> {
-    Plan { duration_ns: FAULTS_END_NS, network: Network { latency_ns: (MS / 10, MS / 5), ..Network::default() }, clock_drift_ppm: vec![0], clients: Clients::Closed { count: 1, think_ns: (4 * MS, 5 * MS), timeout_ns: 20 * MS }, ..Plan::new(1, Settings::new(behaviour)) }
+    Plan {
+        duration_ns: FAULTS_END_NS,
+        network: Network { latency_ns: (MS / 10, MS / 5), ..Network::default() },
+        clock_drift_ppm: vec![0],
+        clients: Clients::Closed { count: 1, think_ns: (4 * MS, 5 * MS), timeout_ns: 20 * MS },
+        ..Plan::new(1, Settings::new(behaviour))
+    }
 }
 
 /// Like [`plan`], but the node loses power once. The simulator carries out that fault, also for a machine.

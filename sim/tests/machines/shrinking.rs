@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use sim::faults::{Effect, Fault, Step};
 use sim::choices::Choices;
+use sim::faults::{Effect, Fault, Step};
 use sim::shrink::{Shrinking, Shrunk, shrink_seed, write_folder};
 use sim::tape::Otherwise;
 use sim::{NodeSet, Plan, Scenario};
@@ -56,7 +56,11 @@ fn a_change_that_leaves_the_plan_as_it_is_costs_no_run() {
 #[test]
 fn a_slow_candidate_ends_when_the_time_for_shrinking_is_over() {
     let plan = plan_with_crash(Behaviour::StopsOrCrawls);
-    let plan = Plan { steps: vec![Step::at(CRASH_AT_NS, Fault::new(NodeSet::all(1), Effect::Crash, 90 * MS))], duration_ns: 200 * MS, ..plan };
+    let plan = Plan {
+        steps: vec![Step::at(CRASH_AT_NS, Fault::new(NodeSet::all(1), Effect::Crash, 90 * MS))],
+        duration_ns: 200 * MS,
+        ..plan
+    };
     let crawls = || plan.settings.crawls.load(Ordering::Relaxed);
     let how = Shrinking { may_go_on: &|| crawls() == 0, ..Shrinking::usual() };
     let shrunk = shrink_seed(&machine(&plan), SEED, &how).expect("a plan").expect("a failure");

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Effect, Fault};
-use sim::subject::HostSet;
 use sim::campaign::never_met;
+use sim::faults::Effect;
 use sim::program::{Node, Process, Program};
 use sim::{Nemesis, NoClients, Scenario, buggify, knob, sometimes};
 
@@ -90,7 +89,8 @@ fn a_fault_point_returns_false_outside_runs_in_other_scenarios_and_after_the_fau
 fn shrinking_leaves_one_call_of_one_fault_point_and_the_timeline_names_it() {
     let scenario = standard(Habit::HasBugOnRarePath);
     let tape = shrunk(&scenario, fails_with(&scenario, &["the bug"]).0).tape;
-    let [Effect::FaultPoints { groups, calls }] = Vec::from_iter(tape.plan.faults().map(|fault| fault.effect))[..] else {
+    let [Effect::FaultPoints { groups, calls }] = Vec::from_iter(tape.plan.faults().map(|fault| fault.effect))[..]
+    else {
         panic!("{:#?}", tape.plan);
     };
     assert_eq!((groups.count_ones(), calls.count_ones()), (1, 1));

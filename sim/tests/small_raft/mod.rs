@@ -8,8 +8,8 @@ use std::process::Command;
 
 use raft::{ELECTION_TIMEOUT_NS, Mistake, Raft};
 use sim::faults::{Effect, Fault, Step};
-use sim::subject::HostSet;
 use sim::shrink::Shrinking;
+use sim::subject::HostSet;
 use sim::{FaultClass, Nemesis, NodeSet, Scenario};
 
 /// The number of seeds that a user's first test runs.

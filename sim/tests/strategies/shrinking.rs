@@ -10,7 +10,7 @@ use sim::strategies::{
     any_clients, any_clocks, any_disk, any_fault, any_faults, any_heal, any_network, any_nodes, any_operations,
     any_plan, any_plan_of,
 };
-use sim::{Clients, DiskPlan, FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Plan};
+use sim::{Clients, DiskPlan, FaultClass, Nemesis, NodeId, OperationClass, Plan};
 
 const MS: u64 = 1_000_000;
 const TIMEOUT_NS: (u64, u64) = (150 * MS, 300 * MS);
@@ -128,7 +128,10 @@ fn each_class_of_faults_that_strike_has_a_strategy_of_its_own() {
         assert_eq!((fault.at_ns, fault.trigger()), (0, None), "{class:?}");
     }
     let crash = simplest(3, &any_fault(FaultClass::Crash, 5, TIMEOUT_NS), |_| true);
-    assert!(matches!(crash.faults()[0], Fault { hosts: nodes, effect: Effect::Crash, for_ns: 0, .. } if nodes.len() == 1), "{crash:?}");
+    assert!(
+        matches!(crash.faults()[0], Fault { hosts: nodes, effect: Effect::Crash, for_ns: 0, .. } if nodes.len() == 1),
+        "{crash:?}"
+    );
     // The loss of messages is a property of the network, and a ring of three nodes has no gap.
     for (class, nodes) in [(FaultClass::Loss, 5), (Ring, 3)] {
         let result = TestRunner::new(config(0)).run(&any_fault(class, nodes, TIMEOUT_NS), |_| Ok(()));

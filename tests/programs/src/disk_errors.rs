@@ -3,12 +3,12 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use sim::subject::HostSet;
 use sim::faults::{Effect, Fault, Step};
 use sim::fs::{self, File};
 use sim::linearizability::Outcome;
 use sim::program::{Node, Process, Request};
 use sim::run::Failure;
+use sim::subject::HostSet;
 use sim::{FaultClass, NodeSet};
 use tokio::io::AsyncWriteExt;
 
@@ -31,7 +31,8 @@ fn failure_under<F: Future<Output = End> + 'static>(
     sim::run::run_plan::<Process<Service<0>>>(&plan, 0).unwrap().failure
 }
 
-const FULL: Fault = Fault { hosts: HostSet::all(1), role: None, effect: Effect::FillDisk { room_bytes: 2 }, for_ns: 500_000_000 };
+const FULL: Fault =
+    Fault { hosts: HostSet::all(1), role: None, effect: Effect::FillDisk { room_bytes: 2 }, for_ns: 500_000_000 };
 
 /// `Node::stop` fails a run even after a disk error, and so shows that a script has come to its end.
 #[track_caller]

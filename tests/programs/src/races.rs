@@ -74,7 +74,8 @@ impl<const MODE: u8> Program for Register<MODE> {
         THREADS => Options::new(),
         ONE_THREAD => Options::new().on_one_thread(),
         _ => Options::new().without_held_tasks(),
-    }).ends_requests();
+    })
+    .ends_requests();
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let (handler, value, cell) = (*node.settings(), Arc::new(Mutex::new(None)), Rc::new(RefCell::new(())));
@@ -226,7 +227,9 @@ fn register<const MODE: u8>(handler: Handler) -> Scenario<Process<Register<MODE>
 }
 
 fn holds_tasks<const MODE: u8>(scenario: &Scenario<Process<Register<MODE>>>) -> bool {
-    (0..SEEDS).flat_map(|seed| scenario.plan(seed).steps).any(|timed| timed.has(|effect| matches!(effect, Effect::HoldTasks { .. })))
+    (0..SEEDS)
+        .flat_map(|seed| scenario.plan(seed).steps)
+        .any(|timed| timed.has(|effect| matches!(effect, Effect::HoldTasks { .. })))
 }
 
 #[test]

@@ -7,11 +7,11 @@ use std::panic::catch_unwind;
 use std::process::Command;
 use std::sync::Arc;
 
+use sim::Test;
 use sim::net::{TcpListener, TcpStream};
 use sim::run::run_plan;
 use sim::script::Error;
 use sim::tape::{Tape, Variations};
-use sim::Test;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{Mutex, mpsc};
 

@@ -38,5 +38,11 @@ pub fn bench_plan<S: CatalogueSubject>(choice: &mut Choice, duration_ms: u64) ->
     };
     let faults =
         (1..).map(|number| number * 2_000 * MS).take_while(|at_ns| *at_ns < duration_ms * MS).map(split).collect();
-    Plan { duration_ns: duration_ms * MS, network: Network { latency_ns: (MS, 10 * MS), loss_ppm: 10_000, ..Network::default() }, clients: Clients::Open { every_ns: 5 * MS }, steps: faults, ..Plan::new(NODES, S::bench_settings(Timeouts { election_ms: (100, 200), heartbeat_ms: 20 })) }
+    Plan {
+        duration_ns: duration_ms * MS,
+        network: Network { latency_ns: (MS, 10 * MS), loss_ppm: 10_000, ..Network::default() },
+        clients: Clients::Open { every_ns: 5 * MS },
+        steps: faults,
+        ..Plan::new(NODES, S::bench_settings(Timeouts { election_ms: (100, 200), heartbeat_ms: 20 }))
+    }
 }

@@ -204,7 +204,15 @@ impl Subject for KvstoreServer {
     const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
     const FEATURES: &'static [&'static str] = &super::names::<{ DEFINITIONS.len() }>(&DEFINITIONS);
     const MARKS: &'static [&'static str] = &super::names::<{ limits::DEFINITIONS.len() }>(limits::DEFINITIONS);
-    const OPTIONS: Options = Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match().defining(&DEFINITIONS).leads_only_by_durable_votes().ends_requests().paced().applies_only_durable().only_members_campaign();
+    const OPTIONS: Options = Options::new()
+        .empty_when_idle(&EMPTY_WHEN_IDLE)
+        .keeps_next_above_match()
+        .defining(&DEFINITIONS)
+        .leads_only_by_durable_votes()
+        .ends_requests()
+        .paced()
+        .applies_only_durable()
+        .only_members_campaign();
     const CHECKERS: &'static [About] = checkers::ALL;
 
     fn start(mut setup: Setup<'_, ServerSettings>, disk: &ByteDisk) -> Result<Self, String> {

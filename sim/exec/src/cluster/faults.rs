@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Effect, Fault, Moment, Step, WriteError};
 use sim::__private::ShortPlans;
 use sim::choices::Choices;
-use sim::plan::{DiskPlan, RecoveryPhase, Network, Plan};
+use sim::faults::{Effect, Fault, Moment, Step, WriteError};
+use sim::plan::{DiskPlan, Network, Plan, RecoveryPhase};
 use sim::subject::{HostSet, MAX_NODES};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 

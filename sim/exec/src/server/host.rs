@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::ops::Range;
 
-use sim::faults::{CallTrigger, Calls, Effect, Fault, WriteError};
 use sim::__private::MachineFact;
+use sim::faults::{CallTrigger, Calls, Effect, Fault, WriteError};
 use sim::subject::{MachineEvent, sometimes_named};
 use sim::{Choice, Input, NodeId, Outputs, Response};
 
@@ -200,7 +200,9 @@ impl Host {
                 self.kernel.step_wall_clock(by_ns);
                 self.drive.0.borrow_mut().clock_error_ns += by_ns;
             }
-            MachineEvent::Begins(fault @ Fault { effect: Effect::FailWrites { .. }, .. }) => self.disk_faults.push(fault),
+            MachineEvent::Begins(fault @ Fault { effect: Effect::FailWrites { .. }, .. }) => {
+                self.disk_faults.push(fault)
+            }
             MachineEvent::CountCalls(CallTrigger { calls, nth, .. }) => {
                 if !self.aims_operations_at(calls) {
                     self.operations.hasten(self.kernel.now_ns(), self.place.cluster.0.timeout.0);

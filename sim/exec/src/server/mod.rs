@@ -314,7 +314,6 @@ impl Subject for Server {
         }
     }
 
-
     fn overtaken(&mut self, now_ns: u64, place: usize, out: &mut impl Outputs<Self>) {
         if let Some(host) = &mut self.host {
             host.end_sync(place);

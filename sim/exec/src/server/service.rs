@@ -64,9 +64,7 @@ impl Service {
     }
 
     fn is_held_down(&self) -> bool {
-        self.faults
-            .iter()
-            .any(|fault| matches!(fault.effect, Effect::Kill | Effect::Upgrade | Effect::BitRot))
+        self.faults.iter().any(|fault| matches!(fault.effect, Effect::Kill | Effect::Upgrade | Effect::BitRot))
     }
 
     pub(super) fn is_stopping(&self) -> bool {

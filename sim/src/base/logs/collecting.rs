@@ -9,9 +9,9 @@ use super::{
 use crate::base::{Aside, NodeId};
 
 /// A longer text is cut.
-const MOST_BYTES: usize = 4_096;
+const MAX_BYTES: usize = 4_096;
 /// Of an event with more lines, the last ones are kept.
-const MOST_LINES: usize = 1_000;
+const MAX_LINES: usize = 1_000;
 
 /// The number of levels that timelines show.
 // The variable decides what is shown, and nothing else.
@@ -89,7 +89,7 @@ pub(super) fn take_line(
 fn add(node: NodeId, level: usize, text: Text) {
     COLLECTED.with_borrow_mut(|lines| {
         let lines = lines.get_or_insert_default();
-        if lines.kept.len() == MOST_LINES {
+        if lines.kept.len() == MAX_LINES {
             lines.kept.pop_front();
             lines.dropped += 1;
         }
@@ -159,7 +159,7 @@ impl Text {
 impl Write for Text {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         for (place, c) in text.char_indices() {
-            if self.kept.len() >= MOST_BYTES {
+            if self.kept.len() >= MAX_BYTES {
                 self.cut_bytes += text.len() - place;
                 break;
             }

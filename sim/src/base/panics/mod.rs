@@ -14,9 +14,9 @@ use super::hermetic::describe;
 use super::pulse::{Pulse, Scope};
 
 /// So many of the latest panics are kept. A program may catch any number of them.
-const MOST_KEPT: usize = 32;
+const MAX_KEPT: usize = 32;
 /// The report of an abort has so many panics: a caught one, the first, that of a destructor, and Rust's own.
-const MOST_BEFORE_ABORT: usize = 4;
+const MAX_BEFORE_ABORT: usize = 4;
 
 type Payload = Box<dyn Any + Send>;
 
@@ -98,7 +98,7 @@ fn note(info: &PanicHookInfo<'_>) {
     let place = info.location().map_or(String::new(), |at| format!(" at {}:{}", on_any_machine(at.file()), at.line()));
     if let Some(pulse) = Pulse::active() {
         if let Some(run) = &mut *pulse.run() {
-            push_latest(&mut run.panics, format!("panic: {text}{place}"), MOST_BEFORE_ABORT);
+            push_latest(&mut run.panics, format!("panic: {text}{place}"), MAX_BEFORE_ABORT);
         }
         // Elsewhere, the handler of the signal reports the abort.
         if cfg!(not(unix)) && (cfg!(panic = "abort") || text == "panic in a destructor during cleanup") {
@@ -113,7 +113,7 @@ fn note(info: &PanicHookInfo<'_>) {
             #[cfg(all(feature = "tokio", tokio_unstable))]
             task: tokio_tasks::Task::current(),
         };
-        PANICS.with_borrow_mut(|panics| push_latest(panics, panic, MOST_KEPT));
+        PANICS.with_borrow_mut(|panics| push_latest(panics, panic, MAX_KEPT));
     }
 }
 

@@ -8,10 +8,12 @@ use std::mem::{Discriminant, discriminant};
 use serde_json::Value;
 
 use crate::base::HostSet;
-use crate::plan::harms_its_hosts;
+use crate::plan::{
+    Clients, Decision, Decisions, Effect, Engine, FaultClass, Operation, OperationClass, Otherwise, Outside,
+    harms_its_hosts,
+};
 use crate::run::AnyScenario;
 use crate::run::goals::contains;
-use crate::schedule::{Clients, Decision, Decisions, Effect, Engine, FaultClass, Operation, OperationClass, Otherwise, Outside};
 use crate::subject::{AnyPlan, AnySettings};
 
 /// So many plans are drawn at most. They begin at the seed that has failed, and cover all that shrinking has tried.

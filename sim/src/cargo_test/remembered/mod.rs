@@ -15,11 +15,11 @@ use crate::base::outputs::replace;
 use crate::base::{Environment, one_line, sort_by_key, text_file};
 use crate::cargo_test;
 use crate::findings::{Class, Failure, checker_in, for_any_checkout};
+use crate::plan::{Decisions, Engine, Otherwise, Pct};
 use crate::report::nearby::{Nearby, Search};
 use crate::run::AnyScenario;
-use crate::schedule::{Decisions, Engine, Otherwise, Pct};
 use crate::shrink::{AnyShrunk, as_it_is};
-use crate::tape::{AnyTape, Evidence, MOST_BYTES, Origin, label};
+use crate::tape::{AnyTape, Evidence, MAX_BYTES, Origin, label};
 
 /// The variations of all tapes together may cost the work of the test's seeds divided by this number.
 const SHARE: u64 = 3;
@@ -52,7 +52,7 @@ impl Remembered {
         let Some(folder) = folder().filter(|_| environment.seed.is_none()) else { return Self::default() };
         let mut all = Vec::new();
         for file in files::tapes_in(&folder) {
-            let json = text_file::read_at_most(&file, MOST_BYTES).map_err(|error| unreadable(&error));
+            let json = text_file::read_at_most(&file, MAX_BYTES).map_err(|error| unreadable(&error));
             let stored = json.and_then(|json| Stored::read(scenario, file.clone(), &json));
             files::note_use(&file, stored.map(|stored| all.push(stored)));
         }

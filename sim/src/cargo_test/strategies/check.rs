@@ -7,21 +7,21 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
-use crate::base::{Environment, run_name, text_file, wrapped};
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::outputs::{Checksums, Place, choose, obstacle_at};
+use crate::base::{Environment, run_name, text_file, wrapped};
+use crate::cargo_test;
 use crate::cargo_test::screen::Screen;
 use crate::findings::Failure;
+use crate::plan::{Decisions, Plan};
 use crate::report::ledger::checked_in_part;
 use crate::run::Scenario;
-use crate::schedule::{Decisions, Plan};
-use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
+use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
-use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
-use crate::cargo_test;
+use crate::tape::{AnyTape, MAX_BYTES, Tape, warnings};
 
 /// The file with the failing case.
 const CASE: &str = "case.json";
@@ -243,7 +243,7 @@ fn replay(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), String>
 }
 
 fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
-    let json = text_file::read_at_most(file, MOST_BYTES).map_err(|error| error.to_string())?;
+    let json = text_file::read_at_most(file, MAX_BYTES).map_err(|error| error.to_string())?;
     let tape = AnyTape::from_json(subject, &json).map_err(|error| error.to_string())?;
     warnings(subject, &json).iter().for_each(|warning| cargo_test::tapes::warn(warning));
     let seed = tape.seed;

@@ -112,10 +112,9 @@ use proptest::test_runner::FileFailurePersistence;
 
 pub use self::check::{check_plan, check_plan_in};
 use self::shrinking::Drawn;
-use crate::base::{Choice, MAX_NODES, static_name};
 use crate::base::environment::TAPE;
-use crate::plan::Nemesis;
-use crate::schedule::{Clients, DiskPlan, FaultClass, Network, Plan, RecoveryPhase, Step, TimedOperation};
+use crate::base::{Choice, MAX_NODES, static_name};
+use crate::plan::{Clients, DiskPlan, FaultClass, Nemesis, Network, Plan, RecoveryPhase, Step, TimedOperation};
 
 /// Faults that every protocol for unreliable networks and machines survives. It need not trust clocks for that, or have
 /// members that change.
@@ -249,11 +248,7 @@ pub fn any_faults(
 /// for a shorter time and on fewer nodes.
 ///
 /// The test is aborted where the class has no such faults, or has none in so small a cluster.
-pub fn any_fault(
-    class: FaultClass,
-    nodes: u8,
-    election_timeout_ns: (u64, u64),
-) -> impl Strategy<Value = Step> + Clone {
+pub fn any_fault(class: FaultClass, nodes: u8, election_timeout_ns: (u64, u64)) -> impl Strategy<Value = Step> + Clone {
     let nemesis = Nemesis { about: vec![class], ..Nemesis::plain(&[class]) };
     let draw = move |choice: &mut Choice| {
         let faults = nemesis.draw(choice, nodes, (), election_timeout_ns).steps;
@@ -272,6 +267,9 @@ pub fn any_operations(
 }
 
 /// The recovery phase of a plan. Shrinks towards none.
-pub fn any_heal(nemesis: Nemesis, election_timeout_ns: (u64, u64)) -> impl Strategy<Value = Option<RecoveryPhase>> + Clone {
+pub fn any_heal(
+    nemesis: Nemesis,
+    election_timeout_ns: (u64, u64),
+) -> impl Strategy<Value = Option<RecoveryPhase>> + Clone {
     any_part(nemesis, LARGEST, election_timeout_ns, |plan| plan.recovery, simpler::heal)
 }

@@ -2,7 +2,10 @@
 
 use super::shrinking::{Groups, Simplification};
 use crate::base::{HostSet, NodeId, NodeSet};
-use crate::schedule::{AskedStages, Background, Effect, Clients, DiskPlan, Fault, Network, Operation, Plan, RecoveryPhase, Step, TimedOperation};
+use crate::plan::{
+    AskedStages, Background, Clients, DiskPlan, Effect, Fault, Network, Operation, Plan, RecoveryPhase, Step,
+    TimedOperation,
+};
 
 const MS: u64 = 1_000_000;
 
@@ -96,9 +99,9 @@ pub(super) fn heal(_: &Option<RecoveryPhase>) -> Groups<Option<RecoveryPhase>> {
         Box::new(|heal| *heal = None),
         change(|heal| heal.then = None),
         change(|heal| {
- heal.outside.clear();
- heal.asks_for = AskedStages::default();
- }),
+            heal.outside.clear();
+            heal.asks_for = AskedStages::default();
+        }),
         change(|heal| heal.outside.truncate(1)),
     ]]
 }

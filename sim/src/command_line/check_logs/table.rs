@@ -8,8 +8,8 @@ use crate::findings::{Concerns, Finding};
 use crate::raft_facts::logs::{Cluster, Statement};
 use crate::raft_facts::{Fact, Kind};
 
-const MOST_ROWS: usize = 24;
-const MOST_SERVERS: usize = 7;
+const MAX_ROWS: usize = 24;
+const MAX_SERVERS: usize = 7;
 
 /// What a contradiction is about.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,7 +93,7 @@ impl Table {
             if !seen.insert((server.clone(), cell.clone(), fact.digest)) && !is_marked {
                 continue;
             }
-            let is_full = !servers.contains(&server) && servers.len() == MOST_SERVERS || rows.len() >= MOST_ROWS;
+            let is_full = !servers.contains(&server) && servers.len() == MAX_SERVERS || rows.len() >= MAX_ROWS;
             if is_full && !is_marked {
                 left_out += 1;
                 continue;

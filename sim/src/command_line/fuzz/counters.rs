@@ -4,10 +4,10 @@ use super::report::Reporter;
 use super::summary::row;
 use super::tally::Tally;
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
+use crate::plan::{FaultClass, FaultCounts};
 use crate::report::active_checkers::ActiveCheckers;
 use crate::run::campaign::Mark;
 use crate::run::{AnyScenario, CampaignReport, Totals};
-use crate::schedule::{FaultClass, FaultCounts};
 use crate::subject::SubjectInfo;
 
 /// The counters that are no fault class, coverage goal or rare state, and what each counts. `list` prints them.

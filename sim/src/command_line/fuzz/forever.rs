@@ -12,7 +12,7 @@ use crate::command_line::output::{tell, warn};
 use crate::command_line::protocol::Outcome;
 
 /// The most distinct failures that are kept, besides those of `--known`.
-const MOST_FAILURES: usize = 100;
+const MAX_FAILURES: usize = 100;
 
 pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcome {
     let (reporter, seeds) = (&fuzzer.reporter, identity.own_seeds());
@@ -26,7 +26,7 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcom
             Tally::new(next_seed)
         }
     };
-    tally.keep = Keep::Examples(MOST_FAILURES + reporter.known.count());
+    tally.keep = Keep::Examples(MAX_FAILURES + reporter.known.count());
     tell(&format!(
         "Running from seed {:#x} on. The results are in {}. Ctrl-C stops.",
         tally.next_seed(),

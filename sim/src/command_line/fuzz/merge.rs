@@ -26,7 +26,7 @@ use crate::command_line::session::Session;
 use crate::report::conclusion::{Cause, Gap};
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
-const MOST_LEVELS: u32 = 3;
+const MAX_LEVELS: u32 = 3;
 
 const OTHER_PLANS: &str = "the shards ran other plans than this program draws, so this report has only their stored \
     results. This program cannot replay or shrink their seeds. For that, and to run a missing shard, use the program \
@@ -53,7 +53,7 @@ impl Shards {
     /// If a folder cannot be read, if there is no shard, or if shards belong to different campaigns.
     pub(in crate::command_line) fn find(args: &MergeArgs) -> Result<Self, String> {
         let mut folders = Vec::new();
-        args.folders.iter().try_for_each(|folder| search(folder, MOST_LEVELS, &mut folders))?;
+        args.folders.iter().try_for_each(|folder| search(folder, MAX_LEVELS, &mut folders))?;
         sort_by_key(&mut folders, Clone::clone);
         let mut copies = LiteMap::<u64, Vec<_>>::new();
         let mut first: Option<(PathBuf, Identity)> = None;
@@ -97,7 +97,7 @@ impl Shards {
         places.extend(self.identity.started_in.iter().map(|folder| Path::new(folder).join(given)));
         let shard = self.copies.values().flatten().next().and_then(|(folder, _)| folder.canonicalize().ok());
         let names: Vec<_> = given.iter().collect();
-        for above in shard.iter().flat_map(|shard| shard.ancestors().skip(1).take(MOST_LEVELS as usize + 1)) {
+        for above in shard.iter().flat_map(|shard| shard.ancestors().skip(1).take(MAX_LEVELS as usize + 1)) {
             places.extend((0..names.len()).map(|first| above.join(PathBuf::from_iter(&names[first..]))));
         }
         Some(places.into_iter().find(|place| place.exists()).unwrap_or_else(|| given.clone()))
@@ -171,10 +171,10 @@ impl Shards {
 
 /// Names the seeds that were not run, and the shards to run again.
 fn gap_of(missing: &[Missing]) -> Gap {
-    const MOST_LINES: usize = 10;
+    const MAX_LINES: usize = 10;
     let seeds = counted(missing.iter().map(|missing| missing.seeds.end - missing.seeds.start).sum(), "seed");
     let mut text = format!("there are no results for {seeds}:\n");
-    for Missing { shard, seeds } in missing.iter().take(MOST_LINES) {
+    for Missing { shard, seeds } in missing.iter().take(MAX_LINES) {
         text += &format!("  shard {shard} lacks the seeds {seeds:?}\n");
     }
     let shards = Vec::from_iter(missing.iter().map(|missing| missing.shard.to_string())).join(",");

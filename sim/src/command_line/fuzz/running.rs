@@ -11,9 +11,9 @@ use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
 use crate::coverage::states::{self, State};
 use crate::findings::Failure;
+use crate::plan::PlanError;
 use crate::report::conclusion::{Cause, Gap};
 use crate::run::RunReport;
-use crate::schedule::PlanError;
 use crate::shrink::folder::TAPE;
 
 /// Called after each seed, and once more at the end, when its last argument is true. An error ends the campaign.

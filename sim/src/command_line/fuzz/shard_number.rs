@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The variables in which Slurm and Kubernetes give a job its index.
 const INDEX_VARIABLES: [&str; 2] = ["SLURM_ARRAY_TASK_ID", "JOB_COMPLETION_INDEX"];
-const MOST_SHARDS: u64 = 100_000;
+const MAX_SHARDS: u64 = 100_000;
 
 /// Part `index` of `count`, counted from 0.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -20,8 +20,8 @@ impl Shard {
     /// Reads `K/N` or `auto/N`.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (index, count) = text.split_once('/').ok_or("write K/N, such as 0/8, or auto/N")?;
-        let count = count.trim().parse().ok().filter(|count| (1..=MOST_SHARDS).contains(count));
-        let count = count.ok_or(format!("N must be a number from 1 to {MOST_SHARDS}"))?;
+        let count = count.trim().parse().ok().filter(|count| (1..=MAX_SHARDS).contains(count));
+        let count = count.ok_or(format!("N must be a number from 1 to {MAX_SHARDS}"))?;
         let (name, index) = if index.eq_ignore_ascii_case("auto") {
             let read = |name| Some((name, std::env::var(name).ok().filter(|value| !value.is_empty())?));
             INDEX_VARIABLES
@@ -36,7 +36,7 @@ impl Shard {
     }
 
     pub(super) fn is_valid(self) -> bool {
-        self.index < self.count && self.count <= MOST_SHARDS
+        self.index < self.count && self.count <= MAX_SHARDS
     }
 
     /// This shard's part of `all` seeds.

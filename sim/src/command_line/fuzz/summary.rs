@@ -16,7 +16,7 @@ use crate::report::stages::stages_in_words;
 use crate::run::{Totals, unsupported_faults};
 
 /// The most distinct failures that are shown with an example.
-const MOST_EXAMPLES: usize = 10;
+const MAX_EXAMPLES: usize = 10;
 
 /// The whole summary: what was run, what was checked, and what failed.
 pub(super) fn text(
@@ -197,7 +197,7 @@ fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &
         counted(tally.report.runs, "run"),
         counted(groups.len() as u64, "distinct failure")
     );
-    for group in groups.iter().take(MOST_EXAMPLES) {
+    for group in groups.iter().take(MAX_EXAMPLES) {
         let failure = &group.failure;
         let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
         let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4, SCREEN_WIDTH));
@@ -212,8 +212,8 @@ fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &
         super::servers::other_seeds(text, tally, group);
         text.push('\n');
     }
-    if groups.len() > MOST_EXAMPLES {
-        let _ = writeln!(text, "  and {}", counted((groups.len() - MOST_EXAMPLES) as u64, "more distinct failure"));
+    if groups.len() > MAX_EXAMPLES {
+        let _ = writeln!(text, "  and {}", counted((groups.len() - MAX_EXAMPLES) as u64, "more distinct failure"));
     }
     if tally.unlisted > 0 {
         let _ =

@@ -24,15 +24,15 @@ use super::watch::Watch;
 use crate::base::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
 use crate::base::{one_line, wrapped};
 use crate::findings::Failure;
+use crate::plan::PlanError;
 use crate::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
-use crate::schedule::PlanError;
 use crate::shrink::claim::{Claim, checksum};
 use crate::shrink::folder::{TAPE, timeline_of, write_tape};
-use crate::tape::{AnyTape, Evidence, MOST_VARIATIONS, Variations};
+use crate::tape::{AnyTape, Evidence, MAX_VARIATIONS, Variations};
 
 /// So many other failures of variations are named.
-const MOST_OTHERS: usize = 4;
+const MAX_OTHERS: usize = 4;
 
 #[derive(Args, Debug)]
 pub(super) struct RegressArgs {
@@ -40,7 +40,7 @@ pub(super) struct RegressArgs {
     #[arg(value_name = "PATH", required = true)]
     pub(super) paths: Vec<PathBuf>,
     /// Try this many variations of each tape, unless one fails [default: as many as its counts call for]
-    #[arg(long, value_name = "RUNS", value_parser = value_parser!(u64).range(1..=MOST_VARIATIONS))]
+    #[arg(long, value_name = "RUNS", value_parser = value_parser!(u64).range(1..=MAX_VARIATIONS))]
     budget: Option<u64>,
     /// Try no further variation after this time (90s, 5m, 1h). Tapes that have had too few are inconclusive
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
@@ -172,7 +172,7 @@ fn check(
         let command = session.regress(&path) + &session.option_of(tape.subject()) + known;
         let mut advice = format!("Count failing variations with the code that has the bug:\n  {command} --record");
         if let Some(then) = recorded {
-            let _ = write!(advice, " --budget {}", MOST_VARIATIONS.min(100 + 5 * then.tried));
+            let _ = write!(advice, " --budget {}", MAX_VARIATIONS.min(100 + 5 * then.tried));
         }
         let (clean, runs) = (doubts.results.counts.tried, doubts.results.runs);
         if doubts.has_similar_failure(tape) {
@@ -182,7 +182,7 @@ fn check(
             "A known failure hides this one in all variations. Fix that first.".clone_into(&mut advice);
         } else if let Some(needed) = recorded.and_then(Variations::needed) {
             // Further variations will be lost to other failures as often as these.
-            let budget = MOST_VARIATIONS.min(2 * needed * (runs / clean.max(1)).max(1));
+            let budget = MAX_VARIATIONS.min(2 * needed * (runs / clean.max(1)).max(1));
             let _ = write!(advice, "\nOr try more of them now:\n  {command} --budget {budget}");
         }
         (gap.text.clone(), if gap.cause == Cause::FewVariations { advice } else { String::new() })
@@ -192,7 +192,7 @@ fn check(
         ("its run is clean, as the tape expects".to_owned(), String::new())
     };
     if doubts.failure().is_none() {
-        for other in doubts.results.others.iter().take(MOST_OTHERS) {
+        for other in doubts.results.others.iter().take(MAX_OTHERS) {
             let signature = one_line(&other.failure.signature);
             let _ = write!(details, "\nVariations with another failure were not counted, such as: {signature}");
             let moved = muted(tape.subject(), || other.tape(tape));

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::at;
 use crate::shrink::folder::{DISKS, ORIGINAL_TAPE, TAPE};
-use crate::tape::MOST_BYTES;
+use crate::tape::MAX_BYTES;
 
 /// The files among `paths`, and the tapes in and below the folders among them.
 ///
@@ -67,5 +67,5 @@ pub(super) fn is_json(file: &Path) -> bool {
 }
 
 fn read_json(file: &Path) -> Option<Value> {
-    serde_json::from_str(&text_file::read_at_most(file, MOST_BYTES).ok()?).ok()
+    serde_json::from_str(&text_file::read_at_most(file, MAX_BYTES).ok()?).ok()
 }

@@ -21,7 +21,7 @@ use std::marker::PhantomData;
 use super::search::search;
 use crate::coverage::states::State;
 use crate::findings::Failure;
-use crate::schedule::{Clients, DiskPlan, Plan, PlanError};
+use crate::plan::{Clients, DiskPlan, Plan, PlanError};
 use crate::subject::{AnyPlan, Explorable, Searched, SearchedSubject};
 use crate::trace::Record;
 use crate::world::Bounds;
@@ -32,7 +32,12 @@ use crate::world::Bounds;
 #[must_use]
 pub fn search_plan<Settings>(nodes: u8, settings: Settings, loses: bool) -> Plan<Settings> {
     let write_ns = if loses { (1, 1) } else { (0, 0) };
-    Plan { duration_ns: 1, disk: DiskPlan { write_ns, loses, tears: false, ..DiskPlan::default() }, clients: Clients::Open { every_ns: 1 }, ..Plan::new(nodes, settings) }
+    Plan {
+        duration_ns: 1,
+        disk: DiskPlan { write_ns, loses, tears: false, ..DiskPlan::default() },
+        clients: Clients::Open { every_ns: 1 },
+        ..Plan::new(nodes, settings)
+    }
 }
 
 /// The result of a search.
@@ -94,7 +99,7 @@ pub(crate) fn explore_watched(
         return Err(PlanError { field: "clock_drift_ppm", problem });
     }
     let clients = Clients::Open { every_ns: plan.duration_ns.max(1) };
-    let mut schedule = Plan { clients, recovery: None, ..plan.clone() };
-    schedule.clear_faults();
-    search(subject, &schedule, bounds, jobs, lists_abstract_states, watch)
+    let mut searched = Plan { clients, recovery: None, ..plan.clone() };
+    searched.clear_faults();
+    search(subject, &searched, bounds, jobs, lists_abstract_states, watch)
 }

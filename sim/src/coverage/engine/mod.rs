@@ -9,7 +9,7 @@ pub(crate) mod explore;
 mod search;
 
 pub use crate::base::fingerprint::Fingerprint;
-pub use crate::schedule::{Engine, Pct};
+pub use crate::plan::order::{Engine, Pct};
 pub use crate::subject::explorable::Explorable;
 pub use crate::world::search::moves::Bounds;
 pub use explore::{Exploration, Verdict, explore, search_plan};

@@ -14,7 +14,7 @@ use crate::base::{NodeId, Seen, boxed};
 use crate::checkers::Checkers;
 use crate::coverage::states::State;
 use crate::findings::Failure;
-use crate::schedule::PlanError;
+use crate::plan::PlanError;
 use crate::subject::{AnyPlan, SearchedSubject};
 use crate::world;
 use crate::world::{Bounds, Move};
@@ -50,7 +50,7 @@ struct Reached {
 
 struct Search<'a> {
     subject: &'a dyn SearchedSubject,
-    schedule: &'a AnyPlan,
+    plan: &'a AnyPlan,
     bounds: &'a Bounds,
     /// All states, level by level. The first one is the start.
     branches: Vec<Branch>,
@@ -65,7 +65,7 @@ struct Search<'a> {
 
 pub(super) fn search(
     subject: &dyn SearchedSubject,
-    schedule: &AnyPlan,
+    plan: &AnyPlan,
     bounds: &Bounds,
     jobs: usize,
     lists_abstract_states: bool,
@@ -73,7 +73,7 @@ pub(super) fn search(
 ) -> Result<(Exploration, BTreeSet<State>), PlanError> {
     let mut search = Search {
         subject,
-        schedule,
+        plan,
         bounds,
         branches: Vec::new(),
         seen: Seen::new(),
@@ -92,7 +92,7 @@ pub(super) fn search(
 
 impl Search<'_> {
     fn run(&mut self, jobs: usize, watch: &mut dyn FnMut(u32, u64)) -> Result<Verdict, PlanError> {
-        let start = Position::start(self.schedule, self.subject, false)?;
+        let start = Position::start(self.plan, self.subject, false)?;
         if let Some(failure) = start.failure() {
             return Ok(Verdict::Violated(failure.clone(), Vec::new()));
         }
@@ -174,7 +174,7 @@ impl Search<'_> {
     fn expand_part(&self, part: Range<usize>) -> Result<Vec<Tried>, PlanError> {
         // Each move opens this route too, which costs little once it is open.
         let _log_route = Route::Nowhere.open();
-        let mut position = Position::start(self.schedule, self.subject, false)?;
+        let mut position = Position::start(self.plan, self.subject, false)?;
         // The places of the states on the way to the current one. Neighbours share most of them.
         let (mut trail, mut path, mut moves) = (Vec::new(), Vec::new(), Vec::new());
         let mut tried = Vec::new();
@@ -228,7 +228,7 @@ impl Search<'_> {
 
     /// Repeats the moves up to `last`, which fails, and records their events.
     fn retrace(&self, last: Branch, failure: Failure) -> Result<Verdict, PlanError> {
-        let mut position = Position::start(self.schedule, self.subject, true)?;
+        let mut position = Position::start(self.plan, self.subject, true)?;
         let mut path = Vec::new();
         self.path_to(last.parent as usize, &mut path);
         for place in path {

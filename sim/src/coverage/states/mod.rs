@@ -21,8 +21,8 @@ mod coverage;
 pub use crate::world::search::abstraction::State;
 pub use coverage::Coverage;
 
+use crate::plan::PlanError;
 use crate::run::{AnyScenario, AnyWorld, RunReport, Scenario};
-use crate::schedule::PlanError;
 use crate::subject::{AnyAdapter, Subject};
 
 /// Like [`run_seed`](crate::run::run_seed), and also returns the distinct states of the run.

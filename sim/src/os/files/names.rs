@@ -7,7 +7,7 @@ use super::contents::Contents;
 use super::{Body, Edit, FileKind, FileSystem, Inode, NameChange, ROOT};
 
 /// A path may lead through this many symbolic links.
-const MOST_LINKS: u8 = 40;
+const MAX_LINKS: u8 = 40;
 const LONGEST_NAME: usize = 255;
 
 impl FileSystem {
@@ -28,7 +28,7 @@ impl FileSystem {
                 _ => *entries.get(name).ok_or(ErrorKind::NotFound)?,
             };
             at = match self.link_target(next).filter(|_| follows || names.peek().is_some()) {
-                Some(_) if *links == MOST_LINKS => return Err(ErrorKind::TooManyLinks),
+                Some(_) if *links == MAX_LINKS => return Err(ErrorKind::TooManyLinks),
                 Some(target) => {
                     *links += 1;
                     self.walk(at, target, true, links)?

@@ -1,7 +1,9 @@
 //! Draws errors of sockets and files that wait for the program to use them. At a random time, most would hit nothing.
 
 use crate::base::{Choice, HostSet, NodeId};
-use crate::schedule::{Aim, Effect, Action, Fault, FaultClass, LONGEST_NS, MOST_KINDS, Moment, Plan, Step, Trigger, WriteError};
+use crate::plan::{
+    Action, Aim, Effect, Fault, FaultClass, LONGEST_NS, MAX_KINDS, Moment, Plan, Step, Trigger, WriteError,
+};
 
 /// In how many of a million plans each class has such errors.
 const AIMED_PPM: u32 = 250_000;
@@ -63,14 +65,10 @@ impl AimedErrors<'_> {
                 let longest_ns = self.timeout_ns.saturating_mul(4).min(LONGEST_NS);
                 Fault::new(all, Effect::FailAccepts, longest_ns >> choice.below(8))
             }
-            _ => Fault::new(
-                HostSet::only(NodeId(choice.below(plan.nodes.into()) as u8)),
-                Effect::ResetConnections,
-                0,
-            ),
+            _ => Fault::new(HostSet::only(NodeId(choice.below(plan.nodes.into()) as u8)), Effect::ResetConnections, 0),
         };
         // The others hit idle connections, and the first connection of a run.
-        match self.data_kind.filter(|kind| *kind < MOST_KINDS && choice.chance_ppm(750_000)) {
+        match self.data_kind.filter(|kind| *kind < MAX_KINDS && choice.chance_ppm(750_000)) {
             Some(kind) => {
                 Action::OnMoment(at(Moment::Sent { kind }, choice.within((0, plan.network.latency_ns.1))), fault)
             }

@@ -6,9 +6,8 @@
 
 use super::fault_points::draw_calls;
 use super::operations::{draw_change, next_voters};
-use crate::schedule::{Effect, Fault, MOST_PLANNED, Plan, Step};
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
-use crate::plan::{Operation, TimedOperation};
+use crate::plan::{Effect, Fault, MAX_PLANNED, Operation, Plan, Step, TimedOperation};
 
 /// One plan in so many has a busy operator, if it has operations at all.
 pub(crate) const BUSY_ONE_IN: u64 = 3;
@@ -44,7 +43,7 @@ pub(crate) fn add_busy_operator<S>(plan: &mut Plan<S>, timeout_ns: u64, has_faul
     let (nodes, mut voters, mut at_ns) = (plan.groups(), plan.members, choice.within((1, longest_gap_ns)));
     plan.operations.clear();
     // A very long plan leaves room for what else it has.
-    while at_ns < plan.duration_ns && plan.operations.len() + plan.steps.len() < MOST_PLANNED / 2 {
+    while at_ns < plan.duration_ns && plan.operations.len() + plan.steps.len() < MAX_PLANNED / 2 {
         let operation = if choice.chance_ppm(transfers_ppm) {
             // Many changes are refused, so the target may still be no voter.
             let to = voters.iter().nth(choice.below(voters.len() as u64) as usize).unwrap_or(NodeId(0));

@@ -1,8 +1,8 @@
 //! Draws crashes inside [compound writes](crate::Disk::is_compound), and inside the recovery after them. Also draws crashes
 //! during the syncs of files.
 
-use crate::schedule::{Aim, Effect, Fault, Moment, Plan, Step, Trigger};
 use crate::base::{Choice, NodeSet};
+use crate::plan::{Aim, Effect, Fault, Moment, Plan, Step, Trigger};
 
 /// The smallest and the largest number of such crashes in a run.
 const CRASHES: (u64, u64) = (2, 6);

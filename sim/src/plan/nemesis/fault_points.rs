@@ -1,7 +1,7 @@
 //! Draws when [fault points](crate::buggify) return true.
 
-use crate::schedule::{Action, Effect, Fault, Plan, Step};
 use crate::base::{Choice, HostSet};
+use crate::plan::{Action, Effect, Fault, Plan, Step};
 
 /// In how many of a million plans some fault points are enabled.
 const ENABLED_PPM: u32 = 750_000;
@@ -17,7 +17,10 @@ pub(crate) fn add_fault_points<Settings>(plan: &mut Plan<Settings>, choice: &mut
     for burst in 0..choice.within(BURSTS) {
         // Some points are reached only early in a run.
         let at_ns = if burst == 0 && choice.chance_ppm(500_000) { 0 } else { choice.below(plan.duration_ns.max(1)) };
-        plan.steps.push(Step::at(at_ns, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls: draw_calls(choice) }, 0)));
+        plan.steps.push(Step::at(
+            at_ns,
+            Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls: draw_calls(choice) }, 0),
+        ));
     }
 }
 

@@ -2,8 +2,8 @@
 
 use super::cuts::{link, split};
 use super::{Nemesis, Pace};
-use crate::schedule::{Aim, Effect, Fault, FaultClass, MOST_PLANNED, Moment, Shape, StartOrder, Step, Trigger, WriteError};
 use crate::base::{Choice, MAX_NODES, NodeId, NodeSet};
+use crate::plan::{Aim, Effect, Fault, FaultClass, MAX_PLANNED, Moment, Shape, StartOrder, Step, Trigger, WriteError};
 
 /// What is needed to draw a fault.
 pub(super) struct Draw {
@@ -70,7 +70,7 @@ pub(super) fn draw_faults(
     // enough that most faults strike while the previous one lasts, or before the logs have recovered from it.
     let longest_gap_ns = pace.draw_ns(choice, pace.fault_gap_ns(tempo_ns));
     let mut at_ns = choice.within((0, longest_gap_ns));
-    while at_ns < duration_ns && faults.len() <= MOST_PLANNED {
+    while at_ns < duration_ns && faults.len() <= MAX_PLANNED {
         let class = *choice.pick(&timed);
         if class == FaultClass::SwizzleClog {
             swizzle(choice, draw, at_ns, &mut faults);
@@ -115,7 +115,10 @@ fn swizzle(choice: &mut Choice, draw: &Draw, at_ns: u64, faults: &mut Vec<Step>)
         let one = NodeSet::default().with(*node);
         let at_ns = at_ns + place * step_ns;
         for (from, to) in [(one, all.difference(one)), (all.difference(one), one)] {
-            faults.push(Step::at(at_ns, Fault::new(from, Effect::Clog { to: to.into(), room, is_swizzled: true }, for_ns)));
+            faults.push(Step::at(
+                at_ns,
+                Fault::new(from, Effect::Clog { to: to.into(), room, is_swizzled: true }, for_ns),
+            ));
         }
     }
 }
@@ -128,7 +131,9 @@ impl Draw {
         let mut one = || NodeSet::default().with(NodeId(choice.below(u64::from(nodes)) as u8));
         let cut = |shape, deaf| Fault::cut(shape, &deaf, lasts_ns);
         match class {
-            FaultClass::Partition => Fault::new(proper_subset(choice, nodes), Effect::Partition { peers: None }, lasts_ns),
+            FaultClass::Partition => {
+                Fault::new(proper_subset(choice, nodes), Effect::Partition { peers: None }, lasts_ns)
+            }
             FaultClass::OneWayPartition => {
                 let (from, to) = one_way(choice, nodes);
                 Fault::new(from, Effect::OneWayPartition { to: to.into() }, lasts_ns)
@@ -138,9 +143,7 @@ impl Draw {
             FaultClass::Ring => cut(Shape::Ring, ring(choice, nodes)),
             FaultClass::LinkCut => cut(Shape::Link, one_link(choice, nodes)),
             FaultClass::ScatteredCuts => cut(Shape::Scattered, scattered(choice, nodes)),
-            FaultClass::ClientPartition => {
-                Fault::new(some_nodes(choice, nodes), Effect::ClientPartition, lasts_ns)
-            }
+            FaultClass::ClientPartition => Fault::new(some_nodes(choice, nodes), Effect::ClientPartition, lasts_ns),
             FaultClass::Clog => {
                 let (from, to) = one_way(choice, nodes);
                 Fault::new(from, Effect::Clog { to: to.into(), room: self.room(choice), is_swizzled: false }, lasts_ns)
@@ -149,9 +152,20 @@ impl Draw {
             FaultClass::LostLog => {
                 Fault::new(NodeId(choice.below(u64::from(nodes)) as u8), Effect::LoseLog, lasts_ns / 8)
             }
-            FaultClass::ShuffledRestart => Fault::new(NodeSet(some_nodes(choice, nodes).0 | choice.below(1 << nodes) as u8), Effect::CrashTogether { apart_ns: choice.within((0, tempo_ns)), order: StartOrder::new(&order(choice, nodes)) }, lasts_ns / 4),
+            FaultClass::ShuffledRestart => Fault::new(
+                NodeSet(some_nodes(choice, nodes).0 | choice.below(1 << nodes) as u8),
+                Effect::CrashTogether {
+                    apart_ns: choice.within((0, tempo_ns)),
+                    order: StartOrder::new(&order(choice, nodes)),
+                },
+                lasts_ns / 4,
+            ),
             FaultClass::RollingUpgrade => Fault::new(one(), Effect::Upgrade, lasts_ns / 8),
-            FaultClass::Wipe => Fault::new(NodeId(choice.below(u64::from(nodes)) as u8), Effect::Wipe { ask_every_ns: choice.within((tempo_ns / 2, 4 * tempo_ns)) }, 0),
+            FaultClass::Wipe => Fault::new(
+                NodeId(choice.below(u64::from(nodes)) as u8),
+                Effect::Wipe { ask_every_ns: choice.within((tempo_ns / 2, 4 * tempo_ns)) },
+                0,
+            ),
             FaultClass::ClockForward | FaultClass::ClockBackward => {
                 // A node whose clock is set back waits until the clock has caught up. Mostly this is shorter than an
                 // election timeout.
@@ -175,7 +189,11 @@ impl Draw {
             FaultClass::BitRot => {
                 Fault::new(NodeId(choice.below(u64::from(nodes)) as u8), Effect::BitRot, lasts_ns / 8)
             }
-            FaultClass::SlowDisk => Fault::new(some_nodes(choice, nodes), Effect::SlowDisk { extra_ns: choice.within((tempo_ns / 20, tempo_ns)) }, lasts_ns),
+            FaultClass::SlowDisk => Fault::new(
+                some_nodes(choice, nodes),
+                Effect::SlowDisk { extra_ns: choice.within((tempo_ns / 20, tempo_ns)) },
+                lasts_ns,
+            ),
             FaultClass::ProcessCrash => {
                 Fault::new(some_nodes(choice, nodes), Effect::Kill, self.down_ns(choice, lasts_ns))
             }
@@ -223,7 +241,8 @@ impl Draw {
     /// A crash that happens while some nodes do not hear each other. The node restarts soon, often just when it is
     /// asked for something, and then knows only what is on its disk.
     fn crash_during_cut(&self, choice: &mut Choice, has_ambushes: bool, at_ns: u64, cut: &Fault) -> Option<Step> {
-        let is_cut = matches!(cut.effect, Effect::Partition { .. } | Effect::OneWayPartition { .. } | Effect::Cut { .. });
+        let is_cut =
+            matches!(cut.effect, Effect::Partition { .. } | Effect::OneWayPartition { .. } | Effect::Cut { .. });
         let is_drawn = choice.chance_ppm(500_000);
         let later_ns = choice.within((0, drawn_length_ns(cut)));
         let nodes = NodeSet::default().with(NodeId(choice.below(u64::from(self.nodes)) as u8));

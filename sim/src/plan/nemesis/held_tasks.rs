@@ -1,7 +1,7 @@
 //! Draws when tasks on tokio are [held up](Effect::HoldTasks).
 
 use crate::base::{Choice, Fingerprint, HostSet, NodeId};
-use crate::schedule::{Effect, Fault, HoldPoint, LONGEST_NS, Plan, Step};
+use crate::plan::{Effect, Fault, HoldPoint, LONGEST_NS, Plan, Step};
 
 /// In how many of a million plans tasks are held up.
 const HELD_PPM: u32 = 800_000;
@@ -45,7 +45,8 @@ pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeo
         let polls = *choice.pick(&[single, single, some, u64::MAX]);
         // In a long hold, more requests arrive. Short ones leave the timing of the run as it is.
         let (after, each_ns) = (small(choice), longest_ns >> *choice.pick(&[0, 0, 0, 1, 3, 7]));
-        plan.steps.push(Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0)));
+        plan.steps
+            .push(Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0)));
     }
 }
 

@@ -1,8 +1,8 @@
 //! Draws [holds](Effect::Hold), which let a late message meet the state in which it is dangerous.
 
 use super::Pace;
-use crate::schedule::{Aim, Effect, Fault, MOST_KINDS, Moment, Plan, Step, Trigger};
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
+use crate::plan::{Aim, Effect, Fault, MAX_KINDS, Moment, Plan, Step, Trigger};
 
 /// Adds holds for some of `meetings` to a plan whose network reorders messages. Each is a message type, and the moment
 /// after which such a message arrives. `may_cut` allows one-way partitions with a trigger.
@@ -27,11 +27,16 @@ pub(crate) fn add_holds<Settings>(
         // Mostly the message races with those that the moment causes.
         let most_ns = if choice.chance_ppm(666_667) { 3 * latency_ns } else { plan.network.reordering_ns };
         let (room, after_ns) = (*choice.pick(&[1, 2, 8]), choice.within((0, most_ns)));
-        plan.steps.push(Step::at(at_ns, Fault::new(HostSet::NONE, Effect::Hold { kind, room, until, after_ns }, for_ns)));
+        plan.steps
+            .push(Step::at(at_ns, Fault::new(HostSet::NONE, Effect::Hold { kind, room, until, after_ns }, for_ns)));
         // Other faults seldom catch a message of a rare type.
-        if may_cut && kind < MOST_KINDS && choice.chance_ppm(pace.catch_ppm) {
+        if may_cut && kind < MAX_KINDS && choice.chance_ppm(pace.catch_ppm) {
             let from = NodeSet::default().with(NodeId(0));
-            let fault = Fault::new(from, Effect::OneWayPartition { to: NodeSet::all(plan.groups()).difference(from).into() }, latency_ns + 1);
+            let fault = Fault::new(
+                from,
+                Effect::OneWayPartition { to: NodeSet::all(plan.groups()).difference(from).into() },
+                latency_ns + 1,
+            );
             let trigger = Trigger::new(Moment::Sent { kind }, Aim::There);
             plan.steps.push(Step::new(at_ns, Some(trigger), fault));
         }

@@ -1,8 +1,8 @@
 //! Turns a plan into that of a long run, in which memory and disks must level off.
 
 use super::cuts::split;
-use crate::schedule::{Aim, Clients, Effect, Fault, FaultClass, LONGEST_NS, Moment, PROLONGED, Plan, Shape, Step, Trigger};
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
+use crate::plan::{Aim, Clients, Effect, Fault, FaultClass, LONGEST_NS, Moment, PROLONGED, Plan, Shape, Step, Trigger};
 
 /// The length of the run, and the average time between two faults, in timeouts.
 const LENGTH: u64 = 800;
@@ -79,7 +79,9 @@ fn add_cuts<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, as_partitions:
     for (at_ns, side) in draw_targets(plan.groups(), timeout_ns, choice) {
         let for_ns = choice.within((timeout_ns / 4, 2 * timeout_ns));
         let isolation = Fault::cut(Shape::Isolated, &split(side, NodeSet::all(plan.nodes)), for_ns);
-        plan.steps
-            .push(Step::at(at_ns, if as_partitions { Fault::new(side, Effect::Partition { peers: None }, for_ns) } else { isolation }));
+        plan.steps.push(Step::at(
+            at_ns,
+            if as_partitions { Fault::new(side, Effect::Partition { peers: None }, for_ns) } else { isolation },
+        ));
     }
 }

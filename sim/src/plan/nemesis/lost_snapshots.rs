@@ -3,9 +3,8 @@
 //! Random faults seldom hit one. If they do, the next change of leader hides that nobody has sent it again. So this
 //! comes after all other faults: the plan gives the cluster a reason to send a snapshot, and loses it.
 
-use crate::schedule::{Aim, Effect, Fault, FaultClass, LONGEST_NS, Moment, Plan, Step, Trigger};
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Operation, TimedOperation};
+use crate::plan::{Aim, Effect, Fault, FaultClass, LONGEST_NS, Moment, Operation, Plan, Step, TimedOperation, Trigger};
 
 /// The scenario must allow all these faults.
 const NEEDED: [FaultClass; 3] = [FaultClass::Partition, FaultClass::OneWayPartition, FaultClass::Ambush];
@@ -91,5 +90,9 @@ fn add_loss<S>(plan: &mut Plan<S>, kind: u8, nth: u32, choice: &mut Choice) {
     let (one, others) = (NodeSet::default().with(NodeId(0)), NodeSet::all(plan.groups()).without(NodeId(0)));
     let (from, to) = if hits_reply { (one, others) } else { (others, one) };
     let trigger = Some(Trigger { nth, ..Trigger::new(Moment::Sent { kind }, Aim::Peer) });
-    plan.steps.push(Step::new(plan.duration_ns, trigger, Fault::new(from, Effect::OneWayPartition { to: to.into() }, for_ns)));
+    plan.steps.push(Step::new(
+        plan.duration_ns,
+        trigger,
+        Fault::new(from, Effect::OneWayPartition { to: to.into() }, for_ns),
+    ));
 }

@@ -42,7 +42,7 @@ use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 
 use super::{Outside, Plan, RecoveryPhase};
 use crate::base::{Choice, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
-use crate::schedule::{Clients, FaultClass, LONGEST_NS, MOST_CLIENTS, OperationClass, PlanError, is_timely};
+use crate::plan::{Clients, FaultClass, LONGEST_NS, MAX_CLIENTS, OperationClass, PlanError, is_timely};
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
@@ -131,8 +131,8 @@ impl Nemesis {
                 );
             }
         }
-        if self.clients.1 > MOST_CLIENTS.into() {
-            return wrong("nemesis.clients", format!("{} clients; the limit is {MOST_CLIENTS}", self.clients.1));
+        if self.clients.1 > MAX_CLIENTS.into() {
+            return wrong("nemesis.clients", format!("{} clients; the limit is {MAX_CLIENTS}", self.clients.1));
         }
         let range = format!("({shortest_ns}, {longest_ns})");
         if shortest_ns > longest_ns {
@@ -185,7 +185,7 @@ impl Nemesis {
     /// Removes what a test opts out of with these `names`.
     #[cfg(feature = "proptest")]
     pub(crate) fn remove(&mut self, names: &[&str]) {
-        self.nodes = self.sizes(names.contains(&crate::schedule::without::SMALL_CLUSTERS)).collect();
+        self.nodes = self.sizes(names.contains(&crate::plan::without::SMALL_CLUSTERS)).collect();
         self.faults.retain(|class| !class.is_removed_by(names));
         self.outside.retain(|state| !state.is_removed_by(names));
     }
@@ -315,7 +315,19 @@ impl Nemesis {
         }
         network.first_ppm = *choice.pick(&[0, 150_000, 400_000, 700_000]);
         network.keeps_order = self.keeps_order;
-        Plan { members, duration_ns, network, links, disk, clock_drift_ppm, clients, steps: faults, operations, recovery: heal, ..Plan::new(nodes, ()) }
+        Plan {
+            members,
+            duration_ns,
+            network,
+            links,
+            disk,
+            clock_drift_ppm,
+            clients,
+            steps: faults,
+            operations,
+            recovery: heal,
+            ..Plan::new(nodes, ())
+        }
     }
 
     /// Draws which classes of faults are on. First draws the probability that a class is on. With a fixed probability

@@ -2,7 +2,7 @@
 
 use super::Pace;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::schedule::{MOST_PLANNED, Operation, OperationClass, TimedOperation};
+use crate::plan::{MAX_PLANNED, Operation, OperationClass, TimedOperation};
 
 /// Draws the initial members. Most clusters whose members change start without some of the nodes.
 pub(super) fn draw_members(choice: &mut Choice, asked: &[OperationClass], nodes: u8) -> NodeSet {
@@ -29,7 +29,7 @@ pub(super) fn draw_operations(
     let longest_gap_ns = choice.within(pace.operation_gap_ns(tempo_ns));
     let mut voters = members;
     let mut at_ns = choice.within((0, longest_gap_ns));
-    while at_ns < duration_ns && operations.len() <= MOST_PLANNED {
+    while at_ns < duration_ns && operations.len() <= MAX_PLANNED {
         match choice.pick(asked) {
             OperationClass::TransferLeadership => {
                 let to = NodeId(choice.below(u64::from(nodes)) as u8);

@@ -1,7 +1,7 @@
 //! How densely the nemesis draws faults and operations.
 
 use crate::base::Choice;
-use crate::schedule::FaultClass;
+use crate::plan::FaultClass;
 
 /// Times are in halves of the longest election timeout.
 pub(crate) struct Pace {

@@ -5,8 +5,8 @@
 //! from the start one task after another is held.
 
 use super::held_tasks::longest_hold_ns;
-use crate::schedule::{Clients, Effect, Fault, Plan, Step};
 use crate::base::{Choice, NodeSet};
+use crate::plan::{Clients, Effect, Fault, Plan, Step};
 
 /// How many of a million plans become such runs.
 const RACE_RUN_PPM: u32 = 400_000;
@@ -40,7 +40,10 @@ pub(crate) fn make_race_run<Settings>(
     let places: Vec<(u64, u8)> = (0..*choice.pick(&[1, 3, 3, 32])).map(|_| draw_place(choice)).collect();
     for at_ns in (0..HOLDS).map(|number| number * gap_ns).filter(|at_ns| *at_ns < duration_ns) {
         let (&(polls, after), each_ns) = (choice.pick(&places), longest_ns >> choice.below(4));
-        plan.steps.push(Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times: 1, at: None }, 0)));
+        plan.steps.push(Step::at(
+            at_ns,
+            Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times: 1, at: None }, 0),
+        ));
     }
     true
 }
@@ -65,8 +68,9 @@ pub(crate) fn make_burst_run<Settings>(
     for at_ns in [duration_ns / 4, duration_ns / 4 * 3] {
         let (polls, after) = if choice.chance_ppm(500_000) { (u64::MAX, 0) } else { draw_place(choice) };
         let times = *choice.pick(&[1, 1, 4, 32]);
-        plan.steps
-            .extend(held.map(|nodes| Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0))));
+        plan.steps.extend(held.map(|nodes| {
+            Step::at(at_ns, Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0))
+        }));
         plan.add_burst(at_ns, 1, 0);
     }
     true

@@ -1,7 +1,7 @@
 //! Ready-made nemeses. The scenarios of `raft-sim` draw their plans with the same weights.
 
 use super::Nemesis;
-use crate::schedule::{FaultClass, Outside};
+use crate::plan::{FaultClass, Outside};
 
 /// What goes wrong with single messages.
 const MESSAGES: [FaultClass; 5] = [

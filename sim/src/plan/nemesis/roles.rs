@@ -3,7 +3,7 @@
 
 use super::faults::{drawn_length_ns, shuffled};
 use crate::base::{Choice, HostSet, MAX_NODES, NodeId};
-use crate::schedule::{Aim, Shape, Step, Effect, Fault, Plan};
+use crate::plan::{Aim, Effect, Fault, Plan, Shape, Step};
 
 /// In a large cluster, the client hosts share at most so many groups.
 const CLIENT_GROUPS: u8 = 2;
@@ -34,7 +34,13 @@ impl<Settings> Plan<Settings> {
 
 /// Turns the faults of `plan` on its hosts, and keeps them off those that `roles` spare. If the plan `has_groups`, its
 /// faults are drawn for groups. Without `roles`, a cluster of up to seven nodes stays as it is, and nothing is drawn.
-pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], client_hosts: u8, has_groups: bool, choice: &mut Choice) {
+pub(crate) fn spread<Settings>(
+    plan: &mut Plan<Settings>,
+    roles: &[HostRole],
+    client_hosts: u8,
+    has_groups: bool,
+    choice: &mut Choice,
+) {
     let is_large = plan.nodes > plan.groups();
     if !is_large && roles.is_empty() {
         return;
@@ -169,7 +175,9 @@ fn some_of(hosts: HostSet, count: usize, choice: &mut Choice) -> HostSet {
 pub(crate) fn hasten<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
     const SHORTEST_NS: u64 = 4_000_000;
     let halvings = choice.within((0, (plan.duration_ns / SHORTEST_NS).max(1).ilog2().into()));
-    plan.retain_steps(&mut |step| step.faults().iter().all(|fault| drawn_length_ns(fault) == 0) || choice.below(1 + halvings) == 0);
+    plan.retain_steps(&mut |step| {
+        step.faults().iter().all(|fault| drawn_length_ns(fault) == 0) || choice.below(1 + halvings) == 0
+    });
     plan.steps.iter_mut().for_each(|timed| timed.at_ns >>= halvings);
 }
 
@@ -177,8 +185,8 @@ pub(crate) fn hasten<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
 mod tests {
     use super::*;
     use crate::base::Choices;
+    use crate::plan::Action;
     use crate::plan::Nemesis;
-    use crate::schedule::Action;
 
     /// A proxy that is spared, three servers of which one may be struck, and 20 stores.
     fn faults(seed: u64) -> ([HostSet; 3], Vec<Step>) {

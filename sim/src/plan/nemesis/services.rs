@@ -1,11 +1,11 @@
 //! Draws the faults that only programs with files, sockets or signals can have.
 
 use super::held_tasks::small;
-use crate::schedule::{Aim, Clients, Effect, Fault, FaultClass, LONGEST_NS, Moment, Plan, Step, Trigger, WriteError};
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
+use crate::plan::{Aim, Clients, Effect, Fault, FaultClass, LONGEST_NS, Moment, Plan, Step, Trigger, WriteError};
 
 /// A plan with very long faults gets no more crashes than this.
-const MOST_VANISHINGS: u64 = 200;
+const MAX_VANISHINGS: u64 = 200;
 
 /// Lets one node lose its power again and again, in one of eight plans. Its peers keep their ends of its connections. All other
 /// faults are left out, since a restart would free what the peers have leaked.
@@ -28,8 +28,8 @@ pub(crate) fn add_vanishing_peer<Settings>(
     let candidates = if client_hosts > 0 { client_hosts.min(plan.groups()) } else { plan.groups() };
     let nodes = NodeSet::default().with(NodeId(plan.groups() - 1 - choice.below(candidates.into()) as u8));
     let gap_ns =
-        if is_long { plan.duration_ns / MOST_VANISHINGS } else { choice.within((timeout_ns / 2, timeout_ns)) }.max(2);
-    let crashes = (plan.duration_ns.min(LONGEST_NS) / gap_ns).min(MOST_VANISHINGS);
+        if is_long { plan.duration_ns / MAX_VANISHINGS } else { choice.within((timeout_ns / 2, timeout_ns)) }.max(2);
+    let crashes = (plan.duration_ns.min(LONGEST_NS) / gap_ns).min(MAX_VANISHINGS);
     // Only a connection that is idle is left behind: bytes that are sent again get a reset. And a client whose request is lost in one
     // crash must ask again before the next.
     if let Clients::Closed { think_ns, timeout_ns, .. } = &mut plan.clients
@@ -69,7 +69,8 @@ fn fill_disks<Settings>(plan: &mut Plan<Settings>, may_crash: bool, choice: &mut
     for step in &mut plan.steps {
         let (at_ns, trigger) = (step.at_ns, step.trigger());
         for fault in step.faults_mut() {
-            if matches!(fault.effect, Effect::FailWrites { error: WriteError::Full, .. }) && choice.chance_ppm(666_667) {
+            if matches!(fault.effect, Effect::FailWrites { error: WriteError::Full, .. }) && choice.chance_ppm(666_667)
+            {
                 let room_bytes = if choice.chance_ppm(500_000) { 0 } else { choice.below(256) as u32 };
                 fault.effect = Effect::FillDisk { room_bytes };
                 if may_crash && choice.chance_ppm(500_000) {
@@ -107,7 +108,8 @@ pub(crate) fn add_file_delays<Settings>(plan: &mut Plan<Settings>, shortest_time
         let (single, some) = (1 << small(choice), choice.below(u64::MAX));
         let (operations, shift) =
             *choice.pick(&[(0, 0), (single, 0), (single, 0), (single, 3), (some, 3), (u64::MAX, 7)]);
-        let fault = Fault::new(HostSet::all(plan.nodes), Effect::DelayFiles { operations, each_ns: longest_ns >> shift }, 0);
+        let fault =
+            Fault::new(HostSet::all(plan.nodes), Effect::DelayFiles { operations, each_ns: longest_ns >> shift }, 0);
         plan.steps.push(Step::at(at_ns, fault));
     }
 }

@@ -1,4 +1,4 @@
-//! Runs with [short plans](crate::schedule::short_plan), for a Raft with [facts](crate::Options::with_raft_facts).
+//! Runs with [short plans](crate::plan::short_plan), for a Raft with [facts](crate::Options::with_raft_facts).
 //!
 //! Most rules of Raft matter only when logs differ. For that, a leader must go before it has repaired the log of its
 //! predecessor, which then returns for the next election. Faults that are drawn one by one seldom fit together so, and
@@ -6,8 +6,8 @@
 
 use super::held_tasks::{longest_hold_ns, small};
 use crate::base::{Choice, HostSet};
-use crate::schedule::{Clients, Effect, Action, Fault, FaultClass, Plan, Step, Trigger};
-use crate::schedule::short_plan::{ISOLATION, Scale};
+use crate::plan::short_plan::{ISOLATION, Scale};
+use crate::plan::{Action, Clients, Effect, Fault, FaultClass, Plan, Step, Trigger};
 
 /// How many of a million plans become such runs.
 const RUN_PPM: u32 = 500_000;
@@ -19,7 +19,7 @@ const HELD_PPM: u32 = 500_000;
 /// So many tasks are held when a leader returns.
 const HOLDS: u32 = 16;
 /// In a longer run, the usual faults go on after so many timeouts.
-const MOST_TIMEOUTS: u64 = 200;
+const MAX_TIMEOUTS: u64 = 200;
 /// A run has one short plan for so many timeouts: a usual run of real servers has one. The races of a service need many
 /// tries, and its steps can be shrunk one by one, so its plans follow each other without a pause.
 const PLAN_IN_TIMEOUTS: usize = 16;
@@ -71,7 +71,7 @@ impl ShortPlans {
 
     /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout.
     pub fn add_to<Settings>(&self, plan: &mut Plan<Settings>, timeout_ns: u64, choice: &mut Choice) {
-        let timeouts = (plan.duration_ns / timeout_ns).min(MOST_TIMEOUTS);
+        let timeouts = (plan.duration_ns / timeout_ns).min(MAX_TIMEOUTS);
         let has_victims = |effect: &Effect| effect.has_hosts() || effect.closes_links();
         plan.retain_steps(&mut |step| {
             let is_in_the_way = step.at_ns < timeouts * timeout_ns && step.has(has_victims);

@@ -1,8 +1,7 @@
 //! Leaves a follower behind when the faults end, so that a Raft has something to catch up on.
 
-use crate::schedule::{Effect, Fault, FaultClass, Plan, Step};
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::Clients;
+use crate::plan::{Clients, Effect, Fault, FaultClass, Plan, Step};
 
 /// In so many of a million plans, a link fails in one direction shortly before the end.
 const LAST_CUT_PPM: u32 = 300_000;
@@ -46,7 +45,10 @@ pub(crate) fn add_straggler<S>(
         // Either the straggler lacks the last entries, or its leader does not know that it has them.
         let (from, to) = *choice.pick(&[(straggler, others), (straggler, others), (others, straggler)]);
         let for_ns = choice.within((timeout_ns / 8, 2 * timeout_ns)).min(plan.duration_ns);
-        plan.steps.push(Step::at(plan.duration_ns - for_ns, Fault::new(from, Effect::OneWayPartition { to: to.into() }, for_ns)));
+        plan.steps.push(Step::at(
+            plan.duration_ns - for_ns,
+            Fault::new(from, Effect::OneWayPartition { to: to.into() }, for_ns),
+        ));
     } else {
         return false;
     }

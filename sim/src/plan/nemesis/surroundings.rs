@@ -2,8 +2,7 @@
 
 use super::{MS, Pace, US};
 use crate::base::Choice;
-use crate::plan::Plan;
-use crate::schedule::{DiskPlan, FaultClass, LatencyShape, LinkLatency, Network};
+use crate::plan::{DiskPlan, FaultClass, LatencyShape, LinkLatency, Network, Plan};
 
 /// Draws how the network behaves in a run. `tempo_ns` is the longest election timeout.
 pub(super) fn draw_network(

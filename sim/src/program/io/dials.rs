@@ -4,7 +4,7 @@ use std::net::SocketAddrV4;
 
 /// A node has no backoff if it has dialled so often without a pause, and for so long. Neither a few retries nor a queue of waiting
 /// requests do that.
-const MOST_DIALS: u32 = 100;
+const MAX_DIALS: u32 = 100;
 const LONGEST_NS: u64 = 1_000_000_000;
 
 /// The addresses whose latest connection has failed.
@@ -42,6 +42,6 @@ impl Dials {
         let failed_now = self.0.iter_mut().filter(|streak| streak.failed_ns == Some(now_ns));
         let streak = failed_now.min_by_key(|streak| streak.to != to)?;
         (streak.to, streak.dials, streak.failed_ns) = (to, streak.dials + 1, None);
-        Some((streak.dials, now_ns - streak.since_ns)).filter(|(dials, ns)| *dials >= MOST_DIALS && *ns >= LONGEST_NS)
+        Some((streak.dials, now_ns - streak.since_ns)).filter(|(dials, ns)| *dials >= MAX_DIALS && *ns >= LONGEST_NS)
     }
 }

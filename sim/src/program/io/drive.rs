@@ -19,10 +19,10 @@ use super::fs::absolute;
 use crate::base::hermetic::MISSED_FILE;
 use crate::base::{Choice, Choices, Scope, sort_by_key};
 use crate::os::{FileKind, FileSystem, PendingSync};
+use crate::plan::WriteError;
 use crate::program::local::Local;
 use crate::program::promise::Promise;
 use crate::program::state::WriteResult;
-use crate::schedule::WriteError;
 use crate::subject::Disk;
 
 /// The [`Disk`](crate::Program::Disk) of a program that uses [files](super::fs). It starts as an empty directory `/`.
@@ -98,11 +98,11 @@ pub(super) fn note(_line: fmt::Arguments<'_>) {
 
 /// Adds a line to timelines that names each of `losses` once, unless there are none.
 fn note_losses(has_done: &str, mut losses: Vec<String>, advice: &str) {
-    const MOST_NAMED: usize = 8;
+    const MAX_NAMED: usize = 8;
     sort_by_key(&mut losses, Clone::clone);
     losses.dedup();
-    let more = losses.len().saturating_sub(MOST_NAMED);
-    losses.truncate(MOST_NAMED);
+    let more = losses.len().saturating_sub(MAX_NAMED);
+    losses.truncate(MAX_NAMED);
     losses.extend((more > 0).then(|| format!("{more} more")));
     if !losses.is_empty() {
         note(format_args!("the power failure {has_done} {}{advice}", losses.join(", ")));
@@ -180,7 +180,7 @@ impl fmt::Debug for Sync {
 }
 
 /// So many async operations of one step let other tasks run first. More would make the node count as busy.
-const MOST_YIELDS: u8 = 64;
+const MAX_YIELDS: u8 = 64;
 
 /// A [`Drive`] as the running node has it.
 pub(super) struct Files {
@@ -239,7 +239,7 @@ impl Files {
 
     /// True if the next async operation is to let other tasks run first, as those of tokio do.
     pub(super) fn takes_yield(&self) -> bool {
-        let is_left = self.yields.get() < MOST_YIELDS;
+        let is_left = self.yields.get() < MAX_YIELDS;
         self.yields.set(self.yields.get() + u8::from(is_left));
         is_left
     }

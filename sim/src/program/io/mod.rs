@@ -24,7 +24,7 @@ use super::{IoAsk, IoSetup, tokio};
 use crate::base::{Choices, HostSet, IS_HERMETIC, NodeId};
 use crate::context::RunContext;
 use crate::os::is_shared;
-use crate::schedule::WriteError;
+use crate::plan::WriteError;
 
 pub(super) use crate::os::Packet as Segment;
 

@@ -22,14 +22,14 @@ use super::workers;
 use super::writes::{self, Write};
 use crate::base::{NodeId, in_ms};
 use crate::context::{RemarkKind, RunContext, TaskHold};
+use crate::plan::HoldPoint;
 use crate::program::busy;
 use crate::program::origin::{self, Origin};
-use crate::schedule::HoldPoint;
 
 /// Held tasks stay in tokio's queue. It polls 61 tasks in a round, and that must leave room for those that are not held.
-const MOST_HELD: usize = 32;
+const MAX_HELD: usize = 32;
 /// More than tokio's budget.
-const MOST_OPERATIONS: usize = 256;
+const MAX_OPERATIONS: usize = 256;
 
 /// What can be held.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -169,7 +169,7 @@ impl Holds {
             self.released.swap_remove(place);
             return Polled::Freely;
         }
-        let hold = self.node.and_then(next_hold).filter(|hold| hold.polls & bit != 0 && self.held.len() < MOST_HELD);
+        let hold = self.node.and_then(next_hold).filter(|hold| hold.polls & bit != 0 && self.held.len() < MAX_HELD);
         let Some((node, hold)) = self.node.zip(hold).filter(|_| write.is_none()) else { return Polled::Freely };
         // If the future that runs a `LocalSet` were stopped, the tasks of the set would overtake it.
         if unit == Unit::OwnTasks && self.has_local_set {
@@ -364,7 +364,7 @@ pub(in crate::program) fn without_stops(work: &mut dyn FnMut()) {
 fn leave_budget(operations: u8) {
     let mut spent = Vec::new();
     while coop::has_budget_remaining()
-        && spent.len() < MOST_OPERATIONS
+        && spent.len() < MAX_OPERATIONS
         && let Poll::Ready(unit) = coop::poll_proceed(&mut Context::from_waker(Waker::noop()))
     {
         spent.push(unit);

@@ -24,7 +24,7 @@ use crate::program::local::Local;
 use crate::program::{Executor, waits};
 
 /// As in tokio. Further work waits for a thread.
-const MOST_THREADS: usize = 512;
+const MAX_THREADS: usize = 512;
 /// When a process ends, each thread is hurried at most this often. One that sleeps in a loop never ends.
 const TURNS_AT_END: u32 = 64;
 
@@ -106,11 +106,11 @@ pub(in crate::program) async fn run_blocking(call: Box<dyn FnOnce() + Send>) {
 
 impl Threads {
     fn poll_room(&self, context: &Context<'_>) -> Poll<()> {
-        if self.working.borrow().len() < MOST_THREADS {
+        if self.working.borrow().len() < MAX_THREADS {
             return Poll::Ready(());
         }
         self.queued.borrow_mut().push(context.waker().clone());
-        waits::note(&|| format!("one of the {MOST_THREADS} threads for blocking work"));
+        waits::note(&|| format!("one of the {MAX_THREADS} threads for blocking work"));
         Poll::Pending
     }
 

@@ -17,8 +17,8 @@ use tokio::runtime::{Handle, LocalRuntime};
 
 use super::holds::{self, Unit};
 use crate::base::ignore_panic;
+use crate::plan::HoldPoint;
 use crate::program::origin::Origin;
-use crate::schedule::HoldPoint;
 
 /// So many tasks of a node can be late at once.
 pub(super) const WORKERS: usize = 2;

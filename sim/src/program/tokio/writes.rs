@@ -16,7 +16,7 @@ use sim_system::freeze_tokio;
 use super::holds;
 use crate::base::hermetic::IS_UNREAL;
 use crate::context::{RemarkKind, RunContext};
-use crate::schedule::HoldPoint;
+use crate::plan::HoldPoint;
 
 /// A write whose bytes have left.
 #[derive(Clone, Copy)]

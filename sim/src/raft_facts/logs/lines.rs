@@ -13,7 +13,7 @@ use crate::raft_facts::{Fact, Patterns, Place, Reader};
 use crate::workload::TextStream;
 
 /// The limit for the lines that are kept.
-pub(super) const MOST_FACTS: usize = 10_000_000;
+pub(super) const MAX_FACTS: usize = 10_000_000;
 
 /// The first bytes of further formats in which logs are stored: lz4, snappy, lzip, lzma, compress, lzop, 7z, rar and
 /// the journal of systemd.

@@ -74,7 +74,7 @@ impl Logs {
     /// One line that names the file.
     pub(crate) fn read(paths: &[PathBuf], patterns: &Patterns, copy: &mut dyn Write) -> Result<Self, String> {
         let (logs, links) = files::list(paths)?;
-        let lines::Lines { mut all, silent, skipped, .. } = lines::read(&logs, patterns, copy, lines::MOST_FACTS)?;
+        let lines::Lines { mut all, silent, skipped, .. } = lines::read(&logs, patterns, copy, lines::MAX_FACTS)?;
         let sources = speakers::Sources::of(&logs, &mut all);
         let files = logs.iter().map(|log| log.parts.len()).sum::<usize>() - skipped.len();
         Ok(Self {

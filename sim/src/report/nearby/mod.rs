@@ -18,16 +18,16 @@ use super::ledger::unserved;
 use crate::base::one_line;
 use crate::checkers::all_of;
 use crate::findings::{Code, Failure, checker_in};
+use crate::plan::{Decision, Otherwise, PlanError};
 use crate::raft_facts::RULES;
 use crate::run::growth::counts_memory;
 use crate::run::{AnyWorld, RunReport};
-use crate::schedule::{Decision, Otherwise, PlanError};
 use crate::stored::signatures::{false_assertion_in, is_growth_of_memory};
 use crate::tape::{AnyTape, CLEAN, Evidence, Variations, distance, nearest};
 use crate::trace::history;
 
 /// A signature that differs from the expected one in so many characters at most is taken for the one that was meant.
-const MOST_TYPOS: usize = 3;
+const MAX_TYPOS: usize = 3;
 
 const UNMEASURED: &str =
     "the tape expects memory to grow, but without `sim::CountingAllocator` only named sizes are measured";
@@ -176,7 +176,7 @@ impl Doubts {
         let (expects, checker) = (one_line(&tape.expects), checker_in(&tape.expects));
         let head = format!("the tape expects \"{expects}\", so it may miss a bug that has moved");
         let mut others = self.results.others.iter().map(|other| &other.failure.signature);
-        let similar = others.find(|other| distance(other, &tape.expects) <= MOST_TYPOS);
+        let similar = others.find(|other| distance(other, &tape.expects) <= MAX_TYPOS);
         if let Some(similar) = similar.filter(|_| self.results.nearby.is_none()) {
             return Some(format!("{head}. A nearby run fails with almost the same: \"{}\"", one_line(similar)));
         }

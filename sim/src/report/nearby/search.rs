@@ -13,7 +13,7 @@ use crate::findings::{Failure, without_numbers};
 use crate::plan::Plan;
 use crate::run::AnyWorld;
 use crate::stored::signatures::false_assertion_in;
-use crate::tape::{AnyTape, Evidence, MOST_VARIATIONS, TestPlan, Variations};
+use crate::tape::{AnyTape, Evidence, MAX_VARIATIONS, TestPlan, Variations};
 use crate::trace::History;
 use crate::trace::history::reports::RequestCounts;
 
@@ -166,7 +166,7 @@ impl Search<'_> {
         wants_more: &dyn Fn(&Results) -> bool,
     ) -> Results {
         if tape.expects_failure() && wants_more(&results) && (self.may_go_on)() {
-            self.each(results.runs + 1..MOST_VARIATIONS + 1, &|number| attempt(tape, test, number), &mut |attempt| {
+            self.each(results.runs + 1..MAX_VARIATIONS + 1, &|number| attempt(tape, test, number), &mut |attempt| {
                 let before = results.work;
                 results.add(tape, attempt, self.is_known);
                 (self.watch)(Stage::Counting(results.counts), results.work - before);
@@ -238,7 +238,7 @@ pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> O
     let failure = world.failure().filter(is_fair).cloned();
     // A tape without a recovery phase has no final reads, so many workloads never give it a whole verdict. Its bug has
     // shown without them.
-    let lacks_final_reads = world.schedule().recovery.is_none() && world.subject().workload.is_some();
+    let lacks_final_reads = world.plan().recovery.is_none() && world.subject().workload.is_some();
     let is_undecided = world.is_unreal() || !lacks_final_reads && world.totals().keys_left_open > 0;
     let (repeats, Range { start, end }) = (test.map_or(1, |test| test.repeats), variation.period.clone());
     let failed_ns = failure.as_ref().map_or(u64::MAX, |it| world.take_recording().plan_ns_after(it.virtual_ms));

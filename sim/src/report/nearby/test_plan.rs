@@ -6,8 +6,8 @@
 
 use super::search::{Attempt, Results, Search, Stage, attempt};
 use crate::findings::{Code, checker_in};
-use crate::schedule::{Action, Calls, Effect, Plan};
-use crate::tape::{AnyTape, Evidence, MOST_REPEATS, MOST_VARIATIONS, TestPlan, Variations};
+use crate::plan::{Action, Calls, Effect, Plan};
+use crate::tape::{AnyTape, Evidence, MAX_REPEATS, MAX_VARIATIONS, TestPlan, Variations};
 
 /// The first plan with so many failures wins.
 const FAILURES: u64 = 4;
@@ -47,7 +47,7 @@ pub(super) fn choose(
     let aimed = aimed_at_leader(tape.plan.with_settings(()));
     let others = aimed.as_ref().into_iter().chain(offered).map(Some);
     let mut entrants: Vec<Entrant> = [None].into_iter().chain(others).map(|it| Entrant::new(tape, it)).collect();
-    let (mut number, mut goes_on) = (MOST_VARIATIONS, true);
+    let (mut number, mut goes_on) = (MAX_VARIATIONS, true);
     let named = search.budget.map(|runs| own.work / own.runs.max(1) * runs);
     let platform = tape.subject().platform;
     let unit = own.work.max(if platform.is_slow { platform.shrink_work / PARTS_OF_SHRINKING } else { 0 });
@@ -100,7 +100,7 @@ fn needs_own_length(tape: &AnyTape) -> bool {
 fn most_repeats(tape: &AnyTape, plan: Option<Plan<()>>) -> u32 {
     // A cluster need not survive more of these than its scenario has drawn.
     let lasts = |effect: &Effect| effect.loses_durable_data() || effect.breaks_clocks() || *effect == Effect::Upgrade;
-    if plan.unwrap_or_else(|| tape.plan.with_settings(())).has(lasts) { 1 } else { MOST_REPEATS }
+    if plan.unwrap_or_else(|| tape.plan.with_settings(())).has(lasts) { 1 } else { MAX_REPEATS }
 }
 
 /// A rare call is rare only once, so the repeats of a fault that waits for one strike late and anywhere. In this plan,
@@ -121,7 +121,8 @@ fn aimed_at_leader(mut plan: Plan<()>) -> Option<Plan<()>> {
 
 impl Entrant {
     fn new(tape: &AnyTape, plan: Option<&Plan<()>>) -> Self {
-        let test = TestPlan { repeats: 1, plan: plan.map(|plan| Plan { without: Vec::new(), ..plan.with_settings(None) }) };
+        let test =
+            TestPlan { repeats: 1, plan: plan.map(|plan| Plan { without: Vec::new(), ..plan.with_settings(None) }) };
         Self {
             test,
             most_repeats: most_repeats(tape, plan.cloned()),

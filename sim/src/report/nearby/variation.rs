@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use super::fresh_load;
 use crate::base::{Choice, Choices, NodeId, in_ms};
+use crate::plan::decisions::Message;
+use crate::plan::{Action, Clients, Decision, Decisions, Effect, Fault, Jitter, Otherwise, Plan, PlanError};
 use crate::run::AnyWorld;
-use crate::schedule::decisions::Message;
-use crate::schedule::{Plan, Action, Clients, Decision, Decisions, Effect, Fault, Jitter, Otherwise, PlanError};
 use crate::subject::AnyPlan;
 use crate::tape::{AnyTape, TestPlan};
 use crate::world::tape::leeway::Leeway;
@@ -24,7 +24,7 @@ const FRESH_LOAD_ONE_IN: u64 = 4;
 
 /// A run near a tape.
 pub(super) struct Variation {
-    schedule: AnyPlan,
+    plan: AnyPlan,
     seed: u64,
     decisions: Decisions,
     leeway: Leeway,
@@ -49,12 +49,13 @@ impl Variation {
     pub(super) fn draw(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> Result<Self, PlanError> {
         let choice = &mut Choices::new(number).plan();
         let leeway = Leeway { deadlines: false, kinds: 0, heals_ns: u64::MAX };
-        let (schedule, seed, decisions) = (tape.plan.clone(), tape.seed, tape.decisions.clone());
+        let (plan, seed, decisions) = (tape.plan.clone(), tape.seed, tape.decisions.clone());
         let mut run =
-            Self { schedule, seed, decisions, leeway, commands_seed: seed, period: 0..u64::MAX, changes: Vec::new() };
-        if let Some(TestPlan { repeats, plan }) = test {
-            if let Some(plan) = plan {
-                run.schedule = Plan { without: tape.plan.without.clone(), ..plan.with_settings(tape.plan.settings.clone()) };
+            Self { plan, seed, decisions, leeway, commands_seed: seed, period: 0..u64::MAX, changes: Vec::new() };
+        if let Some(TestPlan { repeats, plan: of_test }) = test {
+            if let Some(of_test) = of_test {
+                run.plan =
+                    Plan { without: tape.plan.without.clone(), ..of_test.with_settings(tape.plan.settings.clone()) };
                 run.changes.push("its plan is the one under \"test\" in the tape".to_owned());
             }
             (run.decisions, run.commands_seed) = (Decisions::default(), Choices::new(seed).rerolled(number).seed());
@@ -65,13 +66,13 @@ impl Variation {
         } else if tape.subject().platform.has_kernel && tape.decisions.values.is_empty() {
             run.vary_seed(1, number, choice);
             return Ok(run);
-        } else if fresh_load::suits(&run.schedule) && number.is_multiple_of(FRESH_LOAD_ONE_IN) {
+        } else if fresh_load::suits(&run.plan) && number.is_multiple_of(FRESH_LOAD_ONE_IN) {
             run.vary_load(number, choice);
         } else {
             run.vary_decisions(number, choice);
         }
-        if run.schedule.recovery.is_some() {
-            run.leeway.heals_ns = run.schedule.duration_ns;
+        if run.plan.recovery.is_some() {
+            run.leeway.heals_ns = run.plan.duration_ns;
         }
         Ok(run)
     }
@@ -80,7 +81,7 @@ impl Variation {
     fn vary_load(&mut self, number: u64, choice: &mut Choice) {
         self.forget_decisions();
         self.reseed(number, choice);
-        let load_ns = fresh_load::hurry(&mut self.schedule, &mut self.changes);
+        let load_ns = fresh_load::hurry(&mut self.plan, &mut self.changes);
         // Requests must come before a fault, and after it.
         let before_ns = choice.within((0, load_ns));
         self.pause(0, before_ns);
@@ -88,7 +89,7 @@ impl Variation {
         if choice.chance_ppm(500_000) {
             self.move_holds(choice);
         }
-        fresh_load::repeat_holds(&mut self.schedule, choice, &mut self.changes);
+        fresh_load::repeat_holds(&mut self.plan, choice, &mut self.changes);
     }
 
     fn forget_decisions(&mut self) {
@@ -101,7 +102,7 @@ impl Variation {
         // The more a run is changed, the more it can make up for, and the likelier it loses the bug.
         let ppm = *choice.pick(&[150_000, 300_000, 500_000]);
         // Most pauses are short, because long ones cost many events.
-        let most_ns = if choice.chance_ppm(250_000) { self.schedule.duration_ns.max(LONG_NS) } else { SHORT_NS };
+        let most_ns = if choice.chance_ppm(250_000) { self.plan.duration_ns.max(LONG_NS) } else { SHORT_NS };
         let pause_ns = draw_size(choice, most_ns / 256, most_ns);
         if choice.chance_ppm(ppm) {
             self.change_pace(choice);
@@ -109,7 +110,7 @@ impl Variation {
         for _ in 0..2 {
             if choice.chance_ppm(ppm) {
                 let mut instants = self.instants();
-                instants.push(self.schedule.duration_ns);
+                instants.push(self.plan.duration_ns);
                 self.pause(*choice.pick(&instants), pause_ns);
             }
         }
@@ -144,20 +145,20 @@ impl Variation {
     /// counts would promise too much. Idle time is costly, so only the time after the last fault grows: shrinking has
     /// cut it to what one seed needs.
     fn vary_seed(&mut self, repeats: u32, number: u64, choice: &mut Choice) {
-        let duration_ns = self.schedule.duration_ns;
-        let last_ns = self.schedule.steps.iter().map(|step| step.at_ns).filter(|at_ns| *at_ns < duration_ns).max();
+        let duration_ns = self.plan.duration_ns;
+        let last_ns = self.plan.steps.iter().map(|step| step.at_ns).filter(|at_ns| *at_ns < duration_ns).max();
         let rest_ns = (duration_ns - last_ns.unwrap_or(0)).max(SHORT_NS);
         let more_ns = choice.within((rest_ns / 2, rest_ns));
         self.lengthen(more_ns);
         if repeats > 1 {
             // The cluster needs the time before the first fault only once. Later, it gets as long as a client waits.
-            let timeout_ns = match self.schedule.clients {
+            let timeout_ns = match self.plan.clients {
                 Clients::Closed { timeout_ns, .. } | Clients::Stream { timeout_ns, .. } => timeout_ns,
                 Clients::Open { .. } => u64::MAX,
             };
-            let first_ns = self.schedule.spans_ns().into_iter().map(|(at_ns, _)| at_ns.min(duration_ns)).min();
+            let first_ns = self.plan.spans_ns().into_iter().map(|(at_ns, _)| at_ns.min(duration_ns)).min();
             self.period = first_ns.unwrap_or(0).saturating_sub(timeout_ns)..duration_ns.saturating_add(more_ns);
-            self.schedule.repeat(repeats, &self.period);
+            self.plan.repeat(repeats, &self.period);
             self.changes.push(format!("the faults and the load come {repeats} times in a row"));
         }
         self.reseed(number, choice);
@@ -165,7 +166,7 @@ impl Variation {
 
     /// The run, before its first event.
     pub(super) fn world(&self) -> Result<AnyWorld, PlanError> {
-        let mut world = AnyWorld::taped(self.schedule.clone(), self.seed, Arc::new(self.decisions.clone()))?;
+        let mut world = AnyWorld::taped(self.plan.clone(), self.seed, Arc::new(self.decisions.clone()))?;
         world.allow(self.leeway, self.commands_seed);
         Ok(world)
     }
@@ -173,7 +174,7 @@ impl Variation {
     /// The run without its leeway.
     #[cfg(feature = "command-line")]
     pub(super) fn tape(&self, original: &AnyTape) -> AnyTape {
-        let (plan, decisions) = (self.schedule.clone(), self.decisions.clone());
+        let (plan, decisions) = (self.plan.clone(), self.decisions.clone());
         AnyTape { seed: self.seed, plan, decisions, ..original.clone() }
     }
 
@@ -196,7 +197,7 @@ impl Variation {
         for (decision, value) in &self.decisions.values {
             slowest_ns = slowest_ns.max(if is_delay(*decision) { *value } else { 0 });
         }
-        let busy_ns = last_ns.saturating_add(slowest_ns).clamp(1, self.schedule.duration_ns);
+        let busy_ns = last_ns.saturating_add(slowest_ns).clamp(1, self.plan.duration_ns);
         let most = 100 * (LONG_NS / busy_ns).clamp(2, 4_096);
         let percent = if choice.chance_ppm(150_000) { choice.within((25, 95)) } else { draw_size(choice, 110, most) };
         let paced = |ns: u64| ns.saturating_mul(percent) / 100;
@@ -212,23 +213,23 @@ impl Variation {
 
     fn lengthen(&mut self, by_ns: u64) {
         // A recovery phase gives the protocol time anyway, and may depend on the moment at which it begins.
-        if self.schedule.recovery.is_none() {
-            self.schedule.duration_ns = self.schedule.duration_ns.saturating_add(by_ns);
+        if self.plan.recovery.is_none() {
+            self.plan.duration_ns = self.plan.duration_ns.saturating_add(by_ns);
             self.changes.push(format!("the run goes on for {} more", in_ms(by_ns)));
         }
     }
 
     /// The instants that the tape names before the end of the faults.
     fn instants(&self) -> Vec<u64> {
-        let (schedule, mut instants) = (&self.schedule, Vec::new());
+        let (plan, mut instants) = (&self.plan, Vec::new());
         for (decision, value) in &self.decisions.values {
             if is_instant(*decision) {
                 instants.push(*value);
             }
         }
-        instants.extend(schedule.spans_ns().into_iter().flat_map(<[u64; 2]>::from));
-        schedule.operations.iter().for_each(|timed| instants.push(timed.at_ns));
-        instants.retain(|at_ns| *at_ns < schedule.duration_ns);
+        instants.extend(plan.spans_ns().into_iter().flat_map(<[u64; 2]>::from));
+        plan.operations.iter().for_each(|timed| instants.push(timed.at_ns));
+        instants.retain(|at_ns| *at_ns < plan.duration_ns);
         instants
     }
 
@@ -238,11 +239,11 @@ impl Variation {
             if is_instant(*decision) {
                 *value = instant(*value);
             } else if is_delay(*decision) {
-                *value = delay(*value).min(longest_ns(&self.schedule, *decision, *value));
+                *value = delay(*value).min(longest_ns(&self.plan, *decision, *value));
             }
         }
         // Such a tape is a run that its scenario could have drawn. A protocol need not survive longer faults than that.
-        self.schedule.retime(instant, self.decisions.otherwise == Otherwise::Nothing);
+        self.plan.retime(instant, self.decisions.otherwise == Otherwise::Nothing);
     }
 
     // ---- Numbers ----
@@ -258,7 +259,7 @@ impl Variation {
         let (from, by) =
             (if choice.chance_ppm(700_000) { 0 } else { number_of(example) }, *choice.pick(&[1, 1, 1, 2, 3, -1]));
         let (of_all_nodes, of_all_kinds) = (choice.chance_ppm(700_000), choice.chance_ppm(500_000));
-        let (schedule, mut values) = (&self.schedule, BTreeMap::new());
+        let (plan, mut values) = (&self.plan, BTreeMap::new());
         for (&decision, &value) in &self.decisions.values {
             let ((node, kind), number) = (owner_of(decision), number_of(decision));
             let is_moved = series_of(decision) == Some(series)
@@ -274,8 +275,8 @@ impl Variation {
             }
             let on_time = match decision {
                 Decision::Timer { .. } => 0,
-                Decision::Disk { .. } => schedule.disk.write_ns.0,
-                Decision::Latency(_) => schedule.network.latency_ns.0,
+                Decision::Disk { .. } => plan.disk.write_ns.0,
+                Decision::Latency(_) => plan.network.latency_ns.0,
                 _ => continue,
             };
             for added in from..from.saturating_add_signed(by) {
@@ -293,7 +294,7 @@ impl Variation {
 
     /// Makes room for more calls of fault points.
     fn renumber_fault_points(&mut self, by: u64) {
-        for step in &mut self.schedule.steps {
+        for step in &mut self.plan.steps {
             let at = in_ms(step.at_ns);
             for fault in step.faults_mut() {
                 if let Effect::FaultPoints { calls, .. } = &mut fault.effect {
@@ -307,7 +308,7 @@ impl Variation {
     /// Lets the next writes take as long as one that the tape names, and the next crashes leave as little.
     fn repeat_disk_decisions(&mut self) {
         // With these faults, the decision about a crash may be the length of a log.
-        let may_repeat_crashes = !self.schedule.has(|effect| matches!(effect, Effect::LyingSync | Effect::LoseLog));
+        let may_repeat_crashes = !self.plan.has(|effect| matches!(effect, Effect::LyingSync | Effect::LoseLog));
         let values = &mut self.decisions.values;
         let before = values.len();
         for (decision, value) in values.clone() {
@@ -328,22 +329,22 @@ impl Variation {
 
     /// Changes about two decisions. That changes the order of events, or what a client asks of which node.
     fn change_values(&mut self, choice: &mut Choice) {
-        let (count, kinds) = (self.decisions.values.len() as u64, self.schedule.subject().message_kinds);
-        let schedule = &self.schedule;
+        let (count, kinds) = (self.decisions.values.len() as u64, self.plan.subject().message_kinds);
+        let plan = &self.plan;
         for (&decision, value) in &mut self.decisions.values {
             if choice.below(count) >= 2 {
                 continue;
             }
-            let by_ns = draw_size(choice, MS / 100, schedule.duration_ns.max(MS));
+            let by_ns = draw_size(choice, MS / 100, plan.duration_ns.max(MS));
             *value = match decision {
-                Decision::Target(_) => choice.within((1, schedule.nodes.into())),
+                Decision::Target(_) => choice.within((1, plan.nodes.into())),
                 Decision::Command(_) => 2 * choice.below(1_000),
                 _ if !is_instant(decision) && !is_delay(decision) => continue,
                 _ if choice.chance_ppm(500_000) => value.saturating_sub(by_ns),
                 _ => value
                     .saturating_add(by_ns)
-                    .min(schedule.duration_ns.max(*value))
-                    .min(longest_ns(schedule, decision, *value)),
+                    .min(plan.duration_ns.max(*value))
+                    .min(longest_ns(plan, decision, *value)),
             };
             self.changes.push(format!("\"{}\" is {value}", decision.in_words(kinds)));
         }
@@ -351,7 +352,7 @@ impl Variation {
 
     /// Lets tasks be held at other operations and in other polls. One more lock or task changes how those are counted.
     fn move_holds(&mut self, choice: &mut Choice) {
-        for step in &mut self.schedule.steps {
+        for step in &mut self.plan.steps {
             let Action::Now(Fault { effect: Effect::HoldTasks { polls, after, times, .. }, .. }) = &mut step.action
             else {
                 continue;
@@ -379,7 +380,7 @@ impl Variation {
         if self.decisions.otherwise != Otherwise::Nothing {
             return;
         }
-        if choice.chance_ppm(50_000) && !fresh_load::suits(&self.schedule) {
+        if choice.chance_ppm(50_000) && !fresh_load::suits(&self.plan) {
             return self.forget_decisions();
         }
         let values = &mut self.decisions.values;
@@ -387,7 +388,7 @@ impl Variation {
         let named = values.keys().filter(is_message).fold(0, |kinds, named| kinds | Leeway::bit(owner_of(*named).1));
         self.leeway.kinds = *choice.pick(&[0, !named, u64::MAX]);
         // A protocol that trusts its clocks may rely on deadlines that come on time.
-        let is_punctual = self.schedule.settings.trusts_clocks() || choice.chance_ppm(150_000);
+        let is_punctual = self.plan.settings.trusts_clocks() || choice.chance_ppm(150_000);
         self.leeway.deadlines = is_punctual || choice.chance_ppm(500_000);
         if is_punctual {
             values.retain(|decision, _| !matches!(decision, Decision::Timer { .. }));
@@ -409,10 +410,10 @@ fn draw_size(choice: &mut Choice, least: u64, most: u64) -> u64 {
 }
 
 /// The largest value that a variation may give to `decision`, which has `value` in the tape.
-fn longest_ns(schedule: &AnyPlan, decision: Decision, value: u64) -> u64 {
+fn longest_ns(plan: &AnyPlan, decision: Decision, value: u64) -> u64 {
     // A protocol that trusts its clocks may rely on bounded delays. And no request is held back into a recovery phase.
     let is_bounded =
-        schedule.settings.trusts_clocks() || schedule.recovery.is_some() && matches!(decision, Decision::Request(_));
+        plan.settings.trusts_clocks() || plan.recovery.is_some() && matches!(decision, Decision::Request(_));
     if is_delay(decision) && is_bounded { value } else { u64::MAX }
 }
 

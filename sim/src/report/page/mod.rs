@@ -34,7 +34,7 @@ const BEFORE_DATA: &str = "<script type=\"application/json\" id=\"data\">";
 /// The page of a shrunk run has fewer bytes than this.
 pub(crate) const SMALL_PAGE_BYTES: usize = 300_000;
 /// The most events at each end of an excerpt. More would not fit into a small page.
-const MOST_EXCERPT_EVENTS: usize = 1_500;
+const MAX_EXCERPT_EVENTS: usize = 1_500;
 
 /// What a page says about its run beside what happened in it.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
@@ -100,7 +100,7 @@ pub(crate) fn run_page(world: &AnyWorld, failure: Option<&Failure>, title: Title
 
 /// The page of an [`excerpt`] of a recorded run, shortened until it fits into [`SMALL_PAGE_BYTES`].
 pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> String {
-    let mut count = MOST_EXCERPT_EVENTS;
+    let mut count = MAX_EXCERPT_EVENTS;
     loop {
         let kept = excerpt::choose(world.records(), failure.event as usize, count);
         let page = page_of(world, Some(failure), title, Some(&kept));
@@ -114,7 +114,7 @@ pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>
 /// `kept` says for each event whether the page has it. `None` keeps all.
 fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
     let (records, history) = (world.records(), world.history());
-    let names = world.schedule().settings.names();
+    let names = world.plan().settings.names();
     let _names = names.enter();
     let mut keys = BTreeMap::new();
     keys.extend(history.ops().iter().map(|op| (RequestId { client: op.client, number: op.number }, op.access.key)));
@@ -123,10 +123,10 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
     let puzzle = failure.and_then(|failure| history.puzzle_of(failure));
     let data = Data {
         title,
-        nodes: world.schedule().nodes,
+        nodes: world.plan().nodes,
         names: names.all(),
-        members: NodeId::all(world.schedule().nodes)
-            .filter(|node| world.schedule().members.contains(*node))
+        members: NodeId::all(world.plan().nodes)
+            .filter(|node| world.plan().members.contains(*node))
             .map(NodeId::index)
             .collect(),
         failure: failure.map(|failure| Violated {
@@ -146,7 +146,7 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
         is_excerpt: kept.is_some(),
         events: match kept {
             None => Packed::of(records.iter().map(event_of)),
-            Some(kept) => Packed::of(excerpt::events(world.schedule().nodes, records, kept, event_of).into_iter()),
+            Some(kept) => Packed::of(excerpt::events(world.plan().nodes, records, kept, event_of).into_iter()),
         },
         puzzle: if kept.is_some() { puzzle.map(Puzzle::shortened) } else { puzzle },
         story: failure.and_then(|failure| Story::of(world, failure)),

@@ -13,8 +13,8 @@ pub use turning_point::{Share, TurningPoint, Turns};
 
 use crate::base::{Choices, Threads};
 use crate::findings::Failure;
+use crate::plan::{Decision, Decisions, Otherwise, Plan, PlanError};
 use crate::run::run_taped;
-use crate::schedule::{Decision, Decisions, Otherwise, Plan, PlanError};
 use crate::subject::{AnyPlan, Subject};
 use crate::tape::{AnyTape, Tape};
 
@@ -22,7 +22,7 @@ use crate::tape::{AnyTape, Tape};
 pub const REROLLS: u64 = 16;
 
 /// For tapes with more decisions than this, the decisions are not tried one by one.
-pub const MOST_DECISIONS: usize = 200;
+pub const MAX_DECISIONS: usize = 200;
 
 /// What is known about the cause of a failure.
 #[derive(Clone, PartialEq, Debug)]
@@ -34,7 +34,7 @@ pub struct Explanation {
     /// How many runs fail in the same way with only the necessary parts, if all small choices are drawn again.
     pub with_all: Share,
     /// For a tape that leaves nothing to chance: each of its decisions, and whether the failure needs it. Empty for
-    /// other runs, and for tapes with more than [`MOST_DECISIONS`] decisions.
+    /// other runs, and for tapes with more than [`MAX_DECISIONS`] decisions.
     pub decisions: Vec<(Decision, bool)>,
     /// The events after which the failure became likely, and certain.
     pub turns: Turns,
@@ -111,12 +111,7 @@ pub(crate) struct Inquiry<'a> {
 }
 
 impl<'a> Inquiry<'a> {
-    pub(crate) fn new(
-        tape: &'a AnyTape,
-        failure: &'a Failure,
-        jobs: usize,
-        may_go_on: &'a dyn Fn() -> bool,
-    ) -> Self {
+    pub(crate) fn new(tape: &'a AnyTape, failure: &'a Failure, jobs: usize, may_go_on: &'a dyn Fn() -> bool) -> Self {
         Self { tape, failure, jobs, may_go_on, runs: 0 }
     }
 
@@ -181,7 +176,7 @@ impl<'a> Inquiry<'a> {
     pub(crate) fn needed_decisions(&mut self) -> Result<Vec<(Decision, bool)>, Stop> {
         let Self { tape, failure, .. } = *self;
         let all: Vec<Decision> = tape.decisions.values.keys().copied().collect();
-        if tape.decisions.otherwise != Otherwise::Nothing || all.len() > MOST_DECISIONS {
+        if tape.decisions.otherwise != Otherwise::Nothing || all.len() > MAX_DECISIONS {
             return Ok(Vec::new());
         }
         let results = self.each(all.len() as u64, &|number| {
@@ -206,7 +201,7 @@ impl<'a> Inquiry<'a> {
     }
 }
 
-fn fails(schedule: &AnyPlan, seed: u64, decisions: &Arc<Decisions>, like: &Failure) -> Result<bool, PlanError> {
-    let (_, report) = run_taped(schedule, seed, decisions)?;
+fn fails(plan: &AnyPlan, seed: u64, decisions: &Arc<Decisions>, like: &Failure) -> Result<bool, PlanError> {
+    let (_, report) = run_taped(plan, seed, decisions)?;
     Ok(report.failure.is_some_and(|failure| failure.signature == like.signature))
 }

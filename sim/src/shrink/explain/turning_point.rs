@@ -12,8 +12,8 @@ use litemap::LiteMap;
 
 use super::{REROLLS, Stop};
 use crate::findings::{Failure, FailureKind};
+use crate::plan::{Decisions, PlanError};
 use crate::run::AnyWorld;
-use crate::schedule::{Decisions, PlanError};
 use crate::subject::AnyPlan;
 
 /// How many of several runs fail in the same way.
@@ -116,13 +116,13 @@ fn latest_failure_ns(failure: &Failure) -> u64 {
 }
 
 pub(super) fn future_fails(
-    schedule: &AnyPlan,
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     (event, salt): (u64, u64),
     failure: &Failure,
 ) -> Result<bool, PlanError> {
-    let mut world = AnyWorld::taped(schedule.clone(), seed, Arc::clone(decisions))?;
+    let mut world = AnyWorld::taped(plan.clone(), seed, Arc::clone(decisions))?;
     world.prepare_reroll();
     world.with_nodes(|world, adapter| {
         // The events before the failing one did not panic in the original run, so they need no protection.

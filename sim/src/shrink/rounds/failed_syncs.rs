@@ -6,7 +6,7 @@
 
 use super::{borders, end_of_faults, without};
 use crate::base::{Choices, HostSet};
-use crate::schedule::{Action, Calls, Effect, Fault, WriteError};
+use crate::plan::{Action, Calls, Effect, Fault, WriteError};
 use crate::shrink::tries::{Candidate, FailingRun, Tries};
 use crate::subject::AnyPlan;
 
@@ -17,7 +17,7 @@ const RETURN_IN_TIMEOUTS: u64 = 4;
 /// Tries each I/O error with the next power failure, the last one first. Each try has another seed.
 pub(super) fn try_pairs(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<FailingRun> {
     let (mut pairs, mut next_crash) = (Vec::new(), None);
-    for (place, step) in failing.schedule.steps.iter().enumerate().rev() {
+    for (place, step) in failing.plan.steps.iter().enumerate().rev() {
         if step.faults().iter().any(is_io_error) {
             pairs.extend(next_crash.map(|crash| [place, crash]));
         } else if step.faults().iter().any(is_power_failure) {
@@ -26,10 +26,10 @@ pub(super) fn try_pairs(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<F
     }
     let (seeds, mut candidates) = (Choices::new(tries.seed()), Vec::new());
     for (number, pair) in (1..=TRIES).zip(pairs.iter().cycle()) {
-        let mut schedule = alone(&failing.schedule, *pair, 2 + number % 8);
-        schedule.duration_ns += tries.heal().map_or(0, |heal| RETURN_IN_TIMEOUTS * heal.election_timeout_ns.1);
+        let mut plan = alone(&failing.plan, *pair, 2 + number % 8);
+        plan.duration_ns += tries.heal().map_or(0, |heal| RETURN_IN_TIMEOUTS * heal.election_timeout_ns.1);
         let seed = seeds.rerolled(tries.made() + u64::from(number)).seed();
-        candidates.push(Candidate::new(schedule, failing.decisions.clone()).with_seed(seed));
+        candidates.push(Candidate::new(plan, failing.decisions.clone()).with_seed(seed));
     }
     tries.first(candidates)
 }
@@ -45,9 +45,9 @@ fn is_power_failure(fault: &Fault) -> bool {
 /// The plan with only the faults of this `pair` of steps. Each keeps its round, and the load of the next one. It
 /// waits for so many `syncs`, so that it meets fresh writes.
 fn alone(whole: &AnyPlan, pair: [usize; 2], syncs: u32) -> AnyPlan {
-    let (mut schedule, mut places) = (whole.clone(), 0..);
+    let (mut plan, mut places) = (whole.clone(), 0..);
     let servers = HostSet::all(whole.nodes - whole.subject().client_hosts);
-    schedule.steps.retain_mut(|step| {
+    plan.steps.retain_mut(|step| {
         let is_in_pair = places.next().is_some_and(|place| pair.contains(&place));
         if let Action::OnCall(trigger, _) = &mut step.action {
             (trigger.calls, trigger.nth) = (Calls::Syncs, syncs);
@@ -66,9 +66,9 @@ fn alone(whole: &AnyPlan, pair: [usize; 2], syncs: u32) -> AnyPlan {
     for round in (0..borders.len() - 1).rev() {
         let this_and_previous = borders[round.saturating_sub(1)]..borders[round + 1];
         if !pair.iter().any(|place| this_and_previous.contains(&whole.steps[*place].at_ns)) {
-            schedule = without(&schedule, borders[round], borders[round + 1]);
+            plan = without(&plan, borders[round], borders[round + 1]);
         }
     }
-    schedule.duration_ns = end_of_faults(&schedule, schedule.duration_ns);
-    schedule
+    plan.duration_ns = end_of_faults(&plan, plan.duration_ns);
+    plan
 }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use crate::base::{HostSet, MAX_NODES, NodeId, NodeSet};
-use crate::schedule::{Aim, Calls, Effect, Fault, Moment, Shape, StartOrder, WriteError};
+use crate::plan::{Aim, Calls, Effect, Fault, Moment, Shape, StartOrder, WriteError};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -26,164 +26,43 @@ pub(super) struct OldTrigger {
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(super) enum OldFault {
-    Partition {
-        side: NodeSet,
-        for_ns: u64,
-    },
-    OneWayPartition {
-        from: NodeSet,
-        to: NodeSet,
-        for_ns: u64,
-    },
-    Cut {
-        shape: Shape,
-        deaf: [NodeSet; MAX_NODES],
-        for_ns: u64,
-    },
-    ClientPartition {
-        nodes: NodeSet,
-        for_ns: u64,
-    },
-    Clog {
-        from: NodeSet,
-        to: NodeSet,
-        room: u16,
-        is_swizzled: bool,
-        for_ns: u64,
-    },
-    Crash {
-        nodes: NodeSet,
-        down_ns: u64,
-    },
-    CrashTogether {
-        nodes: NodeSet,
-        down_ns: u64,
-        apart_ns: u64,
-        order: [u8; MAX_NODES],
-    },
-    Upgrade {
-        nodes: NodeSet,
-        down_ns: u64,
-    },
-    Wipe {
-        node: NodeId,
-        ask_every_ns: u64,
-    },
-    StepClock {
-        nodes: NodeSet,
-        by_ns: i64,
-    },
-    FreezeClock {
-        nodes: NodeSet,
-        for_ns: u64,
-    },
-    StallDisk {
-        nodes: NodeSet,
-        for_ns: u64,
-    },
-    FailWrites {
-        nodes: NodeSet,
-        error: WriteError,
-        for_ns: u64,
-        down_ns: u64,
-    },
-    LyingSync {
-        node: NodeId,
-        for_ns: u64,
-    },
-    BitRot {
-        node: NodeId,
-        down_ns: u64,
-    },
-    Pause {
-        nodes: NodeSet,
-        for_ns: u64,
-    },
-    LoseLog {
-        node: NodeId,
-        down_ns: u64,
-    },
-    SlowDisk {
-        nodes: NodeSet,
-        extra_ns: u64,
-        for_ns: u64,
-    },
-    ProcessCrash {
-        nodes: NodeSet,
-        down_ns: u64,
-    },
-    Redraw {
-        salt: u32,
-    },
-    Hold {
-        kind: u8,
-        room: u16,
-        until: Moment,
-        after_ns: u64,
-        for_ns: u64,
-    },
-    Buggify {
-        groups: u64,
-        calls: u64,
-    },
+    Partition { side: NodeSet, for_ns: u64 },
+    OneWayPartition { from: NodeSet, to: NodeSet, for_ns: u64 },
+    Cut { shape: Shape, deaf: [NodeSet; MAX_NODES], for_ns: u64 },
+    ClientPartition { nodes: NodeSet, for_ns: u64 },
+    Clog { from: NodeSet, to: NodeSet, room: u16, is_swizzled: bool, for_ns: u64 },
+    Crash { nodes: NodeSet, down_ns: u64 },
+    CrashTogether { nodes: NodeSet, down_ns: u64, apart_ns: u64, order: [u8; MAX_NODES] },
+    Upgrade { nodes: NodeSet, down_ns: u64 },
+    Wipe { node: NodeId, ask_every_ns: u64 },
+    StepClock { nodes: NodeSet, by_ns: i64 },
+    FreezeClock { nodes: NodeSet, for_ns: u64 },
+    StallDisk { nodes: NodeSet, for_ns: u64 },
+    FailWrites { nodes: NodeSet, error: WriteError, for_ns: u64, down_ns: u64 },
+    LyingSync { node: NodeId, for_ns: u64 },
+    BitRot { node: NodeId, down_ns: u64 },
+    Pause { nodes: NodeSet, for_ns: u64 },
+    LoseLog { node: NodeId, down_ns: u64 },
+    SlowDisk { nodes: NodeSet, extra_ns: u64, for_ns: u64 },
+    ProcessCrash { nodes: NodeSet, down_ns: u64 },
+    Redraw { salt: u32 },
+    Hold { kind: u8, room: u16, until: Moment, after_ns: u64, for_ns: u64 },
+    Buggify { groups: u64, calls: u64 },
     MeasureGrowth {},
-    CrashInCompoundWrite {
-        nodes: NodeSet,
-        down_ns: u64,
-    },
-    HoldTasks {
-        nodes: NodeSet,
-        polls: u64,
-        after: u8,
-        each_ns: u64,
-        times: u32,
-    },
-    DelayFiles {
-        nodes: NodeSet,
-        operations: u64,
-        each_ns: u64,
-    },
-    FillDisk {
-        nodes: NodeSet,
-        room_bytes: u32,
-        for_ns: u64,
-    },
-    Terminate {
-        nodes: NodeSet,
-        down_ns: u64,
-    },
+    CrashInCompoundWrite { nodes: NodeSet, down_ns: u64 },
+    HoldTasks { nodes: NodeSet, polls: u64, after: u8, each_ns: u64, times: u32 },
+    DelayFiles { nodes: NodeSet, operations: u64, each_ns: u64 },
+    FillDisk { nodes: NodeSet, room_bytes: u32, for_ns: u64 },
+    Terminate { nodes: NodeSet, down_ns: u64 },
     OnGroups(Box<GroupFault>),
-    Burst {
-        think_ns: u64,
-        for_ns: u64,
-    },
-    AtCall {
-        calls: Calls,
-        nth: u32,
-        for_ns: u64,
-    },
-    HoldThreads {
-        nodes: NodeSet,
-        one_in: u32,
-        longest_ns: u64,
-        for_ns: u64,
-    },
-    ReorderingPause {
-        nodes: NodeSet,
-        for_ns: u64,
-        apart_ns: u64,
-    },
+    Burst { think_ns: u64, for_ns: u64 },
+    AtCall { calls: Calls, nth: u32, for_ns: u64 },
+    HoldThreads { nodes: NodeSet, one_in: u32, longest_ns: u64, for_ns: u64 },
+    ReorderingPause { nodes: NodeSet, for_ns: u64, apart_ns: u64 },
     Step(StepFault),
-    SmallKnobs {
-        groups: u64,
-    },
-    HoldCaller {
-        nodes: NodeSet,
-        for_ns: u64,
-    },
-    Lull {
-        for_ns: u64,
-    },
+    SmallKnobs { groups: u64 },
+    HoldCaller { nodes: NodeSet, for_ns: u64 },
+    Lull { for_ns: u64 },
 }
 
 /// A fault whose nodes stand for groups of hosts.
@@ -253,8 +132,8 @@ impl OldFault {
                 on(nodes, Effect::Crash, down_ns)
             }
             Self::CrashTogether { nodes, down_ns, apart_ns, ref order } => {
- on(nodes, Effect::CrashTogether { apart_ns, order: StartOrder::new(order) }, down_ns)
- }
+                on(nodes, Effect::CrashTogether { apart_ns, order: StartOrder::new(order) }, down_ns)
+            }
             Self::ProcessCrash { nodes, down_ns } => on(nodes, Effect::Kill, down_ns),
             Self::Terminate { nodes, down_ns } => on(nodes, Effect::Terminate, down_ns),
             Self::Upgrade { nodes, down_ns } => on(nodes, Effect::Upgrade, down_ns),

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::schedule::{OperationClass, Outside, RecoveryPhase};
+use crate::plan::{OperationClass, Outside, RecoveryPhase};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

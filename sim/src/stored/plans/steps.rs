@@ -2,13 +2,17 @@
 
 use super::faults::{OldFault, OldTrigger, TimedFault};
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES};
-use crate::schedule::{Action, Aim, CallTrigger, Fault, Plan, Shape, Step, Trigger};
+use crate::plan::{Action, Aim, CallTrigger, Fault, Plan, Shape, Step, Trigger};
 
 /// In a kill or a pause without a role of its own, the digits of the length below this choose the role.
 const ROLE_DIGITS: u64 = 1_000;
 
 /// Adds `faults` to `plan`. The machines of its cluster have this number of `roles`.
-pub(super) fn add_faults<Settings>(plan: &mut Plan<Settings>, faults: &[TimedFault], roles: usize) -> Result<(), String> {
+pub(super) fn add_faults<Settings>(
+    plan: &mut Plan<Settings>,
+    faults: &[TimedFault],
+    roles: usize,
+) -> Result<(), String> {
     // True while the last step takes the faults that follow it, if it waits for a call.
     let mut is_open = false;
     for timed in faults {
@@ -63,7 +67,9 @@ impl TimedFault {
             OldFault::OnGroups(outer) => {
                 let names_nodes = |fault: Fault| fault.effect.has_hosts() || fault.effect.closes_links();
                 let is_plain = !matches!(outer.fault, OldFault::OnGroups(_) | OldFault::Step(_));
-                if !is_plain || !outer.fault.fault().is_some_and(|it| names_nodes(it) && !it.effect.loses_durable_data()) {
+                if !is_plain
+                    || !outer.fault.fault().is_some_and(|it| names_nodes(it) && !it.effect.loses_durable_data())
+                {
                     return Some("this fault names no set of nodes, so it cannot hit groups".to_owned());
                 }
                 let hosts = outer.hosts_of(HostSet::all(MAX_NODES as u8));

@@ -3,8 +3,8 @@
 use super::common::leader_of_all;
 use crate::base::NodeId;
 use crate::cargo_test;
+use crate::plan::without::SMALL_CLUSTERS;
 use crate::raft::{Feature, Rules};
-use crate::schedule::without::SMALL_CLUSTERS;
 use crate::story::script::Purpose;
 use crate::story::{Script, Story};
 
@@ -68,7 +68,9 @@ impl Abilities {
             Need::StickyLeaders => (rules.is_sticky, "Rules::sticky_leaders"),
             Need::Snapshots => (self.has_snapshots, "snapshots"),
             Need::Members => (rules.has(Feature::Members), "Rules::changes_members"),
-            Need::LargeChanges => (rules.has(Feature::Members) && !rules.options.changes_one_member, "changes of any size"),
+            Need::LargeChanges => {
+                (rules.has(Feature::Members) && !rules.options.changes_one_member, "changes of any size")
+            }
             Need::Learners => (rules.has(Feature::Learners), "Rules::learners"),
             Need::SmallClusters => (!self.without.contains(&SMALL_CLUSTERS), SMALL_CLUSTERS),
             Need::Retries => (!self.without.contains(&"retry"), "retry"),

@@ -12,8 +12,8 @@ use crate::base::logs::Route;
 use crate::base::{About, Choice, Choices, Names, NodeId, NodeSet};
 use crate::findings::Failure;
 use crate::linearizability::{Op, Verdict};
+use crate::plan::{Clients, ProcessRole, Wording};
 use crate::raft_facts::Patterns;
-use crate::schedule::{Clients, ProcessRole, Wording};
 use crate::subject::{Deployment, Disk, Layout, Options, Platform, Subject, TapePaths, has_values};
 use crate::workload::Rules;
 

@@ -17,7 +17,7 @@ mod typed;
 mod views;
 
 pub(crate) use info::{AnySettings, SubjectInfo};
-pub(crate) use plan::{AnyPlan};
+pub(crate) use plan::AnyPlan;
 pub(crate) use searched::{Searched, SearchedAdapter, SearchedSubject};
 pub(crate) use slots::Handle;
 pub(crate) use typed::Adapter;
@@ -27,11 +27,11 @@ use std::io;
 use std::path::Path;
 
 use super::{
-    Claim, ImplicitClaim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence, MachineEvent,
+    Claim, ImplicitClaim, LeadershipMessage, LogEntry, MachineEvent, Observation, RequestId, Response, Setup, Silence,
 };
 use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::linearizability::{Access, Outcome};
-use crate::schedule::{Operation, WriteError};
+use crate::plan::{Operation, WriteError};
 use crate::workload::{Call, Reply};
 
 /// The values of one run whose types only the subject knows. A function that takes a handle by value removes its value.

@@ -3,7 +3,7 @@
 use serde_json::value::RawValue;
 
 use super::{AnySettings, SubjectInfo};
-use crate::schedule::Plan;
+use crate::plan::Plan;
 use crate::subject::Subject;
 
 /// A plan for any subject. Its settings say for which.

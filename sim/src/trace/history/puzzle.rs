@@ -53,12 +53,12 @@ impl Puzzle {
 
     /// Keeps the call that does not fit, and the last calls before its answer. A page shows no others.
     pub(crate) fn shortened(self) -> Self {
-        const MOST_CALLS: usize = 30;
+        const MAX_CALLS: usize = 30;
         let Self { key, mut calls, .. } = self;
         let all = calls.len();
         let answered = calls.iter().find(|call| call.is_misfit).and_then(|call| call.returned);
         calls.retain(|call| answered.is_none_or(|answered| call.called.event <= answered.event));
-        let last = calls.split_off(calls.len().saturating_sub(MOST_CALLS));
+        let last = calls.split_off(calls.len().saturating_sub(MAX_CALLS));
         calls.retain(|call| call.is_misfit);
         calls.extend(last);
         Self { key, left_out: all - calls.len(), calls }

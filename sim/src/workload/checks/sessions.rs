@@ -55,7 +55,7 @@ const DEMANDS: [(u8, Anomaly, &str); 5] = [
 ];
 
 /// Each read is compared with the sessions whose writes it has seen, up to this many times in all.
-const MOST_COMPARISONS: usize = 20_000_000;
+const MAX_COMPARISONS: usize = 20_000_000;
 /// The operation of the node that stands for a key without a value.
 const INITIAL: u32 = u32::MAX;
 
@@ -245,7 +245,7 @@ impl Checker<'_> {
                     *hub = new.or(earlier).map(|hub| (session, hub));
                     hub.inspect(|hub| graph.link(hub.1, node, *kind, index));
                 }
-                if seen.comparisons > MOST_COMPARISONS {
+                if seen.comparisons > MAX_COMPARISONS {
                     return self
                         .report
                         .doubt_if(true, "there are too many sessions to compare each read with all that it has seen");

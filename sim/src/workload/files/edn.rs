@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use super::datum::Datum;
 
 /// The same limit as `serde_json` has.
-const MOST_LEVELS: u8 = 127;
+const MAX_LEVELS: u8 = 127;
 
 /// The line in the text that was passed, from 1, and what is wrong there.
 pub(super) type Error = (usize, String);
@@ -61,8 +61,8 @@ impl<'a> Parser<'a> {
 
     /// The level of what is inside a value at `level`.
     fn deeper(&self, level: u8) -> Result<u8, Error> {
-        let problem = || self.error(format!("values are nested more than {MOST_LEVELS} deep"));
-        if level < MOST_LEVELS { Ok(level + 1) } else { Err(problem()) }
+        let problem = || self.error(format!("values are nested more than {MAX_LEVELS} deep"));
+        if level < MAX_LEVELS { Ok(level + 1) } else { Err(problem()) }
     }
 
     fn skip_blanks(&mut self, level: u8) -> Result<(), Error> {

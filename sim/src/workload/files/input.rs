@@ -8,7 +8,7 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 
 /// The limit for a history, and for its text once it is unpacked.
-const MOST_BYTES: u64 = 1 << 30;
+const MAX_BYTES: u64 = 1 << 30;
 const GZIP: &[u8] = b"\x1f\x8b";
 
 /// A file without its compression, its byte-order mark and its encoding.
@@ -71,12 +71,12 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
         Box::new(io::stdin())
     } else {
         let file = File::open(path)?;
-        if file.metadata()?.len() > MOST_BYTES {
-            return Err(too_large(MOST_BYTES));
+        if file.metadata()?.len() > MAX_BYTES {
+            return Err(too_large(MAX_BYTES));
         }
         Box::new(file)
     };
-    let bytes = read_all(&mut TextStream::of(input)?.all, MOST_BYTES)?;
+    let bytes = read_all(&mut TextStream::of(input)?.all, MAX_BYTES)?;
     Ok(String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
 }
 
@@ -114,13 +114,13 @@ mod tests {
         let marked = format!("\u{feff}{text}");
         let utf16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
         for file in [marked.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
-            let read = read_all(&mut TextStream::of(Box::new(&file[..])).unwrap().all, MOST_BYTES).unwrap();
+            let read = read_all(&mut TextStream::of(Box::new(&file[..])).unwrap().all, MAX_BYTES).unwrap();
             assert!(read == text.as_bytes());
         }
     }
 
     fn text_of(file: &[u8]) -> io::Result<Vec<u8>> {
-        read_all(&mut TextStream::of(Box::new(file))?.all, MOST_BYTES)
+        read_all(&mut TextStream::of(Box::new(file))?.all, MAX_BYTES)
     }
 
     #[test]

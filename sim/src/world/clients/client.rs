@@ -1,7 +1,7 @@
 //! The clients of a run.
 
 use crate::base::{Choice, Choices, Kind, NodeId};
-use crate::schedule::{Burst, Clients, Network};
+use crate::plan::{Burst, Clients, Network};
 use crate::subject::{AnyAdapter, Command, RequestId, Response};
 
 /// One client. It sends one request at a time, unless it is a [`Stream`](Clients::Stream).
@@ -36,9 +36,9 @@ const READS_ANYWHERE_PPM: u32 = 250_000;
 const RETRIES_PPM: u32 = 750_000;
 
 /// The waiting time of a client is doubled at most this many times.
-const MOST_DOUBLINGS: u32 = 3;
+const MAX_DOUBLINGS: u32 = 3;
 /// The same for a subject that is [paced](crate::Options::paced).
-const MOST_PACED_DOUBLINGS: u32 = 5;
+const MAX_PACED_DOUBLINGS: u32 = 5;
 
 impl Client {
     pub(crate) fn new(choices: Choices, number: u16) -> Self {
@@ -69,8 +69,8 @@ impl Client {
     }
 
     /// Makes all clients of a plan.
-    pub(crate) fn all(choices: Choices, schedule: Clients) -> Vec<Self> {
-        let count = match schedule {
+    pub(crate) fn all(choices: Choices, plan: Clients) -> Vec<Self> {
+        let count = match plan {
             Clients::Closed { count, .. } => count,
             Clients::Stream { .. } | Clients::Open { .. } => 1,
         };
@@ -155,7 +155,7 @@ impl Client {
     /// The factor by which the client waits longer than usual before its next request or attempt. It grows with the
     /// number of refusals in a row. If the subject `is_paced`, redirects and attempts without an answer count too.
     pub(crate) fn backoff(&self, is_paced: bool) -> u64 {
-        1 << if is_paced { self.in_vain.min(MOST_PACED_DOUBLINGS) } else { (self.refusals / 2).min(MOST_DOUBLINGS) }
+        1 << if is_paced { self.in_vain.min(MAX_PACED_DOUBLINGS) } else { (self.refusals / 2).min(MAX_DOUBLINGS) }
     }
 
     /// The pause before the next request, at `now_ns` of the plan. It is `usual_ns`, unless a burst ends it earlier.

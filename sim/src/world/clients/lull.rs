@@ -1,4 +1,4 @@
-//! [Lulls](crate::schedule::Effect::Lull): times in which clients begin no request. A new entry often repairs what a
+//! [Lulls](crate::plan::Effect::Lull): times in which clients begin no request. A new entry often repairs what a
 //! server has got wrong while it was catching up.
 
 use crate::world::{Event, Observer, Simulator};

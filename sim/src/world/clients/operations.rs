@@ -1,7 +1,7 @@
 //! What operators ask the cluster to do while the faults last.
 
 use crate::base::{NodeId, NodeSet};
-use crate::schedule::Operation;
+use crate::plan::Operation;
 use crate::subject::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::{Checked, Observer, Simulator};
@@ -14,8 +14,8 @@ impl<O: Observer> Simulator<O> {
         if self.are_faults_over {
             return Ok(());
         }
-        let planned = self.cluster.schedule.operations[number].operation;
-        let nodes = self.cluster.schedule.nodes;
+        let planned = self.cluster.plan.operations[number].operation;
+        let nodes = self.cluster.plan.nodes;
         let client_hosts = NodeSet::all(nodes).difference(self.cluster.subject.servers(nodes));
         let operation = without_gone(planned, self.damage_budget.gone().union(self.rotten()).union(client_hosts));
         let leader = self.current_leader();

@@ -2,7 +2,7 @@
 
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::schedule::{Clients, FaultClass};
+use crate::plan::{Clients, FaultClass};
 use crate::subject::{AnyAdapter, Command, LogEntry, RequestId, Role};
 use crate::trace::{Request, Source, What};
 use crate::world::{Checked, ClientRequest, Event, Observer, Question, Simulator};
@@ -22,7 +22,7 @@ impl<O: Observer> Simulator<O> {
         }
         let lost_attempts = if self.has_taped_requests() { self.taped_client_wakes(adapter, client) } else { Some(0) };
         let Some(lost_attempts) = lost_attempts else { return Ok(()) };
-        match self.cluster.schedule.clients {
+        match self.cluster.plan.clients {
             Clients::Open { every_ns } => return self.hand_over_request(adapter, client, every_ns),
             Clients::Stream { every_ns, timeout_ns } => self.send_stream_request(adapter, client, every_ns, timeout_ns),
             Clients::Closed { timeout_ns, .. } => self.send_closed_request(adapter, client, timeout_ns, lost_attempts),
@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Chooses the node that a client sends its request to.
     fn draw_target(&mut self, client: u16, is_read: bool) -> NodeId {
-        let (state, nodes) = (&mut self.clients[usize::from(client)], self.cluster.schedule.nodes);
+        let (state, nodes) = (&mut self.clients[usize::from(client)], self.cluster.plan.nodes);
         if self.history.workload.as_ref().is_some_and(|clients| clients.rules.has_sessions()) {
             return state.stay_with_target(nodes);
         }
@@ -104,7 +104,7 @@ impl<O: Observer> Simulator<O> {
     /// The node that gets all requests of `client`, if the subject has client hosts.
     fn host_of(&self, client: u16) -> Option<NodeId> {
         let place = client.checked_rem(self.cluster.subject.client_hosts.into())?;
-        Some(NodeId(self.cluster.subject.first_asked(self.cluster.schedule.nodes).0 + place as u8))
+        Some(NodeId(self.cluster.subject.first_asked(self.cluster.plan.nodes).0 + place as u8))
     }
 
     /// The node that leads the latest term, as far as the running nodes know. Operators ask this node. `None` if no
@@ -126,7 +126,7 @@ impl<O: Observer> Simulator<O> {
     /// Sends a request, or an attempt to repeat it, over the network.
     fn send_request(&mut self, adapter: &mut dyn AnyAdapter, mut to: NodeId, request: ClientRequest) {
         let id = request.id;
-        let (network, host) = (self.cluster.schedule.network, self.host_of(id.client));
+        let (network, host) = (self.cluster.plan.network, self.host_of(id.client));
         let state = &mut self.clients[usize::from(id.client)];
         let attempt = u16::try_from(state.attempts.saturating_sub(1)).unwrap_or(u16::MAX);
         let mut delay_ns = state.delay_ns(&network);
@@ -141,7 +141,7 @@ impl<O: Observer> Simulator<O> {
             self.counts[FaultClass::StaleReplay] += 1;
         }
         if let Some(taped) = &mut self.taped {
-            to = taped.asks(self.cluster.now_ns, id, attempt, to, self.cluster.schedule.nodes);
+            to = taped.asks(self.cluster.now_ns, id, attempt, to, self.cluster.plan.nodes);
             delay_ns = taped.request_ns(id, attempt, delay_ns, network.median_ns());
         }
         let to = host.unwrap_or(to);
@@ -157,7 +157,7 @@ impl<O: Observer> Simulator<O> {
     /// Sends the request that a client still waits for once more: to the leader if the client knows one, or to any
     /// node.
     pub(crate) fn repeat_request(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, command: Command) {
-        let to = self.clients[usize::from(id.client)].target(self.cluster.schedule.nodes);
+        let to = self.clients[usize::from(id.client)].target(self.cluster.plan.nodes);
         let request = self.make_request(adapter, id, command, true);
         self.send_request(adapter, to, request);
     }

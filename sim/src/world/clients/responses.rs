@@ -1,7 +1,7 @@
 //! Answers to clients, and what a client does when an answer arrives or does not arrive in time.
 
 use crate::base::NodeId;
-use crate::schedule::Clients;
+use crate::plan::Clients;
 use crate::subject::{AnyAdapter, RequestId, Response};
 use crate::trace::{Source, What};
 use crate::workload::Progress;
@@ -43,7 +43,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Sends an answer over the network, unless it is lost. A client that is not on the network gets no answers.
     fn send_response(&mut self, node: NodeId, id: RequestId, response: Response<AnswerText>) {
-        let is_remote = !matches!(self.cluster.schedule.clients, Clients::Open { .. }) || self.is_writer(id.client);
+        let is_remote = !matches!(self.cluster.plan.clients, Clients::Open { .. }) || self.is_writer(id.client);
         if !is_remote || !self.links.is_in_reach(node) {
             return;
         }
@@ -105,7 +105,7 @@ impl<O: Observer> Simulator<O> {
     /// How long a client waits before it repeats a request that was refused, in ns. This does not use the random
     /// numbers that decide what the client asks for next.
     fn draw_pause_ns(&mut self, client: u16) -> u64 {
-        match self.cluster.schedule.clients {
+        match self.cluster.plan.clients {
             Clients::Closed { think_ns, .. } => {
                 let client = &mut self.clients[usize::from(client)];
                 client.retry.within(think_ns) * client.backoff(self.cluster.subject.options.is_paced)
@@ -116,7 +116,7 @@ impl<O: Observer> Simulator<O> {
 
     /// True if `client` sends requests at a fixed rate, whether they are answered or not.
     fn is_stream(&self, client: u16) -> bool {
-        matches!(self.cluster.schedule.clients, Clients::Stream { .. }) && !self.is_writer(client)
+        matches!(self.cluster.plan.clients, Clients::Stream { .. }) && !self.is_writer(client)
     }
 
     /// A client has waited long enough for the answer to this attempt. It repeats the request or gives it up. Nothing
@@ -135,7 +135,7 @@ impl<O: Observer> Simulator<O> {
             return;
         }
         if !self.are_faults_over
-            && let Clients::Closed { timeout_ns, .. } = self.cluster.schedule.clients
+            && let Clients::Closed { timeout_ns, .. } = self.cluster.plan.clients
             && let Some(command) = self.clients[place].maybe_retry(adapter, id)
         {
             let attempt = self.clients[place].attempts;
@@ -156,14 +156,14 @@ impl<O: Observer> Simulator<O> {
             if self.is_writer(client) {
                 self.schedule_next_write();
             }
-        } else if let Clients::Closed { think_ns, timeout_ns, .. } = self.cluster.schedule.clients
+        } else if let Clients::Closed { think_ns, timeout_ns, .. } = self.cluster.plan.clients
             && !self.has_taped_requests()
         {
             let state = &mut self.clients[usize::from(client)];
             let mut think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.options.is_paced);
-            if !self.cluster.schedule.bursts.is_empty() {
+            if !self.cluster.plan.bursts.is_empty() {
                 let now_ns = self.cluster.now_ns - self.origin_ns.unwrap_or(0) + self.fast_forward.skipped_ns();
-                think_ns = state.pause_ns(&self.cluster.schedule.bursts, now_ns, think_ns);
+                think_ns = state.pause_ns(&self.cluster.plan.bursts, now_ns, think_ns);
             }
             if self.history.workload.is_some() {
                 think_ns += self.draw_hold_ns(client, timeout_ns);

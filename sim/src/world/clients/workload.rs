@@ -7,7 +7,7 @@ use crate::workload::{CHECKER, Clients, Progress, Reply, Report};
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
 /// A failure describes so many cases of an anomaly. `check` shows all losses.
-const MOST_CASES: usize = 8;
+const MAX_CASES: usize = 8;
 /// One grant in 8 is held for long: up to 4 timeouts of the client.
 const LONG_HOLDS: (u64, u64) = (8, 4);
 
@@ -67,7 +67,7 @@ impl<O: Observer> Simulator<O> {
         let now = self.stamp().into();
         if let Some(clients) = &mut self.history.workload {
             clients.end_sessions(None, now);
-            clients.begin_final_reads(self.cluster.schedule.nodes);
+            clients.begin_final_reads(self.cluster.plan.nodes);
         }
     }
 
@@ -93,7 +93,7 @@ impl<O: Observer> Simulator<O> {
         clients.first_case = finding.cases.first().cloned();
         let op = &clients.history.ops[finding.op as usize];
         let at = op.end.as_ref().map_or(op.called, |(at, _)| *at);
-        self.fail_at(Finding::Anomaly { report: report.text(MOST_CASES) }, at.order, at.ns.unwrap_or(0));
+        self.fail_at(Finding::Anomaly { report: report.text(MAX_CASES) }, at.order, at.ns.unwrap_or(0));
         Ok(())
     }
 
@@ -101,7 +101,7 @@ impl<O: Observer> Simulator<O> {
     /// counted.
     pub(crate) fn end_workload(&mut self) {
         // The bursts of a `Test` may have too many calls at once for a verdict, and the user has not asked for them.
-        let has_bursts = self.script.is_some() && !self.cluster.schedule.bursts.is_empty();
+        let has_bursts = self.script.is_some() && !self.cluster.plan.bursts.is_empty();
         match self.check_workload() {
             Err(doubt) if !has_bursts && self.has_converged() => {
                 self.fail(*doubt);

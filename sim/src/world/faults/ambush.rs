@@ -2,7 +2,7 @@
 //! comes.
 
 use crate::base::{HostSet, NodeId};
-use crate::schedule::{Aim, Entry, Moment, Trigger};
+use crate::plan::{Aim, Entry, Moment, Trigger};
 use crate::subject::{AnyAdapter, Handle, Role};
 use crate::trace::{Source, What};
 use crate::world::{Event, Observer, Simulator};
@@ -27,7 +27,7 @@ pub(crate) struct Ambushes {
 /// A fault that waits for its moment.
 #[derive(Clone, Copy, Debug)]
 struct WaitingFault {
-    /// The number of its entry in the schedule.
+    /// The number of its entry in the plan.
     number: usize,
     trigger: Trigger,
     /// How often the moment must still come before the fault strikes.
@@ -164,7 +164,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn fire(&mut self, number: usize, trigger: Trigger, node: NodeId, peer: NodeId) {
-        let (all, only) = (HostSet::all(self.cluster.schedule.nodes), HostSet::only);
+        let (all, only) = (HostSet::all(self.cluster.plan.nodes), HostSet::only);
         let leader = self.stated_leader().or_else(|| self.latest_leader()).unwrap_or(node);
         let targets = match trigger.aim {
             Aim::Named => None,
@@ -191,7 +191,7 @@ impl<O: Observer> Simulator<O> {
     /// The node that leads the latest term, among the nodes that are not down. It may be paused, or be the node of the
     /// current step. [`current_leader`](Self::current_leader) returns neither.
     fn latest_leader(&self) -> Option<NodeId> {
-        NodeId::all(self.cluster.schedule.nodes)
+        NodeId::all(self.cluster.plan.nodes)
             .filter(|node| self.hosts[*node].downed_by.is_none())
             .filter(|node| self.cluster.seen(*node).role == Role::Leader)
             .max_by_key(|node| self.cluster.seen(*node).term_and_vote.term)

@@ -1,7 +1,7 @@
 //! Steps that wait for a system call of a real server.
 
 use crate::base::{HostSet, NodeId};
-use crate::schedule::{CallTrigger, Calls, Entry};
+use crate::plan::{CallTrigger, Calls, Entry};
 use crate::subject::{AnyAdapter, MachineEvent};
 use crate::trace::{Source, What};
 use crate::world::{Checked, Event, Observer, Simulator};

@@ -1,7 +1,7 @@
 //! Clocks that are set, stopped and started again. Afterwards a node's deadline comes at another time.
 
 use crate::base::NodeId;
-use crate::schedule::FaultClass;
+use crate::plan::FaultClass;
 use crate::subject::AnyAdapter;
 use crate::trace::Source;
 use crate::world::{Observer, Simulator};

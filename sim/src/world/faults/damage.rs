@@ -4,7 +4,7 @@
 //! ([`can_lose`](Simulator::can_lose)).
 
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
-use crate::schedule::{FaultClass, Operation};
+use crate::plan::{FaultClass, Operation};
 use crate::subject::{AnyAdapter, DiskState};
 use crate::world::{Checked, Event, FOR_GOOD, Observer, Simulator};
 
@@ -176,14 +176,14 @@ impl<O: Observer> Simulator<O> {
 
     /// The nodes with a damaged record on their disks. They may never start again.
     pub(crate) fn rotten(&self) -> NodeSet {
-        let nodes = self.cluster.members(NodeSet::all(self.cluster.schedule.nodes));
+        let nodes = self.cluster.members(NodeSet::all(self.cluster.plan.nodes));
         nodes.filter(|node| self.hosts[*node].is_rotten).fold(NodeSet::default(), NodeSet::with)
     }
 
     /// True if the cluster survives that `node` never comes back: without it, the other nodes are a quorum of every
     /// configuration that counts, and a quorum of them has everything that is committed.
     fn can_lose(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
-        let all = NodeSet::all(self.cluster.schedule.nodes);
+        let all = NodeSet::all(self.cluster.plan.nodes);
         let damaged = self.rotten().with(node);
         // Another disk that lies may be lost as well.
         let lies = |other: NodeId| self.hosts[other].disk_before_lie.is_some();
@@ -207,7 +207,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the faults end. Nodes with a damaged record on their disks never start again. Disks that lie turn
     /// out to have written everything.
     pub(crate) fn settle_damage(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
-        for node in NodeId::all(self.cluster.schedule.nodes) {
+        for node in NodeId::all(self.cluster.plan.nodes) {
             if self.hosts[node].is_rotten {
                 self.lose_for_good(adapter, node)?;
             }
@@ -222,7 +222,7 @@ impl<O: Observer> Simulator<O> {
         (host.slow, host.failing) = (None, None);
         let now_ns = self.cluster.now_ns;
         if std::mem::take(&mut host.stalled_until_ns) > now_ns {
-            host.write_schedule += 1;
+            host.write_generation += 1;
             host.writes_end_ns = now_ns;
             host.writes_due_ns.iter_mut().for_each(|due_ns| *due_ns = now_ns);
             for _ in 0..host.writes.len() {

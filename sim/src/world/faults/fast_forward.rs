@@ -9,7 +9,7 @@
 use crate::base::in_ms;
 use crate::context::RunContext;
 use crate::findings::Finding;
-use crate::schedule::Milestone;
+use crate::plan::Milestone;
 use crate::trace::advice::Advice;
 use crate::world::{Event, Observer, Simulator};
 

@@ -1,16 +1,16 @@
-//! The interpreter of faults: what each effect does, and how it is undone. Schedules and scripts both use it.
+//! The interpreter of faults: what each effect does, and how it is undone. Plans and scripts both use it.
 
 use crate::base::{HostSet, IS_HERMETIC, NodeId};
 use crate::context::{RunContext, TaskHold};
-use crate::schedule::{Effect, FaultClass, HoldPoint, Fault, class_of};
+use crate::plan::{Effect, Fault, FaultClass, HoldPoint, class_of};
 use crate::subject::{AnyAdapter, AnyInput, MachineEvent};
 use crate::world::network::holds::Hold;
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
-/// Who has injected a fault. Only the same owner undoes it, except that a script also undoes those of the schedule.
+/// Who has injected a fault. Only the same owner undoes it, except that a script also undoes those of the plan.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Owner {
-    /// The entry of the schedule with this number.
+    /// The entry of the plan with this number.
     Entry(usize),
     Script,
 }
@@ -25,12 +25,7 @@ impl Owner {
 impl<O: Observer> Simulator<O> {
     /// Does what `fault` says. Returns after what time in ns it is to be [undone](Self::undo). `None` if there is
     /// nothing to undo, because it ends by itself or cannot take effect now.
-    pub(crate) fn inject(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        owner: Owner,
-        fault: &Fault,
-    ) -> Checked<Option<u64>> {
+    pub(crate) fn inject(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, fault: &Fault) -> Checked<Option<u64>> {
         let (hosts, for_ns, number) = (fault.hosts, fault.for_ns, owner.number());
         let end = fault.effect.has_length().then(|| fault.lasts_ns());
         if let Some(class) = (self.cluster.subject.platform.own_faults)(&fault.effect) {
@@ -149,7 +144,7 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// The order of a script counts even if a fault of the schedule has had the same effect on `node` already.
+    /// The order of a script counts even if a fault of the plan has had the same effect on `node` already.
     fn take_over(&mut self, adapter: &mut dyn AnyAdapter, effect: &Effect, node: NodeId) {
         let host = &mut self.hosts[node];
         match effect {
@@ -241,5 +236,5 @@ impl<O: Observer> Simulator<O> {
 
 /// The host of an effect that [has one](Effect::loses_durable_data).
 fn only(hosts: HostSet) -> NodeId {
-    hosts.first().expect("the schedule is valid")
+    hosts.first().expect("the plan is valid")
 }

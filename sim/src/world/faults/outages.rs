@@ -1,12 +1,12 @@
 //! Nodes that crash, restart, and are paused.
 
 use crate::base::{HostSet, NodeId};
-use crate::schedule::{FaultClass, Moment};
+use crate::plan::{FaultClass, Moment};
 use crate::subject::AnyAdapter;
 use crate::trace::{Change, Source, What};
 use crate::world::{Checked, Event, NEVER, Observer, Simulator};
 
-/// `fault` is the number of an entry of the schedule, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that
+/// `fault` is the number of an entry of the plan, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that
 /// it takes down or pauses comes back when the same fault ends.
 impl<O: Observer> Simulator<O> {
     // ---- Crashes ----

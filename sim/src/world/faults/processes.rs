@@ -2,11 +2,11 @@
 
 use crate::base::{HostSet, NodeId};
 use crate::context::{RunContext, Signal};
-use crate::schedule::{Effect, FaultClass, Fault};
+use crate::plan::{Effect, Fault, FaultClass};
 use crate::subject::{AnyAdapter, AnyInput};
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
-/// `fault` is the number of an entry of the schedule.
+/// `fault` is the number of an entry of the plan.
 impl<O: Observer> Simulator<O> {
     /// Sends SIGTERM, and kills a process that does not handle it.
     pub(crate) fn terminate(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {

@@ -1,7 +1,7 @@
-//! Follows the steps of the schedule: when each fault begins to wait, is injected, and ends. `number` is that of an
+//! Follows the steps of the plan: when each fault begins to wait, is injected, and ends. `number` is that of an
 //! entry.
 
-use crate::schedule::{Effect, Entry, FaultClass, Fault};
+use crate::plan::{Effect, Entry, Fault, FaultClass};
 use crate::subject::{AnyAdapter, AnyPlan};
 use crate::trace::{ShownFault, Source, What};
 use crate::world::{Checked, Event, Observer, Owner, Simulator};
@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
             Entry::OnCall(_) if counts_calls => {}
             Entry::Now(_) | Entry::OnCall(_) => return self.inject_entry(adapter, number),
             Entry::OnMoment(trigger, _) => self.await_moment(number, trigger),
-            // Clients read bursts from the schedule.
+            // Clients read bursts from the plan.
             Entry::Wait(..) | Entry::Burst(_) => {}
         }
         Ok(())
@@ -62,8 +62,8 @@ impl<O: Observer> Simulator<O> {
 
     #[cold]
     fn note_fault(&mut self, number: usize, fault: Fault) {
-        let wording = self.cluster.schedule.settings.wording();
-        let what = || What::Fault { number, says: words_of(&fault, &self.cluster.schedule) };
+        let wording = self.cluster.plan.settings.wording();
+        let what = || What::Fault { number, says: words_of(&fault, &self.cluster.plan) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), what);
         self.trace
             .note_details(|details| details.fault = Some(Box::new(ShownFault { fault, title: fault.title(wording) })));
@@ -83,7 +83,7 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         };
         self.note_large_change();
-        let ends = || What::FaultEnds { number, says: words_of(&fault, &self.cluster.schedule) };
+        let ends = || What::FaultEnds { number, says: words_of(&fault, &self.cluster.plan) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
         if let Some(taped) = &mut self.taped
             && !matches!(fault.effect, Effect::Wipe { .. })
@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
     }
 }
 
-fn words_of(fault: &Fault, schedule: &AnyPlan) -> String {
-    let may_end_early = fault.lasts_ns() > 0 && schedule.has(Effect::is_fast_forward);
-    fault.in_words(schedule.settings.wording()) + if may_end_early { " (it may end early)" } else { "" }
+fn words_of(fault: &Fault, plan: &AnyPlan) -> String {
+    let may_end_early = fault.lasts_ns() > 0 && plan.has(Effect::is_fast_forward);
+    fault.in_words(plan.settings.wording()) + if may_end_early { " (it may end early)" } else { "" }
 }

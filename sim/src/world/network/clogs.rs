@@ -2,7 +2,7 @@
 
 use super::messages::describe;
 use crate::base::NodeId;
-use crate::schedule::FaultClass;
+use crate::plan::FaultClass;
 use crate::subject::AnyAdapter;
 use crate::trace::What;
 use crate::world::{Event, Letter, Observer, Passage, Simulator};

@@ -1,7 +1,7 @@
 //! [Holds](crate::faults::Effect::Hold): messages that would be lost are kept, and arrive after a certain moment.
 
 use crate::base::NodeId;
-use crate::schedule::{FaultClass, Moment};
+use crate::plan::{FaultClass, Moment};
 use crate::subject::AnyAdapter;
 use crate::world::{Event, HeldMessage, Observer, Passage, Simulator};
 

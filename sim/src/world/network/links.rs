@@ -3,7 +3,7 @@
 
 use crate::base::{Choice, Choices, HostSet, Kind, MAX_HOSTS, NodeId};
 use crate::context::RunContext;
-use crate::schedule::{Direction, Effect, FaultClass, FaultCounts, Fault, LinkLatency, Network};
+use crate::plan::{Direction, Effect, Fault, FaultClass, FaultCounts, LinkLatency, Network};
 use crate::subject::AnyPlan;
 
 /// The number of messages of each type on each link that count as the first ones.
@@ -93,8 +93,8 @@ fn strikes(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) 
 
 impl Links {
     /// The links of a plan, before any fault.
-    pub(crate) fn of(schedule: &AnyPlan, choices: Choices) -> Self {
-        Self::new(schedule.network, &schedule.links, choices, schedule.nodes, schedule.subject().message_kinds.len())
+    pub(crate) fn of(plan: &AnyPlan, choices: Choices) -> Self {
+        Self::new(plan.network, &plan.links, choices, plan.nodes, plan.subject().message_kinds.len())
     }
 
     pub(crate) fn new(

@@ -1,7 +1,7 @@
 //! Messages: how they are sent, delivered and lost.
 
 use crate::base::NodeId;
-use crate::schedule::{FaultClass, Moment};
+use crate::plan::{FaultClass, Moment};
 use crate::subject::{AnyAdapter, Handle, SubjectInfo};
 use crate::trace::{Message, Sent, What};
 use crate::world::script::HAS_TESTS;
@@ -27,7 +27,7 @@ impl<O: Observer> Simulator<O> {
             arrivals = Arrivals { first_ns: arrivals.first_ns, ..Arrivals::default() };
         }
         if let Some(taped) = &mut self.taped {
-            arrivals = taped.sent((from, to, kind), arrivals, self.cluster.schedule.network.median_ns());
+            arrivals = taped.sent((from, to, kind), arrivals, self.cluster.plan.network.median_ns());
         }
         if let Some(traffic) = &mut self.traffic {
             arrivals = traffic.carry(self.cluster.now_ns, from, to, adapter.message_bytes(&message), arrivals);

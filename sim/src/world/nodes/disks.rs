@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use crate::base::NodeId;
-use crate::schedule::{FaultClass, WriteError};
+use crate::plan::{FaultClass, WriteError};
 use crate::subject::{AnyAdapter, AnyInput, Handle};
 use crate::trace::{STALLED_WRITE, Source, What};
 use crate::world::{Checked, Observer, Simulator};
@@ -30,7 +30,7 @@ impl<O: Observer> Simulator<O> {
             taped.write_starts(node);
         }
         let own_end_ns = self.cluster.now_ns.saturating_add(delay_ns);
-        let ends_ns = if self.cluster.schedule.disk.overtakes {
+        let ends_ns = if self.cluster.plan.disk.overtakes {
             let ends_ns = own_end_ns.max(host.last_due_ns(adapter, adapter.file(&write)));
             host.writes_due_ns.push_back(ends_ns);
             ends_ns
@@ -59,12 +59,12 @@ impl<O: Observer> Simulator<O> {
             write_ns += host.delay_choice.stream().within((0, extra_ns));
         }
         if let Some(taped) = &mut self.taped {
-            write_ns = taped.write_ns(node, write_ns, self.cluster.schedule.disk);
+            write_ns = taped.write_ns(node, write_ns, self.cluster.plan.disk);
         }
         write_ns
     }
 
-    /// A write of `node` is due. It completes, waits for a stalled disk, or fails. `incarnation` and `schedule` are those
+    /// A write of `node` is due. It completes, waits for a stalled disk, or fails. `incarnation` and `plan` are those
     /// of the [event](crate::world::event::Event::Written).
     #[inline(never)]
     pub(crate) fn complete_write(
@@ -72,14 +72,14 @@ impl<O: Observer> Simulator<O> {
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
         incarnation: u32,
-        schedule: u32,
+        generation: u32,
     ) -> Checked {
         let host = &mut self.hosts[node];
         if host.incarnation != incarnation {
             self.trace.note(self.cluster.now_ns, Some(node), Source::Plan, || What::StaleWrite);
             return Ok(());
         }
-        if host.write_schedule != schedule {
+        if host.write_generation != generation {
             return Ok(());
         }
         if host.stalled_until_ns > self.cluster.now_ns {
@@ -129,13 +129,13 @@ impl<O: Observer> Simulator<O> {
         let Some(oldest) = host.writes.pop_front() else { return Ok(()) };
         host.writes.drain(..).for_each(|write| adapter.drop_write(write));
         host.writes_due_ns.clear();
-        host.write_schedule += 1;
+        host.write_generation += 1;
         host.writes_end_ns = self.cluster.now_ns;
         if let Some(taped) = &mut self.taped {
             taped.written(self.cluster.now_ns, node, 0);
             taped.crashed(node);
         }
-        let may_be_torn = error == WriteError::Io && self.cluster.schedule.disk.tears;
+        let may_be_torn = error == WriteError::Io && self.cluster.plan.disk.tears;
         let torn = may_be_torn.then(|| self.draw_damage(node, |choice| adapter.tear(&oldest, choice))).flatten();
         self.counts[if error == WriteError::Io { FaultClass::IoError } else { FaultClass::DiskFull }] += 1;
         self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, 0), || What::WriteFails {
@@ -210,7 +210,7 @@ impl<O: Observer> Simulator<O> {
         if writes.is_empty() {
             return writes;
         }
-        let surviving = match self.cluster.schedule.disk.loses {
+        let surviving = match self.cluster.plan.disk.loses {
             true => {
                 let (drawn, most) = (host.crash_choice.stream().below(writes.len() as u64 + 1), writes.len() as u64);
                 self.taped.as_mut().map_or(drawn, |taped| taped.left(node, drawn, most)) as usize
@@ -220,7 +220,7 @@ impl<O: Observer> Simulator<O> {
         if surviving < writes.len() {
             self.counts[FaultClass::LostWrite] += 1;
         }
-        let next = writes.get(surviving).filter(|_| self.cluster.schedule.disk.tears);
+        let next = writes.get(surviving).filter(|_| self.cluster.plan.disk.tears);
         let torn = next.and_then(|write| self.draw_damage(node, |choice| adapter.tear(write, choice)));
         if torn.is_some() {
             self.hosts[node].has_torn_write = true;

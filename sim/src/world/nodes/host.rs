@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use crate::base::{Choices, Kind, LazyChoice, NodeId};
 use crate::findings::{Checked, Finding};
-use crate::schedule::WriteError;
+use crate::plan::WriteError;
 use crate::subject::{AnyAdapter, DiskState, Handle, RequestId};
 use crate::world::Event;
 
@@ -45,7 +45,7 @@ pub(crate) struct Host {
     pub(crate) writes: VecDeque<Handle>,
     /// Grows when the events of all unfinished writes become void although the node stays up: the writes have failed,
     /// or a repaired disk completes them earlier.
-    pub(crate) write_schedule: u32,
+    pub(crate) write_generation: u32,
     /// When the last unfinished write completes, in ns. Used where writes complete in order.
     pub(crate) writes_end_ns: u64,
     /// When each unfinished write completes, in ns. Empty where writes complete in order.
@@ -98,7 +98,7 @@ impl Host {
             gets_operation: false,
             later_term: 0,
             writes: VecDeque::new(),
-            write_schedule: 0,
+            write_generation: 0,
             writes_end_ns: 0,
             writes_due_ns: VecDeque::new(),
             delay_choice: LazyChoice::new(choices, Kind::DiskDelay, node),
@@ -142,7 +142,7 @@ impl Host {
 
     /// The event that completes a write of this host, which is that of `node`.
     pub(crate) fn written(&self, node: NodeId) -> Event {
-        Event::Written { node, incarnation: self.incarnation, schedule: self.write_schedule }
+        Event::Written { node, incarnation: self.incarnation, generation: self.write_generation }
     }
 
     /// Removes and returns the write that completes now, and its place among the unfinished writes. That is the oldest

@@ -11,15 +11,14 @@ use crate::base::hermetic::{
 use crate::base::logs::OutsideNodes;
 use crate::base::panics::{print_backtrace, without_task_ids};
 use crate::base::pulse::Progress;
-use crate::base::{Choice, catch_panic, ignore_panic};
-use crate::base::{Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
+use crate::base::{Choice, Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope, catch_panic, ignore_panic};
 use crate::context::{RunContext, Stall};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyNode, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
 
 /// A report names at most so many real paths.
-const MOST_PATHS: usize = 8;
+const MAX_PATHS: usize = 8;
 
 /// The machines of all nodes.
 #[derive(Clone, Debug)]
@@ -94,9 +93,8 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn enter(&mut self) -> Scope {
         let mut scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
         self.machines.pulse = scope.pulse;
-        scope.names = Some(self.cluster.schedule.settings.names())
-            .filter(|names| !names.all().is_empty())
-            .map(|names| names.enter());
+        scope.names =
+            Some(self.cluster.plan.settings.names()).filter(|names| !names.all().is_empty()).map(|names| names.enter());
         self.show_progress();
         if IS_HERMETIC {
             take_paths(&mut |_| {});
@@ -176,7 +174,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Tells the watchdog how far a run of machines is.
     pub(crate) fn show_progress(&self) {
-        let Some(deployment) = &self.cluster.schedule.settings.deployment else { return };
+        let Some(deployment) = &self.cluster.plan.settings.deployment else { return };
         let phase = match (self.origin_ns, self.are_faults_over) {
             (None, _) => "the cluster is not ready yet",
             (_, false) => "the faults are under way",
@@ -217,7 +215,7 @@ impl<O: Observer> Simulator<O> {
         take_paths(&mut |path| {
             missed = MISSED_FILE.take().or(missed.take());
             let path = String::from_utf8_lossy(path).into_owned();
-            if paths.len() < MOST_PATHS && !paths.contains(&path) {
+            if paths.len() < MAX_PATHS && !paths.contains(&path) {
                 paths.push(path);
             }
         });
@@ -269,7 +267,7 @@ impl<O: Observer> Simulator<O> {
         let (_scope, _) = (self.enter(), take_refused());
         // A failure may have interrupted a crash.
         ignore_panic(&mut || adapter.drop_crashed());
-        for node in NodeId::all(self.cluster.schedule.nodes) {
+        for node in NodeId::all(self.cluster.plan.nodes) {
             adapter.crash(node);
             self.drop_crashed(adapter, node);
         }

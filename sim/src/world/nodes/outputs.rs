@@ -45,7 +45,7 @@ struct Complaints {
 
 impl<O: Observer> Driver for Simulator<O> {
     fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
-        if to.0 >= self.cluster.schedule.nodes {
+        if to.0 >= self.cluster.plan.nodes {
             return self.names_a_stranger(from, to);
         }
         if usize::from(kind) >= self.cluster.subject.message_kinds.len() {
@@ -142,7 +142,7 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn respond(&mut self, node: NodeId, id: RequestId, response: Response<Handle>) {
         if let Response::NotLeader { leader: Some(leader) } = response
-            && leader.0 >= self.cluster.schedule.nodes
+            && leader.0 >= self.cluster.plan.nodes
         {
             return self.names_a_stranger(node, leader);
         }
@@ -196,7 +196,7 @@ impl<O: Observer> Driver for Simulator<O> {
             return;
         }
         self.observer.stopped(&self.cluster, node);
-        let is_script = self.cluster.schedule.settings.layout().is_some_and(|layout| layout.clients.contains(node));
+        let is_script = self.cluster.plan.settings.layout().is_some_and(|layout| layout.clients.contains(node));
         let finding = if is_script { Finding::ScriptStops { node, reason } } else { Finding::Stops { node, reason } };
         self.complaints().stopped = Some(finding.boxed());
     }
@@ -279,13 +279,13 @@ impl<O: Observer> Simulator<O> {
     /// A node shows the state of a Raft, in a cluster that is too large for that.
     #[cold]
     pub(super) fn fail_with_large_raft(&mut self) {
-        self.fail(Finding::LargeRaft { nodes: self.cluster.schedule.nodes.into(), most: MAX_NODES as u64 });
+        self.fail(Finding::LargeRaft { nodes: self.cluster.plan.nodes.into(), most: MAX_NODES as u64 });
     }
 
     /// `node` names a node that the cluster does not have, to send it a message or a client.
     #[cold]
     fn names_a_stranger(&mut self, node: NodeId, stranger: NodeId) {
-        let nodes = self.cluster.schedule.nodes.into();
+        let nodes = self.cluster.plan.nodes.into();
         self.complaints().stopped.get_or_insert_with(|| Finding::UnknownNode { node, stranger, nodes }.boxed());
     }
 

@@ -3,7 +3,7 @@
 //! code that runs in every step.
 
 use crate::base::NodeId;
-use crate::schedule::Moment;
+use crate::plan::Moment;
 use crate::subject::{AnyAdapter, AnyNode, LogEntry, Observation, Role, Shown};
 use crate::trace::{Change, LogDetails, Source, StateChange};
 use crate::world::{Observer, Simulator};

@@ -3,7 +3,7 @@
 use crate::base::logs::OutsideNodes;
 use crate::base::{Aside, HostSet, NodeId};
 use crate::findings::Finding;
-use crate::schedule::Operation;
+use crate::plan::Operation;
 use crate::subject::{AnyAdapter, AnyInput, Driver, Shown};
 use crate::trace::Source;
 use crate::world::script::HAS_TESTS;

@@ -27,12 +27,12 @@ impl<O: Observer> Simulator<O> {
     /// The time in ns in which a healthy quorum must settle. `nodes` are its members, and the learners that must keep
     /// up with them.
     pub(super) fn settles_within_ns(&self, nodes: NodeSet) -> u64 {
-        let schedule = &self.cluster.schedule;
+        let plan = &self.cluster.plan;
         // The timeouts of a node with a slow clock are longer. No clock in a plan loses more than half of the time.
-        let slowest_ppm = schedule.clock_drift_ppm.iter().map(|drift_ppm| 1_000_000 + i64::from(*drift_ppm)).min();
+        let slowest_ppm = plan.clock_drift_ppm.iter().map(|drift_ppm| 1_000_000 + i64::from(*drift_ppm)).min();
         let slowest_ppm = slowest_ppm.unwrap_or(1_000_000).clamp(500_000, 1_000_000) as u64;
         let longest_ns = self.timeout_ns() * 1_000 / (slowest_ppm / 1_000);
-        let under_way_ns = self.under_way_ns(schedule.network.latency_ns.1) + schedule.disk.write_ns.1;
+        let under_way_ns = self.under_way_ns(plan.network.latency_ns.1) + plan.disk.write_ns.1;
         let resent_ns = self.round_trip_ns().saturating_mul(ROUND_TRIPS_PER_ENTRY * self.missing_entries(nodes));
         (SETTLES_WITHIN * longest_ns)
             .saturating_add(under_way_ns)
@@ -43,7 +43,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Gives the working hosts the bound of a service. What the faults have left behind does not count against it.
     pub(super) fn use_bound_of_service(&mut self) {
-        let faults_ns = self.cluster.schedule.duration_ns.saturating_sub(self.fast_forward.skipped_ns());
+        let faults_ns = self.cluster.plan.duration_ns.saturating_sub(self.fast_forward.skipped_ns());
         let usual_ns = (SERVES_WITHIN * self.timeout_ns()).saturating_add(faults_ns);
         let own_ns = self.recovery.plan.catch_up_ns;
         let bound_ns = if own_ns > 0 && !self.exposes_raft() { own_ns } else { usual_ns.saturating_add(own_ns) };
@@ -52,15 +52,15 @@ impl<O: Observer> Simulator<O> {
 
     /// The longest time in ns for a message, one write and the reply.
     pub(super) fn round_trip_ns(&self) -> u64 {
-        2 * self.cluster.schedule.network.latency_ns.1 + self.cluster.schedule.disk.write_ns.1
+        2 * self.cluster.plan.network.latency_ns.1 + self.cluster.plan.disk.write_ns.1
     }
 
     /// How long in ns a message and a write from the time of the faults may still take, if the message takes at least
     /// `latency_ns`.
     fn under_way_ns(&self, latency_ns: u64) -> u64 {
-        let schedule = &self.cluster.schedule;
-        let tail_ns = schedule.links.iter().map(|link| link.tail_ns.max(link.latency_ns.1)).fold(latency_ns, u64::max);
-        tail_ns + schedule.network.reordering_ns + self.slowed_by_ns
+        let plan = &self.cluster.plan;
+        let tail_ns = plan.links.iter().map(|link| link.tail_ns.max(link.latency_ns.1)).fold(latency_ns, u64::max);
+        tail_ns + plan.network.reordering_ns + self.slowed_by_ns
     }
 
     /// A node that does not accept a clock that goes back does nothing for this time in ns, until it has caught up.

@@ -17,11 +17,11 @@ use crate::subject::{AnyAdapter, Command, RequestId};
 use crate::world::{Observer, Simulator};
 
 /// At most so many kinds of commands become goals.
-const MOST_KINDS: usize = 16;
+const MAX_KINDS: usize = 16;
 /// At most so many words inside strings become goals, and so many others.
-const MOST_WORDS: usize = 32;
+const MAX_WORDS: usize = 32;
 /// At most so many keys become goals.
-const MOST_KEYS: usize = 4;
+const MAX_KEYS: usize = 4;
 
 /// A key, and the index of a kind of command.
 type Target = (u64, usize);
@@ -56,7 +56,7 @@ impl EarlierRequests {
         let name = Goal::name_of(adapter, command);
         let known = self.kinds.iter().position(|kind| kind.has_kind_of(&name, command));
         let kind = known.unwrap_or(self.kinds.len());
-        if kind == MOST_KINDS {
+        if kind == MAX_KINDS {
             return;
         }
         if known.is_none() {
@@ -79,10 +79,10 @@ impl EarlierRequests {
             seen.count += u32::from(new.len() < before);
             seen.varies |= new.len() == before;
         }
-        for (_, &(is_quoted, text)) in (0..MOST_WORDS).zip(&new).filter(|(place, word)| !new[..*place].contains(word)) {
+        for (_, &(is_quoted, text)) in (0..MAX_WORDS).zip(&new).filter(|(place, word)| !new[..*place].contains(word)) {
             let alike = || self.words.iter().enumerate().filter(|(_, seen)| seen.word.is_quoted == is_quoted);
             // Data rarely repeats, so it makes room.
-            if alike().count() == MOST_WORDS
+            if alike().count() == MAX_WORDS
                 && let Some((rarest, _)) = alike().min_by_key(|(_, seen)| seen.count)
             {
                 self.words.remove(rarest);
@@ -122,7 +122,7 @@ impl EarlierRequests {
         }
         let mut failed: Vec<_> = self.failures.into_iter().filter(|(_, failures)| *failures > 0).collect();
         sort_by_key(&mut failed, |(_, failures)| Reverse(*failures));
-        let keys = failed.iter().take(MOST_KEYS).map(|&((key, kind), _)| self.kinds[kind].clone().recalled(Some(key)));
+        let keys = failed.iter().take(MAX_KEYS).map(|&((key, kind), _)| self.kinds[kind].clone().recalled(Some(key)));
         sort_by_key(&mut self.words, |seen| Reverse(seen.count));
         let words = self.words.into_iter().filter(|seen| seen.varies);
         let words = words.map(|SeenWord { kind, word, .. }| self.kinds[kind].clone().with_word(word));

@@ -4,7 +4,7 @@
 //! Its first word is the kind. Later words find the variants inside a wrapper, such as `Audit` in `Request(Audit(7))`.
 
 use super::ResponseKind;
-use super::prober::MOST_DRAWS;
+use super::prober::MAX_DRAWS;
 use crate::base::NodeId;
 use crate::linearizability::Verb;
 use crate::subject::{AnyAdapter, Command, RequestId};
@@ -43,7 +43,7 @@ impl Goal {
             is_read: command.access.map(|access| access.is_read()),
             key: command.access.map(|access| access.key),
             may_be_refused: Self::is_opaque(adapter, command),
-            most_draws: MOST_DRAWS,
+            most_draws: MAX_DRAWS,
             example: adapter.describe_command(command),
         }
     }
@@ -126,7 +126,7 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         drawn: Option<(Command, &Goal)>,
     ) -> OpenProbe {
-        let most_draws = drawn.as_ref().map_or(MOST_DRAWS, |(_, goal)| goal.most_draws);
+        let most_draws = drawn.as_ref().map_or(MAX_DRAWS, |(_, goal)| goal.most_draws);
         let command = drawn.map_or_else(|| self.draw_command(adapter, id), |(command, _)| command);
         let kind = Goal { most_draws, ..Goal::of(adapter, &command) };
         self.send_probe(adapter, (id, command), node, 0);

@@ -36,7 +36,7 @@ use self::quorum::Quorum;
 use self::runner::Runner;
 use self::stages::{Condition, Served};
 use crate::base::{Choice, HostSet, Kind, NodeId};
-use crate::schedule::RecoveryPhase;
+use crate::plan::RecoveryPhase;
 use crate::world::{Observer, Simulator};
 
 /// What the stages share. It has its defaults until the faults end.
@@ -86,9 +86,9 @@ impl<O: Observer> Simulator<O> {
 
     /// True if the plan has a recovery phase that applies to this subject.
     pub(crate) fn has_recovery(&self) -> bool {
-        let schedule = &self.cluster.schedule;
-        schedule.recovery.as_ref().is_some_and(|phase| match self.exposes_raft() {
-            true => phase.suits_raft(&schedule.network, &schedule.disk),
+        let plan = &self.cluster.plan;
+        plan.recovery.as_ref().is_some_and(|phase| match self.exposes_raft() {
+            true => phase.suits_raft(&plan.network, &plan.disk),
             false => phase.is_for_any_protocol,
         })
     }

@@ -6,14 +6,14 @@
 use std::collections::VecDeque;
 
 use crate::base::{HostSet, NodeId};
-use crate::schedule::Network;
+use crate::plan::Network;
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
 use crate::trace::Source;
 use crate::workload::Progress;
 use crate::world::{AnswerText, Client, Event, Observer, Simulator};
 
 /// How often a command is drawn to find a read or a write. A subject may have no such command.
-pub(super) const MOST_DRAWS: u32 = 100;
+pub(super) const MAX_DRAWS: u32 = 100;
 /// An attempt lasts this many longest timeouts.
 pub(super) const TIMEOUTS_OF_AN_ATTEMPT: u64 = 2;
 /// The shortest pause between two attempts is the longest timeout divided by this number.
@@ -109,7 +109,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The network between clients and nodes. Nothing goes wrong in it once the faults are over.
     pub(crate) fn client_network(&self) -> Network {
-        if self.are_faults_over { self.cluster.schedule.network.calm() } else { self.cluster.schedule.network }
+        if self.are_faults_over { self.cluster.plan.network.calm() } else { self.cluster.plan.network }
     }
 
     /// Adds a client, and returns its number. A session may forget a request when a later one comes, so requests that
@@ -149,7 +149,7 @@ impl<O: Observer> Simulator<O> {
             return command;
         }
         adapter.drop_command(command);
-        self.draw_probe(adapter, id, MOST_DRAWS - 1, &|_, command| !command.changes_nothing)
+        self.draw_probe(adapter, id, MAX_DRAWS - 1, &|_, command| !command.changes_nothing)
             .unwrap_or_else(|| self.draw_command(adapter, id))
     }
 
@@ -251,7 +251,7 @@ impl<O: Observer> Simulator<O> {
             return;
         };
         let (id, command) = self.any_probe(adapter, client);
-        let most_reads = if reads_first { MOST_DRAWS } else { 0 };
+        let most_reads = if reads_first { MAX_DRAWS } else { 0 };
         let read = self.draw_probe(adapter, id, most_reads, &|_, command| command.is_confirmed_read);
         self.writer().reads_first = read.is_some();
         let command = match read {

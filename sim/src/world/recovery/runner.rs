@@ -107,7 +107,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called in the event that ends the faults.
     pub(crate) fn begin_recovery(&mut self, adapter: &mut dyn AnyAdapter) {
-        let Some(plan) = self.cluster.schedule.recovery.clone() else { return };
+        let Some(plan) = self.cluster.plan.recovery.clone() else { return };
         assert!(!self.are_faults_over, "a run has one recovery phase");
         self.recovery = Recovery { plan, ..Recovery::default() };
         self.follow(adapter, Poll::Done);

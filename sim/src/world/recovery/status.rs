@@ -29,7 +29,7 @@ impl<O: Observer> Simulator<O> {
         if self.exposes_raft() {
             return self.recovery.quorum.members.into();
         }
-        let servers = HostSet::all(self.cluster.subject.first_asked(self.cluster.schedule.nodes).0);
+        let servers = HostSet::all(self.cluster.subject.first_asked(self.cluster.plan.nodes).0);
         self.recovery.working.difference(servers)
     }
 
@@ -62,7 +62,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The servers whose disks a fault has damaged. They may refuse to work.
     pub(super) fn damaged_servers(&self) -> HostSet {
-        let damages = self.cluster.schedule.faults().filter(|fault| fault.effect.loses_durable_data());
+        let damages = self.cluster.plan.faults().filter(|fault| fault.effect.loses_durable_data());
         damages.fold(HostSet::NONE, |hosts, fault| hosts.union(fault.hosts))
     }
 
@@ -80,11 +80,11 @@ impl<O: Observer> Simulator<O> {
     /// The servers of the Raft, as far as facts show them: all hosts of each role in which one has stated a fact. A
     /// machine may have several roles, and then the narrowest one counts.
     pub(super) fn presumed_voters(&self) -> HostSet {
-        let (schedule, stating) = (&self.cluster.schedule, self.stating_servers());
-        let Some(layout) = schedule.settings.layout() else {
-            let roles = schedule.settings.roles().iter().map(|(_, machines)| machines.iter().copied().collect());
+        let (plan, stating) = (&self.cluster.plan, self.stating_servers());
+        let Some(layout) = plan.settings.layout() else {
+            let roles = plan.settings.roles().iter().map(|(_, machines)| machines.iter().copied().collect());
             let narrowest = roles.filter(|machines| stating.is_within(*machines)).min_by_key(|machines| machines.len());
-            return narrowest.unwrap_or(HostSet::all(schedule.nodes - self.cluster.subject.client_hosts));
+            return narrowest.unwrap_or(HostSet::all(plan.nodes - self.cluster.subject.client_hosts));
         };
         let roles = layout.roles.iter().filter(|role| !role.hosts.intersection(stating).is_empty());
         roles.fold(HostSet::NONE, |all, role| all.union(role.hosts))

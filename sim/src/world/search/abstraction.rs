@@ -79,7 +79,7 @@ impl<O: Observer> Simulator<O> {
     /// The state between two events.
     pub(crate) fn abstract_state(&self, adapter: &dyn AnyAdapter) -> State {
         let (mut facts, up, now_ns) = (0, self.cluster.running, self.cluster.now_ns);
-        let nodes = self.cluster.schedule.nodes;
+        let nodes = self.cluster.plan.nodes;
         for node in self.cluster.members(up) {
             let host = &self.hosts[node];
             let is_slow = host.stalled_until_ns > now_ns || host.slow.is_some_and(|(_, until_ns)| until_ns > now_ns);

@@ -3,7 +3,7 @@
 use super::priorities::Turn;
 use crate::base::clock::HORIZON_NS;
 use crate::base::{Choices, Kind, NodeId};
-use crate::schedule::{Engine, Pct};
+use crate::plan::{Engine, Pct};
 use crate::subject::AnyAdapter;
 use crate::world::{Event, NEVER, Observer, Priorities, Simulator};
 
@@ -62,7 +62,7 @@ impl<O: Observer> Simulator<O> {
     /// A deadline that stands for "never" may not.
     pub(super) fn is_armed(&self, node: NodeId, now_ns: u64) -> bool {
         let at_ns = self.alarms.at_ns[node.index()];
-        at_ns != NEVER && (at_ns.saturating_sub(now_ns) <= HORIZON_NS || at_ns < self.cluster.schedule.duration_ns)
+        at_ns != NEVER && (at_ns.saturating_sub(now_ns) <= HORIZON_NS || at_ns < self.cluster.plan.duration_ns)
     }
 
     /// Executes the event whose turn it is. Returns false if the run is over: it has failed, nothing is left to happen,
@@ -70,7 +70,7 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn step_by_priority(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         // Taken out of the simulator, so that the closures below can borrow the rest of it.
         let Some(mut order) = self.by_priority.take() else { return false };
-        let (now_ns, duration_ns) = (self.cluster.now_ns, self.cluster.schedule.duration_ns);
+        let (now_ns, duration_ns) = (self.cluster.now_ns, self.cluster.plan.duration_ns);
         self.queue.drain(|at_ns, event| order.add(at_ns, event, now_ns, duration_ns));
         let turn = match order.take_planned() {
             Some(event) => {

@@ -14,7 +14,7 @@ use super::undo::Changes;
 use crate::base::logs::Route;
 use crate::base::{Fingerprint, MAX_NODES, NodeId, NodeSet, catch_panic};
 use crate::findings::Failure;
-use crate::schedule::{FaultClass, PlanError};
+use crate::plan::{FaultClass, PlanError};
 use crate::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject, check_invariant_is_asked};
 use crate::trace::{Record, Source, What};
 use crate::world::{Bounds, Checked, Event, Letter, Move, NEVER, Simulator};
@@ -102,14 +102,14 @@ impl<O> Drop for Position<'_, O> {
 impl<'a, O: SearchedObserver> Position<'a, O> {
     /// The state after the start of all nodes. `is_recorded` is true if a record of every event is kept.
     pub(crate) fn start(
-        schedule: &AnyPlan,
+        plan: &AnyPlan,
         subject: &'a dyn SearchedSubject,
         is_recorded: bool,
     ) -> Result<Self, PlanError> {
         let _log_route = Route::Nowhere.open();
-        let mut simulator = Simulator::new(schedule.clone(), 0, O::default())?;
+        let mut simulator = Simulator::new(plan.clone(), 0, O::default())?;
         let _scope = simulator.enter();
-        let mut adapter = subject.adapter(&schedule.settings, schedule.nodes);
+        let mut adapter = subject.adapter(&plan.settings, plan.nodes);
         if is_recorded {
             simulator.record();
         }
@@ -141,7 +141,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
             has_copy: false,
         };
         position.collect_pending();
-        NodeId::all(schedule.nodes).for_each(|node| position.take_fingerprint(node));
+        NodeId::all(plan.nodes).for_each(|node| position.take_fingerprint(node));
         position.take_shared_fingerprints(Parts::ALL, true);
         Ok(position)
     }
@@ -171,10 +171,10 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         moves.clear();
         self.add_pending_moves(bounds, moves);
         let simulator = &self.simulator;
-        for node in NodeId::all(simulator.cluster.schedule.nodes) {
+        for node in NodeId::all(simulator.cluster.plan.nodes) {
             self.add_moves_of_node(node, bounds, moves);
         }
-        if self.used.operations < simulator.cluster.schedule.operations.len() && simulator.current_leader().is_some() {
+        if self.used.operations < simulator.cluster.plan.operations.len() && simulator.current_leader().is_some() {
             moves.push(Move::Operate);
         }
     }
@@ -208,7 +208,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
             return;
         }
         if self.used.crashes < bounds.crashes {
-            let least = if simulator.cluster.schedule.disk.loses { 0 } else { writes };
+            let least = if simulator.cluster.plan.disk.loses { 0 } else { writes };
             moves.extend((least..=writes).map(|surviving| Move::Crash(node, surviving)));
         }
         let may_ask = simulator.cluster.subject.has_clients && self.used.commands < bounds.commands;
@@ -276,7 +276,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
             });
         };
         // The copy mostly has a near relative of this state, so few checkers differ.
-        let changes = simulator.changes_from(&copy.simulator, NodeSet::all(simulator.cluster.schedule.nodes), true);
+        let changes = simulator.changes_from(&copy.simulator, NodeSet::all(simulator.cluster.plan.nodes), true);
         copy.simulator.copy_from(simulator, changes);
         (copy.new_from, copy.times_ns, copy.used, copy.fingerprints) = (new_from, times_ns, used, fingerprints);
     }

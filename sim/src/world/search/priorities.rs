@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::{Choice, NodeId};
-use crate::schedule::Pct;
+use crate::plan::Pct;
 
 /// An event that is more steps than this away from the beginning of the round waits for the next one. An election with
 /// pre-votes and durable votes, and a first commit, take a dozen steps.

@@ -32,7 +32,7 @@ macro_rules! copy_fields {
 fn copy_host(into: &mut Host, from: &Host) {
     copy_fields!(into = from: Host {
         incarnation, generation, downed_by, paused_by, backlog, requests, operations, queued_in_faults, gets_operation,
-        later_term, writes, write_schedule, writes_end_ns, writes_due_ns, delay_choice, crash_choice, slow,
+        later_term, writes, write_generation, writes_end_ns, writes_due_ns, delay_choice, crash_choice, slow,
         stalled_until_ns, failing, disk_before_lie, is_rotten, has_torn_write, status, shown_reached
     });
 }
@@ -62,7 +62,7 @@ impl<O: SearchedObserver> Simulator<O> {
                     now_ns,
                     running,
                     view,
-                    schedule: _,
+                    plan: _,
                     subject: _,
                     clocks: _,
                     rules: _,
@@ -132,7 +132,7 @@ impl<O: SearchedObserver> Simulator<O> {
         if changes.history {
             self.history.clone_from(history);
         }
-        for node in NodeId::all(self.cluster.schedule.nodes).filter(|node| changes.nodes.contains(*node)) {
+        for node in NodeId::all(self.cluster.plan.nodes).filter(|node| changes.nodes.contains(*node)) {
             copy_host(&mut self.hosts[node], &hosts[node]);
             copy_node_view(&mut self.cluster.view.nodes[node], &view.nodes[node]);
         }

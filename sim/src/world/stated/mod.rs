@@ -16,8 +16,8 @@ use self::naming::Naming;
 use crate::base::logs::{Heard, Listening};
 use crate::base::{HostSet, NodeId, PerHost, Role};
 use crate::context::RunContext;
+use crate::plan::Moment;
 use crate::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Quote, Reader, Speaker};
-use crate::schedule::Moment;
 use crate::subject::AnyPlan;
 use crate::world::{Observer, Simulator};
 
@@ -66,9 +66,9 @@ impl Server {
 
 impl Stated {
     /// `None` if the run reads no facts.
-    pub(super) fn of(schedule: &AnyPlan) -> Option<Box<Self>> {
-        schedule.subject().reads_facts().then(|| {
-            let patterns = schedule.settings.raft_patterns();
+    pub(super) fn of(plan: &AnyPlan) -> Option<Box<Self>> {
+        plan.subject().reads_facts().then(|| {
+            let patterns = plan.settings.raft_patterns();
             let server = Server {
                 reader: Reader::new(&patterns),
                 naming: Naming::default(),
@@ -78,7 +78,7 @@ impl Stated {
                 commit_index: 0,
                 lane: Lane::default(),
             };
-            let servers = PerHost::from_fn(schedule.nodes, |_| server.clone());
+            let servers = PerHost::from_fn(plan.nodes, |_| server.clone());
             let (indexes, stating) = Default::default();
             Box::new(Self {
                 checker: Checker::new(&patterns, true),
@@ -163,7 +163,7 @@ impl<O: Observer> Simulator<O> {
         if self.trace.is_recording() {
             server.lane.learn_name(fact);
             let is_candidate = |other: &NodeId| stated.servers[*other].lane.gets_vote(*other, fact);
-            let candidate = NodeId::all(self.cluster.schedule.nodes).find(is_candidate);
+            let candidate = NodeId::all(self.cluster.plan.nodes).find(is_candidate);
             stated.servers[node].lane.show(node, fact, candidate, &mut self.trace);
         }
         if leads != led {

@@ -45,7 +45,7 @@ impl<O: Observer> Simulator<O> {
     /// whatever the seed of the run is.
     pub(crate) fn allow(&mut self, leeway: Leeway, commands_seed: u64) {
         if self.has_taped_requests() {
-            self.clients = Client::all(Choices::new(commands_seed), self.cluster.schedule.clients);
+            self.clients = Client::all(Choices::new(commands_seed), self.cluster.plan.clients);
         }
         if let Some(taped) = &mut self.taped {
             taped.player.leeway = Some(leeway);

@@ -17,7 +17,7 @@ use self::recorder::Recorder;
 use self::recording::Cause;
 use self::timetable::Timetable;
 use crate::base::{Choice, NodeId};
-use crate::schedule::{Decision, Decisions, DiskPlan, Fault, LONGEST_NS, Operation};
+use crate::plan::{Decision, Decisions, DiskPlan, Fault, LONGEST_NS, Operation};
 use crate::subject::RequestId;
 use crate::world::Arrivals;
 

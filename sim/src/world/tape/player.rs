@@ -8,8 +8,8 @@ use litemap::LiteMap;
 
 use super::leeway::Leeway;
 use crate::base::{Choice, MAX_HOSTS, NodeId};
-use crate::schedule::decisions::{Message, Request};
-use crate::schedule::{Decision, Decisions, DiskPlan, Otherwise};
+use crate::plan::decisions::{Message, Request};
+use crate::plan::{Decision, Decisions, DiskPlan, Otherwise};
 use crate::subject::RequestId;
 use crate::world::{Arrivals, NEVER};
 

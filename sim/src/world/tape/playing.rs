@@ -7,26 +7,26 @@ use super::player::ROUNDING_NS;
 use super::recording::Recording;
 use super::timetable::Timetable;
 use crate::base::{Choices, NodeId};
-use crate::schedule::decisions::Request;
-use crate::schedule::{Clients, Decisions, Jitter, PlanError};
+use crate::plan::decisions::Request;
+use crate::plan::{Clients, Decisions, Jitter, PlanError};
 use crate::subject::{AnyAdapter, AnyInput, AnyPlan, RequestId};
 use crate::world::{Checked, Event, Observer, Simulator};
 
 /// The largest number of further deadlines that a node notices at one instant. A node has fewer kinds of deadlines than
 /// this.
-const MOST_POSTPONED: usize = 8;
+const MAX_POSTPONED: usize = 8;
 
 /// Events that a tape names for less than this time in ns after the end of the faults happened at the moment of that
 /// end. A tape keeps the order of events at one instant by moving them apart.
 const MOMENT_NS: u64 = 1_000;
 
 impl<O: Observer> Simulator<O> {
-    /// The run of `seed` with `schedule`, except for what `decisions` and `timetable` say.
+    /// The run of `seed` with `plan`, except for what `decisions` and `timetable` say.
     ///
     /// # Errors
     /// Where the plan makes no sense.
     pub(crate) fn taped(
-        schedule: AnyPlan,
+        plan: AnyPlan,
         seed: u64,
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
@@ -36,7 +36,7 @@ impl<O: Observer> Simulator<O> {
         if decisions.jitter == Jitter::Least {
             choices = choices.with_small_jitter();
         }
-        Self::with_choices(schedule, choices, Some(Box::new(TapedRun::new(decisions, timetable))), observer)
+        Self::with_choices(plan, choices, Some(Box::new(TapedRun::new(decisions, timetable))), observer)
     }
 
     /// What the run did, if it was taped.
@@ -89,7 +89,7 @@ impl<O: Observer> Simulator<O> {
     /// Draws how long a client thinks, and ignores it, because the tape says when the client goes on. Without this, all
     /// later random numbers of the client would be others.
     pub(crate) fn draw_thought(&mut self, client: u16) {
-        if let Clients::Closed { think_ns, .. } = self.cluster.schedule.clients {
+        if let Clients::Closed { think_ns, .. } = self.cluster.plan.clients {
             let _ = self.clients[usize::from(client)].choice.within(think_ns);
         }
     }
@@ -99,7 +99,7 @@ impl<O: Observer> Simulator<O> {
     /// these too.
     pub(crate) fn taped_wake_up(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.notice_deadline(adapter, node)?;
-        for _ in 0..MOST_POSTPONED {
+        for _ in 0..MAX_POSTPONED {
             if !self.is_next_postponed(adapter, node) {
                 break;
             }
@@ -152,7 +152,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the recovery phase has begun. From then on, nodes notice their deadlines when they are due, whatever
     /// the tape says.
     pub(crate) fn reset_all_alarms(&mut self, adapter: &dyn AnyAdapter) {
-        for node in NodeId::all(self.cluster.schedule.nodes) {
+        for node in NodeId::all(self.cluster.plan.nodes) {
             if self.paused.contains(node) {
                 continue;
             }

@@ -7,8 +7,8 @@ use litemap::LiteMap;
 use super::player::request;
 use super::recording::{Cause, Recording, Reign, Step};
 use crate::base::{HostSet, MAX_HOSTS, NodeId};
-use crate::schedule::decisions::Request;
-use crate::schedule::{Effect, Fault, Jitter};
+use crate::plan::decisions::Request;
+use crate::plan::{Effect, Fault, Jitter};
 use crate::subject::RequestId;
 
 /// A recording that is being made.

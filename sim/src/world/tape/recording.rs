@@ -3,7 +3,7 @@
 use litemap::LiteMap;
 
 use crate::base::NodeId;
-use crate::schedule::{Fault, Jitter, Operation};
+use crate::plan::{Fault, Jitter, Operation};
 use crate::subject::RequestId;
 
 /// Everything that happened to nodes in a run, and every fault, in order.
@@ -18,7 +18,7 @@ pub(crate) struct Recording {
     pub(crate) origin_ns: u64,
     /// When the plan has skipped ahead, and how far in all until then.
     pub(crate) skips: Vec<(u64, u64)>,
-    /// The number of each entry of the schedule whose fault has struck, and the time, in that order.
+    /// The number of each entry of the plan whose fault has struck, and the time, in that order.
     pub(crate) struck: Vec<(usize, u64)>,
     /// Of the steps that wait for a call, the place of the last whose call has come. Also the kind of that call.
     pub(crate) last_call: Option<(usize, u32)>,

@@ -5,7 +5,7 @@ use crate::subject::LogEntry;
 use crate::world::facts::Change;
 
 /// The view keeps each entry once for each node, so a longer snapshot would take too much memory.
-const MOST_ENTRIES: u64 = 100_000;
+const MAX_ENTRIES: u64 = 100_000;
 
 impl View {
     /// True if the node of `change` has its new snapshot from its start or on its disk, and the cluster has had neither
@@ -14,7 +14,7 @@ impl View {
         let (node, index) = (change.node, change.now.snapshot_index);
         self.links.is_empty()
             && (self.leaders.is_empty() || change.is_elected && index == self.nodes[node].found_snapshot)
-            && (1..=MOST_ENTRIES).contains(&index)
+            && (1..=MAX_ENTRIES).contains(&index)
             && [self.nodes[node].found_snapshot, change.adapter.disk(node).state().snapshot_index].contains(&index)
     }
 

@@ -39,7 +39,7 @@ use crate::subject::{
 /// The plan and the clocks of a run, and the [view](View) of what its nodes have shown.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    pub(crate) schedule: AnyPlan,
+    pub(crate) plan: AnyPlan,
     pub(crate) subject: SubjectInfo,
     /// The time of the event that is being executed, in nanoseconds since the start of the run.
     pub(crate) now_ns: u64,
@@ -77,13 +77,13 @@ impl Cluster {
 
     /// What `node` gets if it starts now. The adapter adds the settings.
     pub(crate) fn setup(&self, node: NodeId, jitter: Choice) -> Setup<'static, ()> {
-        let (nodes, members) = (self.schedule.nodes, self.schedule.members);
+        let (nodes, members) = (self.plan.nodes, self.plan.members);
         Setup { node, nodes, members, now_ns: self.local_ns(node), settings: &(), jitter }
     }
 
     /// True if some disk shows the state of a Raft.
     pub(crate) fn shows_disks(&self, adapter: &dyn AnyAdapter) -> bool {
-        NodeId::all(self.schedule.nodes).any(|node| adapter.disk(node).state().term_and_vote.is_some())
+        NodeId::all(self.plan.nodes).any(|node| adapter.disk(node).state().term_and_vote.is_some())
     }
 
     /// Those of `nodes` that the cluster has, in ascending order.
@@ -93,7 +93,7 @@ impl Cluster {
 
     #[inline]
     pub(crate) fn all(&self) -> HostSet {
-        HostSet::all(self.schedule.nodes)
+        HostSet::all(self.plan.nodes)
     }
 
     /// False for a client host. It has no role and no log, and only passes on what servers have answered.
@@ -105,7 +105,7 @@ impl Cluster {
     /// True if the cluster is too large for the checkers of Raft.
     #[inline]
     pub(crate) fn is_large(&self) -> bool {
-        usize::from(self.schedule.nodes) > MAX_NODES
+        usize::from(self.plan.nodes) > MAX_NODES
     }
 
     /// The configuration that `node` uses.
@@ -116,7 +116,7 @@ impl Cluster {
     /// False if the applied index 0 may mean that the subject does not show one.
     pub(crate) fn shows_applied_index(&self) -> bool {
         let has_applied = |view: &NodeView| view.seen.applied_index > 0 || view.seen.applied.is_some();
-        self.subject.options.shows_applied_index || self.view.nodes.first(self.schedule.nodes).iter().any(has_applied)
+        self.subject.options.shows_applied_index || self.view.nodes.first(self.plan.nodes).iter().any(has_applied)
     }
 
     /// How long `node` ignores candidates after it has heard from a leader; `None` if it never does.

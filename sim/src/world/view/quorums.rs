@@ -14,7 +14,7 @@ impl Cluster {
             return false;
         }
         let holders = self.holders(adapter).difference(gone).without(node);
-        let memberships = self.view.current_memberships(NodeSet::all(self.schedule.nodes));
+        let memberships = self.view.current_memberships(NodeSet::all(self.plan.nodes));
         memberships.iter().all(|membership| membership.is_quorum(holders))
     }
 
@@ -27,7 +27,7 @@ impl Cluster {
             let disk = adapter.disk(*node);
             disk.state().snapshot_index >= last || disk.entry(last) == last_entry
         };
-        NodeId::all(self.schedule.nodes).filter(holds_all).fold(NodeSet::default(), NodeSet::with)
+        NodeId::all(self.plan.nodes).filter(holds_all).fold(NodeSet::default(), NodeSet::with)
     }
 }
 

@@ -5,10 +5,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::subject::HostSet;
 use sim::faults::{Effect, Fault, Step, WriteError};
 use sim::program::{Node, Task};
-use sim::{FaultClass, NodeSet, Plan};
+use sim::subject::HostSet;
+use sim::{FaultClass, Plan};
 
 use super::{MS, Record, Sample, Settings, count, plan};
 
@@ -140,8 +140,12 @@ fn a_crash_in_the_middle_of_a_write_loses_only_what_was_not_durable() {
     assert!(report.totals.faults[FaultClass::LostWrite] > 0);
 }
 
-const DISK_FULL: Fault =
-    Fault { hosts: HostSet::all(3), role: None, effect: Effect::FailWrites { error: WriteError::Full, down_ns: 5 * MS }, for_ns: 50 * MS };
+const DISK_FULL: Fault = Fault {
+    hosts: HostSet::all(3),
+    role: None,
+    effect: Effect::FailWrites { error: WriteError::Full, down_ns: 5 * MS },
+    for_ns: 50 * MS,
+};
 
 #[test]
 fn a_program_that_expects_errors_goes_on_after_them() {

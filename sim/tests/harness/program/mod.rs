@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::program::{Node, Process, Program, RaftView, View};
 use sim::subject::Observation;
-use sim::{Choice, Clients, DiskPlan, Engine, LogEntry, Network, NodeSet, Plan, RunReport, run_plan};
+use sim::{Choice, Clients, DiskPlan, LogEntry, Network, Plan, RunReport, run_plan};
 
 use baton::Hand;
 use register::Versioned;
@@ -161,7 +161,13 @@ fn count(report: &RunReport, feature: u8) -> u64 {
 
 /// Three nodes for a second, without any fault. Messages take 1 to 2 ms, and so do writes.
 fn plan(settings: Settings) -> Plan<Settings> {
-    Plan { duration_ns: 1_000 * MS, network: Network { latency_ns: (MS, 2 * MS), ..Network::default() }, disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, ..DiskPlan::default() }, clients: Clients::Closed { count: 1, think_ns: (5 * MS, 10 * MS), timeout_ns: 100 * MS }, ..Plan::new(3, settings) }
+    Plan {
+        duration_ns: 1_000 * MS,
+        network: Network { latency_ns: (MS, 2 * MS), ..Network::default() },
+        disk: DiskPlan { write_ns: (MS, 2 * MS), loses: true, ..DiskPlan::default() },
+        clients: Clients::Closed { count: 1, think_ns: (5 * MS, 10 * MS), timeout_ns: 100 * MS },
+        ..Plan::new(3, settings)
+    }
 }
 
 fn run(plan: &Plan<Settings>, seed: u64) -> RunReport {

@@ -12,11 +12,11 @@ use std::process::Command;
 
 use proptest::prelude::{Just, Strategy, any};
 use proptest::test_runner::TestRunner;
+use sim::plan::Outside;
 use sim::raft::{Node, Raft};
+use sim::run::Failure;
 use sim::story::Story;
 use sim::strategies::{any_plan, check_plan, config};
-use sim::plan::Outside;
-use sim::run::Failure;
 use sim::{FaultClass, Nemesis, Plan, Scenario, Subject, Test};
 
 use self::raft::Variant;

@@ -83,7 +83,9 @@ impl CatalogueSubject for KvstoreGo {
         plan.clients = Clients::Closed { count: 2, think_ns: (longest_ns / 4, longest_ns), timeout_ns: longest_ns / 2 };
         plan.links.clear();
         plan.network = Network { loss_ppm: 0, duplication_ppm: 0, reordering_ppm: 0, stale_ppm: 0, ..plan.network };
-        if plan.nodes <= 3 || !plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::Partition { .. }))) {
+        if plan.nodes <= 3
+            || !plan.steps.iter().any(|timed| timed.has(|effect| matches!(effect, Effect::Partition { .. })))
+        {
             return;
         }
         // The program needs one acknowledgement more than the majority to commit. Most clusters do not get it while a

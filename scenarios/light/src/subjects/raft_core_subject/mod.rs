@@ -151,7 +151,15 @@ impl Subject for RaftCore {
         .empty_when_idle(leftovers::EMPTY_WHEN_IDLE)
         .outpaces_stale_voters()
         .keeps_next_above_match()
-        .defining(Feature::DEFINITIONS).applies_only_durable().only_members_campaign().ends_requests().paced().reads_when_idle().progresses_under_load().with_limits().leads_only_by_durable_votes();
+        .defining(Feature::DEFINITIONS)
+        .applies_only_durable()
+        .only_members_campaign()
+        .ends_requests()
+        .paced()
+        .reads_when_idle()
+        .progresses_under_load()
+        .with_limits()
+        .leads_only_by_durable_votes();
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;

@@ -1,7 +1,7 @@
 //! What the catalogue needs to draw plans for `raft-core`.
 
-use sim::faults::{Aim, Effect, Fault, Moment, Step, Trigger};
 use sim::campaign::Mark;
+use sim::faults::{Aim, Effect, Fault, Moment, Step, Trigger};
 use sim::plan::{Operation, Outside};
 use sim::{Choice, Clients, FaultClass, NodeSet, OperationClass, Plan, Subject};
 

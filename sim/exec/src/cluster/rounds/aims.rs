@@ -29,7 +29,12 @@ pub(super) enum Aim {
 
 impl Aim {
     /// The round begins with a burst of so many `requests`.
-    pub(super) fn draw(self, cluster: &Description, (requests, burst_ns): (u64, u64), choice: &mut Choice) -> CallTrigger {
+    pub(super) fn draw(
+        self,
+        cluster: &Description,
+        (requests, burst_ns): (u64, u64),
+        choice: &mut Choice,
+    ) -> CallTrigger {
         let (timeout_ns, has_facts) = (cluster.timeout.0, cluster.raft.is_some());
         let (short_ns, long_ns) = (timeout_ns / 8, draw_size(choice, timeout_ns / 4, 2 * timeout_ns - 1));
         let rare = Calls::Rare(draw_size(choice, 1, 15) as u32);

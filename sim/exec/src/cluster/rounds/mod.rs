@@ -193,7 +193,9 @@ impl Rounds<'_> {
         }
         let aimed_ns = self.wait(Milestone::Call, at_ns, wait.for_ns);
         // The caller takes the place of the first sender in a cut, so that must be the isolated one.
-        let isolates = adaptable(faults, self.cluster).iter().any(|fault| matches!(fault.effect, Effect::Cut { shape: Shape::Isolated, .. }));
+        let isolates = adaptable(faults, self.cluster)
+            .iter()
+            .any(|fault| matches!(fault.effect, Effect::Cut { shape: Shape::Isolated, .. }));
         let aimed = |fault: &Fault| if isolates { hitting(*fault, HostSet::all(1), self.cluster) } else { *fault };
         let step = self.plan.steps.len();
         if aim.is_some() {
@@ -259,8 +261,8 @@ impl Rounds<'_> {
     /// Lets the plan wait for `milestone`, and returns the time at which it goes on.
     fn wait(&mut self, milestone: Milestone, at_ns: u64, for_ns: u64) -> u64 {
         if self.skips {
- self.add_fault(at_ns, Fault::new(HostSet::NONE, Effect::FastForward { at: milestone }, for_ns));
- }
+            self.add_fault(at_ns, Fault::new(HostSet::NONE, Effect::FastForward { at: milestone }, for_ns));
+        }
         at_ns + for_ns
     }
 
@@ -295,9 +297,11 @@ impl Rounds<'_> {
                 let for_ns = (HOLDS_IN_A_ROW * longest_ns.max(self.request_ns)).min(4 * timeout_ns);
                 Fault::new(nodes, Effect::HoldThreads { one_in, longest_ns }, for_ns)
             }
-            (1 | 2, _) => {
-                Fault::new(nodes, Effect::ReorderingPause { apart_ns: draw_size(choice, 4 * SHORTEST_NS, timeout_ns / 256) }, for_ns)
-            }
+            (1 | 2, _) => Fault::new(
+                nodes,
+                Effect::ReorderingPause { apart_ns: draw_size(choice, 4 * SHORTEST_NS, timeout_ns / 256) },
+                for_ns,
+            ),
             _ => fault,
         }
     }

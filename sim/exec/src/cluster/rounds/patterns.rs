@@ -1,11 +1,13 @@
 //! The patterns of the rounds of a dense run. The nemesis draws faults one by one, but many bugs need two that fit
 //! together, or one that hits several servers.
 
-use sim::faults::{Effect, Fault, Milestone};
 use sim::Choice;
+use sim::faults::{Effect, Fault, Milestone};
 
 use super::aims::Aim;
-use super::outages::{adaptable, cuts_servers, parts_servers, servers, spares_majority, stops_servers, takes_out_servers};
+use super::outages::{
+    adaptable, cuts_servers, parts_servers, servers, spares_majority, stops_servers, takes_out_servers,
+};
 use super::{ELECTION_IN_TIMEOUTS, HOLDS_IN_A_ROW, RECOVERY_IN_TIMEOUTS, Rounds, Strike};
 use crate::cluster::Description;
 use crate::cluster::dense_settings::draw_size;
@@ -95,7 +97,9 @@ impl Rounds<'_> {
         let kills = adaptable.iter().any(|fault| stops_servers(*fault) && !matches!(fault.effect, Effect::Upgrade));
         let aim = self.next_aim.take().unwrap_or(match (adaptable, self.choice.below(4)) {
             (_, 0) if kills => Aim::Truncation,
-            ([Fault { effect: Effect::ReorderingPause { .. } | Effect::Cut { .. } | Effect::Upgrade, .. }], 0 | 1) => Aim::Leader,
+            ([Fault { effect: Effect::ReorderingPause { .. } | Effect::Cut { .. } | Effect::Upgrade, .. }], 0 | 1) => {
+                Aim::Leader
+            }
             _ => Aim::Anything,
         });
         let strike @ Strike { at_ns, burst_ns, .. } = self.strike(at_ns, Some(aim), &faults);
@@ -150,7 +154,10 @@ impl Rounds<'_> {
         let at_ns = self.add_writes(at_ns);
         let faults = self.take(stops_servers, Some(servers(self.cluster).difference(one)));
         // An upgrade or an isolation has only one victim.
-        let has_one = matches!(faults[..], [Fault { effect: Effect::Upgrade | Effect::Cut { .. } | Effect::Partition { .. }, .. }]);
+        let has_one = matches!(
+            faults[..],
+            [Fault { effect: Effect::Upgrade | Effect::Cut { .. } | Effect::Partition { .. }, .. }]
+        );
         let second = self.strike(at_ns, has_one.then_some(Aim::Leader), &faults);
         let mut at_ns = second.at_ns + draw_size(self.choice, timeout_ns / 16, 2 * timeout_ns - 1);
         self.end_outages(&second, at_ns);

@@ -19,7 +19,7 @@ const OTHER: &str = "other";
 /// These add up to the time of all runs.
 const PARTS: [&str; 8] = [SET_UP, FIRST_BOOT, RESTARTS, IDLE, LOAD, FINAL_RECOVERY, REPEATS, OTHER];
 /// So many further seeds of a failure are named.
-const MOST_SEEDS: usize = 8;
+const MAX_SEEDS: usize = 8;
 
 /// What the runs have cost, and what they have tried. It has real times, and so is no part of their reports.
 #[derive(Default, Serialize, Deserialize)]
@@ -96,7 +96,7 @@ pub(super) fn rows(text: &mut String, tally: &Tally, is_verbose: bool) {
 /// Adds a line with further seeds of `group`. Clients see only symptoms, so these runs may have other causes.
 pub(super) fn other_seeds(text: &mut String, tally: &Tally, group: &Group) {
     let alike = tally.details.failing.iter().filter(|run| run.failure.signature == group.failure.signature);
-    let others = alike.filter(|run| run.seed != group.seed).take(MOST_SEEDS);
+    let others = alike.filter(|run| run.seed != group.seed).take(MAX_SEEDS);
     let seeds: Vec<String> = others.map(|run| format!("{:#x}", run.seed)).collect();
     if !seeds.is_empty() && !tally.costs.is_empty() {
         *text += &format!("    other seeds, whose cause may differ: {}\n", seeds.join(", "));

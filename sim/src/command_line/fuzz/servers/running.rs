@@ -11,8 +11,8 @@ use crate::command_line::fuzz::running::{Fuzzer, Take};
 use crate::command_line::fuzz::tally::Tally;
 use crate::coverage::states::{self, State};
 use crate::findings::Code;
+use crate::plan::PlanError;
 use crate::run::RunReport;
-use crate::schedule::PlanError;
 use crate::subject::servers::{MISSING_CALLS, SPENT};
 use crate::trace::history::reports::RequestCounts;
 
@@ -83,7 +83,7 @@ impl Runner<'_> {
         costs.missing_calls.extend(MISSING_CALLS.take().0.into_iter().map(|(call, _)| call));
         let first_us = began.elapsed().as_micros() as u64;
         costs.spent_us.insert(OTHER.to_owned(), first_us.saturating_sub(costs.total_us()));
-        if let Some(deployment) = &world.schedule().settings.deployment {
+        if let Some(deployment) = &world.plan().settings.deployment {
             let count = |name: &String| (name.clone(), u64::from(deployment.choices.contains(name)));
             costs.choices.extend(deployment.alternatives.iter().map(count));
             if report.totals.keys_left_open > 0 {

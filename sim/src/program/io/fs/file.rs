@@ -14,7 +14,7 @@ use super::{Metadata, OpenOptions, blocking, joined};
 use crate::program::busy::Turn;
 
 /// One read or write of tokio moves at most so many bytes.
-const MOST_BYTES: usize = 2 << 20;
+const MAX_BYTES: usize = 2 << 20;
 
 /// A simulated `tokio::fs::File`. Other tasks go on while it syncs.
 ///
@@ -148,7 +148,7 @@ impl AsyncRead for File {
             ready!(self.poll_earlier(cx));
         }
         self.is_read_due = false;
-        let count = self.file.read(buf.initialize_unfilled_to(buf.remaining().min(MOST_BYTES)))?;
+        let count = self.file.read(buf.initialize_unfilled_to(buf.remaining().min(MAX_BYTES)))?;
         buf.advance(count);
         // A loop that ignores the end of the file must yield, so that the run can report it.
         if count == 0 { Turn::default().poll(cx).map(Ok) } else { Poll::Ready(Ok(())) }
@@ -158,7 +158,7 @@ impl AsyncRead for File {
 impl AsyncWrite for File {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.poll_written(cx))?;
-        let (delay, buf) = (ready!(self.pause.poll(cx)), &buf[..buf.len().min(MOST_BYTES)]);
+        let (delay, buf) = (ready!(self.pause.poll(cx)), &buf[..buf.len().min(MAX_BYTES)]);
         let earlier = match delay {
             Some(delay) => {
                 let (mut file, bytes) = (self.file.try_clone()?, buf.to_vec());

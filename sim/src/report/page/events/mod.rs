@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::base::NodeId;
 use crate::base::logs::Lines;
-use crate::schedule::{Effect, Fault};
+use crate::plan::{Effect, Fault};
 use crate::subject::{RequestId, Role};
 use crate::trace::{Change, Message, Record, Request, What};
 

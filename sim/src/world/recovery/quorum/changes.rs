@@ -3,7 +3,7 @@
 
 use crate::base::{About, Membership, NodeId, PerNode};
 use crate::findings::Finding;
-use crate::schedule::Operation;
+use crate::plan::Operation;
 use crate::world::{Observer, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs

@@ -54,7 +54,7 @@ impl<O: Observer> Simulator<O> {
     /// removed node may not know that it was removed. It would then campaign, and plain Raft has no protection against
     /// that.
     fn draw_candidates(&self, adapter: &dyn AnyAdapter) -> Vec<Candidate> {
-        let all = NodeSet::all(self.cluster.schedule.nodes);
+        let all = NodeSet::all(self.cluster.plan.nodes);
         let memberships = self.memberships_that_give_votes(adapter, all);
         let has_vote = |node: NodeId| memberships.iter().any(|membership| membership.is_voter(node));
         let is_stale = |node: &NodeId| {
@@ -143,7 +143,7 @@ impl<O: Observer> Simulator<O> {
     /// and those by which any node will decide once it has applied its log.
     pub(crate) fn memberships_to_satisfy(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut memberships = self.cluster.view.current_memberships(nodes);
-        memberships.extend(self.coming_memberships(adapter, NodeSet::all(self.cluster.schedule.nodes)));
+        memberships.extend(self.coming_memberships(adapter, NodeSet::all(self.cluster.plan.nodes)));
         // In the middle of a step, a node may have applied and compacted the last change without showing it.
         let committed = self.cluster.view.configurations.latest_committed();
         memberships.extend(committed.filter(|_| self.cluster.subject.options.applies_members));

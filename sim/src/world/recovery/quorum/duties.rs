@@ -98,13 +98,15 @@ impl<O: Observer> Simulator<O> {
     pub(in crate::world::recovery) fn find_unended(&self, leader: NodeId) -> Option<Finding> {
         let is_removed = |node: &NodeId| !self.cluster.membership_of(*node).members().contains(*node);
         let removed = self.recovery.quorum.bystanders.iter().filter(is_removed);
-        self.working_voters(leader).chain(removed).filter(|_| self.cluster.subject.options.ends_requests).find_map(|node| {
-            let host = &self.hosts[node];
-            match host.requests.first() {
-                Some((id, _)) => Some(Finding::UnendedRequest { node, id: *id }),
-                None => (host.operations > 0).then_some(Finding::UnendedOperation { node }),
-            }
-        })
+        self.working_voters(leader).chain(removed).filter(|_| self.cluster.subject.options.ends_requests).find_map(
+            |node| {
+                let host = &self.hosts[node];
+                match host.requests.first() {
+                    Some((id, _)) => Some(Finding::UnendedRequest { node, id: *id }),
+                    None => (host.operations > 0).then_some(Finding::UnendedOperation { node }),
+                }
+            },
+        )
     }
 
     /// Says that a transfer of leadership has failed which an operator has asked the settled quorum for.

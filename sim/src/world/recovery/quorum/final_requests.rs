@@ -4,7 +4,7 @@ use super::serving::ATTEMPTS;
 use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, RequestId, Response};
-use crate::world::recovery::prober::MOST_DRAWS;
+use crate::world::recovery::prober::MAX_DRAWS;
 use crate::world::{Observer, Simulator};
 
 #[derive(Clone, Debug)]
@@ -93,7 +93,7 @@ impl<O: Observer> Simulator<O> {
     ) -> Option<FinalRequest> {
         let client = self.writing_client();
         let id = self.begin_probe(client);
-        let command = self.draw_probe(adapter, id, MOST_DRAWS, &|_, command| {
+        let command = self.draw_probe(adapter, id, MAX_DRAWS, &|_, command| {
             demand == Demand::Answer || command.is_read() == (demand == Demand::Read)
         })?;
         self.send_probe(adapter, (id, command), node, timeouts * self.timeout_ns());

@@ -6,7 +6,7 @@
 use super::Quorum;
 use crate::base::{Kind, NodeId};
 use crate::findings::Finding;
-use crate::schedule::Operation;
+use crate::plan::Operation;
 use crate::subject::AnyAdapter;
 use crate::world::recovery::Draw;
 use crate::world::{Observer, Simulator};
@@ -16,7 +16,7 @@ use crate::world::{Observer, Simulator};
 const GROWS_PPM: u32 = 500_000;
 
 /// The busy client waits while one of the nodes lacks more entries than this.
-const MOST_LACKING: u64 = 64;
+const MAX_LACKING: u64 = 64;
 /// So many short rounds in a row contain a whole round of the leader's own, wherever those begin and end.
 const SHORT_ROUNDS: u64 = 4;
 
@@ -85,7 +85,7 @@ impl<O: Observer> Simulator<O> {
         self.wake_client(client, self.busy_pause_ns());
         let last = |node| self.cluster.seen(node).last_index;
         let least = self.working_voters(leader).map(last).fold(last(newcomer.node), u64::min);
-        if last(leader).saturating_sub(least) <= MOST_LACKING {
+        if last(leader).saturating_sub(least) <= MAX_LACKING {
             let probe = self.write_probe(adapter, client);
             self.send_probe(adapter, probe, leader, 0);
         }

@@ -13,10 +13,10 @@ use crate::world::{Observer, Simulator};
 /// it is the other way round. Both are needed, because a write can also repair what is stuck.
 const OTHER_LOAD_PPM: u32 = 333_333;
 /// The most writes in one longest election timeout, during a recovery, and during a transfer or a promotion.
-const MOST_WRITES: (u64, u64) = (8, 400);
+const MAX_WRITES: (u64, u64) = (8, 400);
 /// The client waits while a healthy leader has this many uncommitted entries. The last requests of the run must not
 /// queue behind a long backlog.
-pub(in crate::world::recovery) const MOST_UNCOMMITTED: u64 = 12;
+pub(in crate::world::recovery) const MAX_UNCOMMITTED: u64 = 12;
 
 /// A client that writes until the healthy quorum has reached a goal.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +48,7 @@ impl<O: Observer> Simulator<O> {
             return None;
         }
         self.note_progress_with_load();
-        let pause_ns = self.round_trip_ns().max(self.timeout_ns() / MOST_WRITES.0);
+        let pause_ns = self.round_trip_ns().max(self.timeout_ns() / MAX_WRITES.0);
         Some(self.begin_load(Goal::Recovery { index: self.cluster.view.committed.last_index() }, pause_ns))
     }
 
@@ -75,7 +75,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The pause in ns of a client that sends each write before the last one can have reached a follower.
     pub(super) fn busy_pause_ns(&self) -> u64 {
-        self.client_network().latency_ns.0.max(self.timeout_ns() / MOST_WRITES.1).max(1)
+        self.client_network().latency_ns.0.max(self.timeout_ns() / MAX_WRITES.1).max(1)
     }
 
     fn begin_load(&mut self, goal: Goal, pause_ns: u64) -> Load {
@@ -100,9 +100,8 @@ impl<O: Observer> Simulator<O> {
             return false;
         }
         self.wake_client(client, load.pause_ns);
-        let has_room = |leader: &NodeId| {
-            self.backlog_of(*leader) < MOST_UNCOMMITTED || self.recovery.quorum.hung.contains(*leader)
-        };
+        let has_room =
+            |leader: &NodeId| self.backlog_of(*leader) < MAX_UNCOMMITTED || self.recovery.quorum.hung.contains(*leader);
         if let Some(leader) = self.current_leader().filter(has_room) {
             let probe = self.write_probe(adapter, client);
             self.send_probe(adapter, probe, leader, 0);

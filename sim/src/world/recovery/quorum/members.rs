@@ -2,7 +2,7 @@
 
 use super::Quorum;
 use crate::base::{NodeId, NodeSet};
-use crate::schedule::Outside;
+use crate::plan::Outside;
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 

@@ -33,7 +33,7 @@ pub(crate) use self::traffic::Traffic;
 
 pub(super) use self::duties::Duties;
 pub(super) use self::growing::Newcomer;
-pub(super) use self::load::{Load, MOST_UNCOMMITTED};
+pub(super) use self::load::{Load, MAX_UNCOMMITTED};
 pub(super) use self::serving::ATTEMPTS;
 pub(super) use self::traffic::{Queue, SPEEDS};
 
@@ -44,7 +44,7 @@ use super::stages::Operated;
 use super::status::Leadership;
 use crate::base::{NodeId, NodeSet};
 use crate::findings::Finding;
-use crate::schedule::Outside;
+use crate::plan::Outside;
 use crate::subject::{AnyAdapter, Role};
 use crate::world::{Checked, Observer, Simulator};
 

@@ -2,7 +2,7 @@
 
 use super::{CHANGES_END, MEMBERS_SERVE};
 use crate::base::{HostSet, Kind, NodeId, NodeSet};
-use crate::schedule::{Effect, FaultClass, Fault, Outside};
+use crate::plan::{Effect, Fault, FaultClass, Outside};
 use crate::subject::{AnyAdapter, Role};
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
@@ -34,7 +34,7 @@ impl<O: Observer> Simulator<O> {
     /// Draws the state of each node outside the healthy quorum, and puts the node into that state.
     pub(super) fn break_others(&mut self, adapter: &mut dyn AnyAdapter, quorum: NodeSet) -> Checked<Others> {
         let mut others = Others::default();
-        for node in NodeId::all(self.cluster.schedule.nodes).filter(|node| !quorum.contains(*node)) {
+        for node in NodeId::all(self.cluster.plan.nodes).filter(|node| !quorum.contains(*node)) {
             let state = self.draw_state(adapter, quorum, node);
             self.lose_messages_from(node);
             self.break_for_good(adapter, node, state)?;
@@ -52,7 +52,7 @@ impl<O: Observer> Simulator<O> {
     /// Draws one of the states that the plan allows, and in which `node` cannot keep the healthy quorum from
     /// recovering.
     fn draw_state(&self, adapter: &dyn AnyAdapter, quorum: NodeSet, node: NodeId) -> Outside {
-        let memberships = self.memberships_that_give_votes(adapter, NodeSet::all(self.cluster.schedule.nodes));
+        let memberships = self.memberships_that_give_votes(adapter, NodeSet::all(self.cluster.plan.nodes));
         let has_vote = memberships.iter().any(|membership| membership.is_voter(node));
         let is_learner = memberships.iter().any(|membership| membership.is_learner(node));
         // The node uses a configuration in which the healthy quorum is no quorum. Its messages could make the healthy
@@ -71,9 +71,7 @@ impl<O: Observer> Simulator<O> {
                 !is_learner && !is_foreign && !may_lack_pre_vote
             }
             // As leader, it could still turn a learner into a voter, with the same effect.
-            Outside::HungDisk => {
-                !is_foreign && memberships.iter().all(|membership| membership.learners.is_empty())
-            }
+            Outside::HungDisk => !is_foreign && memberships.iter().all(|membership| membership.learners.is_empty()),
             Outside::Down | Outside::Paused | Outside::CutOff | Outside::Mute => true,
         };
         let states: Vec<Outside> = self.recovery.plan.outside.iter().copied().filter(is_harmless).collect();

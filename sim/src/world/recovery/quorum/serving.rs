@@ -4,7 +4,7 @@
 use crate::base::{About, NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Command, RequestId, Response};
-use crate::world::recovery::prober::{MOST_DRAWS, TIMEOUTS_OF_AN_ATTEMPT};
+use crate::world::recovery::prober::{MAX_DRAWS, TIMEOUTS_OF_AN_ATTEMPT};
 use crate::world::{Observer, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
@@ -84,7 +84,7 @@ impl Serving {
         self.open.retain(|(node, _)| members.contains(*node));
         while let Some(&(node, kind)) = self.open.last() {
             let id = sim.begin_probe(self.client);
-            if let Some(command) = sim.draw_probe(adapter, id, MOST_DRAWS, &|_, command| Kind::of(command) == kind) {
+            if let Some(command) = sim.draw_probe(adapter, id, MAX_DRAWS, &|_, command| Kind::of(command) == kind) {
                 self.attempts.push(id);
                 self.asked_ns = sim.cluster.now_ns;
                 sim.send_probe(adapter, (id, command), node, 0);

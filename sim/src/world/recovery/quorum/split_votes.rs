@@ -21,7 +21,7 @@ pub const SPLIT_VOTES: About = About {
 
 /// One of 40,000 runs of `raft-core` has more than 8. Even if every second election fails, a correct Raft exceeds this
 /// in fewer than one of ten million.
-const MOST_TERMS: u64 = 24;
+const MAX_TERMS: u64 = 24;
 
 /// With equal timers, so many upper bits of the first random numbers are equal.
 const EQUAL_BITS: u32 = 10;
@@ -58,7 +58,7 @@ impl<O: Observer> Simulator<O> {
         leaderless.terms = if is_wasted { leaderless.terms + 1 } else { 0 };
         // A voter with short timeouts begins many terms before the one that can win is due.
         let longest = || cluster.members(quorum).filter_map(|node| Some(cluster.rules[node].election_timeout_ns?.1));
-        let most_terms = MOST_TERMS * longest().max().unwrap_or(1).div_ceil(longest().min().unwrap_or(1).max(1)).max(1);
+        let most_terms = MAX_TERMS * longest().max().unwrap_or(1).div_ceil(longest().min().unwrap_or(1).max(1)).max(1);
         if leaderless.terms > most_terms {
             self.fail(Finding::SplitVotes { quorum: quorum.into(), terms: most_terms });
         }

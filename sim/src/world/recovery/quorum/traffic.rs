@@ -14,7 +14,7 @@ pub(in crate::world::recovery) const SPEEDS: [u64; 3] = [256, 4_096, 32_768];
 /// A link can easily carry the log if a snapshot has so many times its bytes.
 const SNAPSHOT_TO_LOG: u64 = 8;
 /// A follower may get so many such snapshots in a row. One may be old, and one may have stalled.
-const MOST_SNAPSHOTS: u64 = 3;
+const MAX_SNAPSHOTS: u64 = 3;
 /// So many messages to or from a removed server may be left from earlier events.
 const STRAY_MESSAGES: u64 = 3;
 
@@ -160,7 +160,7 @@ impl Traffic {
         let bytes = std::mem::take(&mut self.bytes);
         let of_log = self.working.without(node).iter().map(|other| bytes[other]).max().unwrap_or(0);
         link.snapshots = if of_log > 0 && bytes[node] / SNAPSHOT_TO_LOG >= of_log { link.snapshots + 1 } else { 0 };
-        (link.snapshots > MOST_SNAPSHOTS).then_some(Finding::SnapshotAfterSnapshot { node, count: link.snapshots })
+        (link.snapshots > MAX_SNAPSHOTS).then_some(Finding::SnapshotAfterSnapshot { node, count: link.snapshots })
     }
 }
 

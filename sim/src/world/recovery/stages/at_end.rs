@@ -6,7 +6,7 @@ use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::{Observer, Simulator};
 
 /// The check is put off at most this often, until no node is in the middle of a step.
-const MOST_DELAYS: u8 = 100;
+const MAX_DELAYS: u8 = 100;
 
 #[derive(Clone, Debug)]
 struct AtEnd {
@@ -31,9 +31,9 @@ pub(super) fn begin_after<O: Observer>(sim: &mut Simulator<O>, _: &mut dyn AnyAd
 
 impl AtEnd {
     fn check<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &dyn AnyAdapter) -> Poll<O> {
-        if self.delays < MOST_DELAYS && !sim.are_visible(adapter) {
+        if self.delays < MAX_DELAYS && !sim.are_visible(adapter) {
             self.delays += 1;
-            return Poll::WakeAt(sim.cluster.now_ns + sim.cluster.schedule.disk.write_ns.1 / 3 + 1);
+            return Poll::WakeAt(sim.cluster.now_ns + sim.cluster.plan.disk.write_ns.1 / 3 + 1);
         }
         match adapter.condition(ConditionKind::AtEnd, sim.recovery.working, sim.cluster.now_ns) {
             Ok(()) => Poll::Done,

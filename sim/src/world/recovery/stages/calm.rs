@@ -7,7 +7,7 @@
 use super::settle::Settle;
 use crate::base::{About, Choice, Membership, NodeId};
 use crate::findings::Finding;
-use crate::schedule::Outside;
+use crate::plan::Outside;
 use crate::subject::{AnyAdapter, RequestId, Response};
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, Traffic};

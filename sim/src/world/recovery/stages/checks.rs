@@ -7,7 +7,7 @@ use crate::world::recovery::runner::Poll;
 use crate::world::{Observer, Simulator};
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-    let has_checks = sim.cluster.schedule.settings.deployment.as_ref().is_some_and(|deployment| deployment.has_checks);
+    let has_checks = sim.cluster.plan.settings.deployment.as_ref().is_some_and(|deployment| deployment.has_checks);
     let Some(condition) = sim.recovery.condition.as_mut().filter(|_| has_checks) else { return Poll::NotDue };
     (condition.problem, condition.must_stay_true) = (Some(Finding::ChecksNotBegun {}), false);
     sim.note_progress();

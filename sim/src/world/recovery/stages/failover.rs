@@ -4,7 +4,7 @@ use super::settle::Settle;
 use super::stable_leader::{NO_LEADER, OTHER_SEEDS};
 use crate::base::{HostSet, NodeId};
 use crate::findings::Finding;
-use crate::schedule::Outside;
+use crate::plan::Outside;
 use crate::subject::AnyAdapter;
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Reply, ResponseKind};
@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn draw_minority(&self) -> Minority {
-        let (settings, voters) = (&self.cluster.schedule.settings, self.presumed_voters());
+        let (settings, voters) = (&self.cluster.plan.settings, self.presumed_voters());
         let mut roles = settings.layout().into_iter().flat_map(|layout| &layout.roles);
         let obstacles = [
             (!self.has_clients(), "there are no clients"),
@@ -123,7 +123,7 @@ impl<O: Observer> Simulator<O> {
         let (counts, stopped) = (self.counts, self.recovery.stopped);
         self.trace.note_details(|details| details.stopped = stopped);
         // The user's conditions have passed, and may expect all servers.
-        let conditions = self.cluster.schedule.settings.layout().map_or(HostSet::NONE, |layout| layout.conditions);
+        let conditions = self.cluster.plan.settings.layout().map_or(HostSet::NONE, |layout| layout.conditions);
         conditions.iter().for_each(|node| self.pause(node, FOR_GOOD));
         let result = stopped.iter().try_for_each(|node| self.break_for_good(adapter, node, state));
         self.counts = counts;

@@ -116,7 +116,7 @@ impl StageId {
 
 impl<O: Observer> Simulator<O> {
     pub(super) fn is_off(&self, stage: StageId) -> bool {
-        stage.opt_out().is_some_and(|name| self.cluster.schedule.opts_out_of(name))
+        stage.opt_out().is_some_and(|name| self.cluster.plan.opts_out_of(name))
     }
 
     /// True if the servers must catch up while clients are idle.

@@ -10,7 +10,7 @@ use crate::base::{Choice, Membership, NodeId, NodeSet};
 use crate::context::RunContext;
 use crate::findings::Finding;
 use crate::subject::AnyAdapter;
-use crate::world::recovery::quorum::{MOST_UNCOMMITTED, Queue, SPEEDS};
+use crate::world::recovery::quorum::{MAX_UNCOMMITTED, Queue, SPEEDS};
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Traffic};
 use crate::world::{Arrivals, Observer, Simulator};
@@ -23,9 +23,9 @@ const BETWEEN_OUTAGES: (u64, u64) = (3, 8);
 /// So many bytes of each message take no time. The link is slow for bulk data, and not for a new leader's first entry.
 const HEADER_BYTES: u64 = 32;
 /// The link drops heartbeats and other empty messages while so many wait. They would otherwise look like a runaway.
-const MOST_WAITING: usize = 2_000;
+const MAX_WAITING: usize = 2_000;
 /// The follower must catch up with this much bulk data. Our subjects have snapshots of at most 34 KiB.
-const MOST_BYTES: u64 = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Obstacle {
@@ -85,7 +85,7 @@ impl Obstacles {
         let Some(latency_ns) = all.first_ns.filter(|_| to == self.follower) else { return all };
         let bulk = bytes.saturating_sub(HEADER_BYTES);
         while self.arrivals_ns.pop_front_if(|at_ns| *at_ns < now_ns).is_some() {}
-        if self.arrivals_ns.len() >= MOST_WAITING && bytes == 0 {
+        if self.arrivals_ns.len() >= MAX_WAITING && bytes == 0 {
             return Arrivals::default();
         }
         let delay_ns = (self.backlog_ns(now_ns) + 1).max(self.queue.push(now_ns, bulk) + latency_ns);
@@ -103,7 +103,7 @@ impl Obstacles {
     /// Why the follower, which has not caught up, gets no more time.
     fn find_problem(&self, now_ns: u64) -> Option<Finding> {
         let Step::CatchingUp { index, bytes, idle_since_ns, bound_ns } = self.step else { return None };
-        let is_over = bytes > MOST_BYTES || now_ns > idle_since_ns.saturating_add(bound_ns);
+        let is_over = bytes > MAX_BYTES || now_ns > idle_since_ns.saturating_add(bound_ns);
         is_over.then_some(Finding::BehindOnSlowLink { node: self.follower, index, bytes })
     }
 }
@@ -225,7 +225,7 @@ impl<O: Observer> Simulator<O> {
             self.trace.turning_point(|| format!("the writes end, and {follower} has only its slow link left"));
             let result = self.recover(adapter, follower);
             self.judge(result);
-        } else if let Some(leader) = leader.filter(|leader| self.backlog_of(*leader) < MOST_UNCOMMITTED) {
+        } else if let Some(leader) = leader.filter(|leader| self.backlog_of(*leader) < MAX_UNCOMMITTED) {
             let probe = self.any_probe(adapter, client);
             self.send_probe(adapter, probe, leader, 0);
         }
@@ -266,7 +266,7 @@ mod tests {
     #[test]
     fn only_bulk_data_gives_the_follower_more_time_and_only_up_to_a_limit() {
         let it = &mut catching_up();
-        send(it, 1, MOST_BYTES, 0);
+        send(it, 1, MAX_BYTES, 0);
         send(it, 1, 0, 500);
         assert_eq!([1_100, 1_101].map(|now_ns| it.find_problem(now_ns).is_some()), [false, true]);
         send(it, 1, 1, 0);

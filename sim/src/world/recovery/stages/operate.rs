@@ -6,7 +6,7 @@
 use super::Operated;
 use super::settle::Settle;
 use crate::base::{Kind, NodeId, NodeSet};
-use crate::schedule::{Operation, OperationClass};
+use crate::plan::{Operation, OperationClass};
 use crate::subject::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::recovery::runner::Poll;
@@ -52,7 +52,7 @@ impl<O: Observer> Simulator<O> {
     /// Returns what the quorum must do next.
     fn ask_for(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId, operated: Operated) -> Settle {
         let Operated { operation, newcomer, attempts } = operated;
-        let number = self.cluster.schedule.operations.len();
+        let number = self.cluster.plan.operations.len();
         let asks = || What::Operation { number, says: format!("──▶ {leader}  {operation}"), is_dropped: false };
         self.trace.note(self.cluster.now_ns, Some(leader), Source::Plan, asks);
         let load = if attempts == 1 { self.load_transfer(adapter, leader) } else { None };

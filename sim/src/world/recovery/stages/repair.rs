@@ -38,7 +38,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn repair_all(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
-        let nodes = HostSet::all(self.cluster.schedule.nodes).difference(self.damage_budget.gone().into());
+        let nodes = HostSet::all(self.cluster.plan.nodes).difference(self.damage_budget.gone().into());
         self.links.calm(nodes);
         self.recovery.working = nodes.difference(self.halted_by_scripts());
         for node in self.cluster.members(self.recovery.working) {

@@ -3,7 +3,7 @@
 
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::schedule::Operation;
+use crate::plan::Operation;
 use crate::subject::AnyAdapter;
 use crate::world::recovery::quorum::ATTEMPTS;
 use crate::world::recovery::runner::Poll;

@@ -12,7 +12,7 @@ use std::fmt::Write;
 
 use crate::base::{HostSet, NodeId};
 use crate::findings::Finding;
-use crate::schedule::Clients;
+use crate::plan::Clients;
 use crate::subject::{AnyAdapter, AnyNode};
 use crate::world::recovery::kinds::{Goal, OpenProbe};
 use crate::world::recovery::prober::{PAUSES_IN_TIMEOUT, TIMEOUTS_OF_AN_ATTEMPT};
@@ -23,11 +23,11 @@ use crate::world::{Observer, Simulator};
 /// So many requests in a row must succeed: before any round has failed, after one has, and after more.
 const SUCCESSES: [usize; 3] = [16, 64, 512];
 /// So many failed rounds after the bound fail the run.
-const MOST_FAILURES: usize = 4;
+const MAX_FAILURES: usize = 4;
 /// So many rounds after the bound do not count. They use up the connections that have become stale in the pause.
 const WARM_UP: u32 = 8;
 /// The most requests that client hosts get at once.
-const MOST_AT_ONCE: u16 = 4;
+const MAX_AT_ONCE: u16 = 4;
 
 /// Times are nanoseconds.
 #[derive(Clone, Debug)]
@@ -149,9 +149,9 @@ impl Rounds {
         let mut round = Round { began_ns: sim.cluster.now_ns, unasked: HostSet::default(), requests: Vec::new() };
         self.begun += 1;
         let requests: Vec<(u16, NodeId)> = if sim.cluster.subject.client_hosts > 0 {
-            let clients = match sim.cluster.schedule.clients {
-                Clients::Closed { count, .. } => count.min(MOST_AT_ONCE),
-                Clients::Stream { .. } | Clients::Open { .. } => MOST_AT_ONCE,
+            let clients = match sim.cluster.plan.clients {
+                Clients::Closed { count, .. } => count.min(MAX_AT_ONCE),
+                Clients::Stream { .. } | Clients::Open { .. } => MAX_AT_ONCE,
             };
             let hosts: Vec<NodeId> = nodes.iter().collect();
             (0..clients).zip(hosts.iter().copied().cycle().skip(self.begun as usize)).collect()
@@ -195,7 +195,7 @@ impl Rounds {
         let has_error = needs_all && response == Some(ResponseKind::GivenUp);
         let error = sim.cluster.node(adapter, request.node).filter(|_| has_error).and_then(AnyNode::status);
         self.late.push(FailedRound { number: self.begun, request, response, error });
-        if self.late.len() < MOST_FAILURES { wait(sim, 0) } else { Poll::Failed(self.finding(sim, adapter).boxed()) }
+        if self.late.len() < MAX_FAILURES { wait(sim, 0) } else { Poll::Failed(self.finding(sim, adapter).boxed()) }
     }
 
     /// Sends each of `requests`: from the client with that number, to that node. Their commands are like `goal`. Makes
@@ -232,7 +232,7 @@ impl Rounds {
 
     /// Describes the rounds that have failed after the bound.
     fn finding<O: Observer>(&self, sim: &Simulator<O>, adapter: &dyn AnyAdapter) -> Finding {
-        let (rounds, last) = (&self.late, &self.late[MOST_FAILURES - 1]);
+        let (rounds, last) = (&self.late, &self.late[MAX_FAILURES - 1]);
         let span = last.number - rounds[0].number + 1;
         let is_refused = |round: &FailedRound| round.response == Some(ResponseKind::NoEffect);
         let (bound, failed) = (sim.bound_in_words(), rounds.len());

@@ -11,7 +11,7 @@ use std::fmt::Write;
 use super::condition::Condition;
 use crate::base::{HostSet, NodeId, PerHost};
 use crate::findings::Finding;
-use crate::schedule::Clients;
+use crate::plan::Clients;
 use crate::subject::{AnyAdapter, Command, ConditionKind, RequestId};
 use crate::workload::Progress;
 use crate::world::recovery::kinds::{DRAWS_FOR_RECALLED, Goal, OpenProbe};
@@ -167,11 +167,11 @@ impl<O: Observer> Stage<O> for Serve {
 
 impl Serve {
     fn new<O: Observer>(sim: &mut Simulator<O>) -> Self {
-        let (first_client, count) = (sim.clients.len() as u16, sim.cluster.schedule.nodes);
+        let (first_client, count) = (sim.clients.len() as u16, sim.cluster.plan.nodes);
         (0..count).for_each(|_| _ = sim.add_client());
         sim.wake_client(first_client, 0);
         let attempt_ns = TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns();
-        let patience_ns = match sim.cluster.schedule.clients {
+        let patience_ns = match sim.cluster.plan.clients {
             Clients::Closed { timeout_ns: own_ns, .. } => own_ns.clamp(attempt_ns, 4 * attempt_ns),
             Clients::Stream { .. } | Clients::Open { .. } => attempt_ns,
         };
@@ -233,8 +233,8 @@ impl Serve {
 
     /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
     fn take_turn<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) {
-        let ((node, turns), first) = (self.turn, sim.cluster.subject.first_asked(sim.cluster.schedule.nodes).0);
-        let size = sim.cluster.schedule.nodes - first;
+        let ((node, turns), first) = (self.turn, sim.cluster.subject.first_asked(sim.cluster.plan.nodes).0);
+        let size = sim.cluster.plan.nodes - first;
         self.turn.0 = NodeId(first + (node.0 - first + 1) % size);
         // Every third round has random commands. One of them may be what the goal waits for, as a pop waits for a push.
         let round = turns / u64::from(size);

@@ -6,7 +6,7 @@
 use super::StageId;
 use crate::findings::Finding;
 use crate::subject::AnyAdapter;
-use crate::world::recovery::quorum::{Load, MOST_UNCOMMITTED, Newcomer};
+use crate::world::recovery::quorum::{Load, MAX_UNCOMMITTED, Newcomer};
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::{Observer, Simulator};
 
@@ -69,7 +69,7 @@ impl<O: Observer> Stage<O> for Settle {
         }
         // The bound is for a quorum without a backlog. So it begins anew as long as one shrinks.
         let left = sim.backlog();
-        if self.backlog.replace(left).is_some_and(|before| before > MOST_UNCOMMITTED.max(left)) {
+        if self.backlog.replace(left).is_some_and(|before| before > MAX_UNCOMMITTED.max(left)) {
             sim.note_progress();
             return Poll::Waiting;
         }
@@ -103,14 +103,14 @@ impl<O: Observer> Stage<O> for Settle {
         if let Some(node) = sim.working_members(leader).find(|node| committed(*node) != last) {
             return Some(Finding::FollowerBehind { node, own: committed(node), leader, committed: last });
         }
-        if sim.backlog_of(leader) > MOST_UNCOMMITTED {
+        if sim.backlog_of(leader) > MAX_UNCOMMITTED {
             return Some(Finding::WriteNotCommitted {
                 leader,
                 committed: last,
                 write: sim.cluster.seen(leader).last_index,
             });
         }
-        (sim.backlog() > MOST_UNCOMMITTED).then(|| sim.find_unended(leader))?
+        (sim.backlog() > MAX_UNCOMMITTED).then(|| sim.find_unended(leader))?
     }
 }
 

@@ -6,7 +6,7 @@
 use super::settle::Settle;
 use crate::base::HostSet;
 use crate::findings::Finding;
-use crate::schedule::is_timely;
+use crate::plan::is_timely;
 use crate::subject::AnyAdapter;
 use crate::world::recovery::Reply;
 use crate::world::recovery::quorum::Duties;
@@ -51,8 +51,8 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     if let Some(why) = sim.why_voters_are_unknown() {
         return Poll::LeftOut(why);
     }
-    let schedule = &sim.cluster.schedule;
-    if !is_timely(&schedule.network, &schedule.disk, sim.recovery.plan.election_timeout_ns) {
+    let plan = &sim.cluster.plan;
+    if !is_timely(&plan.network, &plan.disk, sim.recovery.plan.election_timeout_ns) {
         sim.speed_up();
     }
     let Some(leadership) = sim.latest_stated_leadership() else { return Poll::LeftOut(NO_LEADER) };
@@ -147,7 +147,7 @@ impl<O: Observer> Simulator<O> {
     /// From now on, latencies and writes vary an eighth as much.
     pub(super) fn speed_up(&mut self) {
         let narrow = |(least_ns, most_ns): (u64, u64)| (least_ns, least_ns + (most_ns - least_ns) / 8);
-        self.links.set_latency_ns(narrow(self.cluster.schedule.network.latency_ns));
-        self.write_ns = narrow(self.cluster.schedule.disk.write_ns);
+        self.links.set_latency_ns(narrow(self.cluster.plan.network.latency_ns));
+        self.write_ns = narrow(self.cluster.plan.disk.write_ns);
     }
 }

@@ -7,7 +7,7 @@
 //! - There were more than 20 events per millisecond in that time. Runs with many clients have a higher limit.
 //! - At that rate, the run would have more events at its deadline than a tape can hold.
 
-use crate::world::length::MOST_TAPED;
+use crate::world::length::MAX_TAPED;
 use crate::world::recovery::bounds::SETTLES_WITHIN;
 use crate::world::{Observer, Simulator};
 
@@ -43,7 +43,7 @@ impl Sample {
         self.committed == before.committed
             && self.at_ns - before.at_ns >= timeout_ns.saturating_mul(TIMEOUTS_WITHOUT_COMMIT)
             && events_per_ms > BUSY_EVENTS_PER_MS * scale
-            && self.events.saturating_add(to_come) > MOST_TAPED
+            && self.events.saturating_add(to_come) > MAX_TAPED
     }
 }
 

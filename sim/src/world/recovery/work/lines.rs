@@ -7,7 +7,7 @@ use litemap::LiteMap;
 use crate::base::{Fingerprint, NodeId, sort_by_key};
 
 /// With this many kinds of lines, the rare ones are forgotten.
-const MOST_KINDS: usize = 1_000;
+const MAX_KINDS: usize = 1_000;
 /// Lines are compared whole, and quoted up to here.
 const QUOTED_CHARS: usize = 200;
 /// A line keeps coming if it has come this often.
@@ -21,8 +21,8 @@ pub(super) struct Lines(LiteMap<u64, (u64, String)>);
 
 impl Lines {
     pub(super) fn add(&mut self, node: NodeId, text: &str) {
-        if self.0.len() >= MOST_KINDS {
-            let mut room = MOST_KINDS / 2;
+        if self.0.len() >= MAX_KINDS {
+            let mut room = MAX_KINDS / 2;
             self.0.retain(|_, (count, _)| {
                 let is_kept = *count >= LEAST_REPEATS && room > 0;
                 room -= usize::from(is_kept);
@@ -76,6 +76,6 @@ mod tests {
     fn a_frequent_line_is_found_among_any_number_of_others() {
         let lines = lines_of(5_000, |n| vec!["a".repeat(n as usize % 2_000), "again".to_owned()]);
         assert_eq!(lines.most_frequent_one().as_deref(), Some("n2: again"));
-        assert!(lines.0.len() <= MOST_KINDS);
+        assert!(lines.0.len() <= MAX_KINDS);
     }
 }

@@ -157,15 +157,15 @@ impl<O: Observer> Simulator<O> {
 
     #[cold]
     pub(crate) fn check_work_of_servers(&mut self) {
-        let (events, now_ns, schedule) = (self.trace.events, self.cluster.now_ns, &self.cluster.schedule);
+        let (events, now_ns, plan) = (self.trace.events, self.cluster.now_ns, &self.cluster.plan);
         let Some(work) = self.growth.work.servers.as_deref_mut() else { return };
         work.next_check = events + CHECKED_EVERY;
         // A set-up has no recovery phase, and may load any amount of data.
-        let (Some(phase), Some(deployment)) = (&schedule.recovery, &schedule.settings.deployment) else { return };
+        let (Some(phase), Some(deployment)) = (&plan.recovery, &plan.settings.deployment) else { return };
         let Some(capacity) = deployment.needless_messages else { return };
         let timeout_ns = phase.election_timeout_ns.1;
         let requests: u64 = self.clients.iter().map(|client| u64::from(client.requests())).sum();
-        let links = (u64::from(schedule.nodes) * u64::from(schedule.nodes - 1)).max(1);
+        let links = (u64::from(plan.nodes) * u64::from(plan.nodes - 1)).max(1);
         let by_time = now_ns / (timeout_ns.min(SECOND_NS) / PER_TIMEOUT).max(1) * links;
         let (syncs, steps) = RunContext::with(|context| (context.syncs, context.steps_of_commands));
         let (done, drained) = (self.deliveries + syncs, by_time + PER_ADVANCE * (requests + steps + work.applied));

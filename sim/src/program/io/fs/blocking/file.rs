@@ -10,13 +10,13 @@ use crate::base::NodeId;
 use crate::base::logs::Heard;
 use crate::context::{ProcessFaults, RunContext};
 use crate::os::{FileKind, FileSystem};
+use crate::plan::WriteError;
 use crate::program::io::drive::note;
 use crate::program::io::fs::options::Flags;
 use crate::program::io::fs::{absolute, joined};
 use crate::program::io::{NEEDS_DRIVE, Place, Running};
 use crate::program::state::WriteResult;
 use crate::program::{IoAsk, tokio};
-use crate::schedule::WriteError;
 
 const FILES: &str = "files opened";
 

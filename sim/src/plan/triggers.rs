@@ -92,7 +92,7 @@ pub enum Moment {
 }
 
 /// The number of message types that a [`Moment::Sent`] can name.
-pub(crate) const MOST_KINDS: u8 = 24;
+pub(crate) const MAX_KINDS: u8 = 24;
 
 impl Moment {
     /// A bit for each moment. A run looks only for moments whose bit is set, because a fault waits for them.
@@ -103,7 +103,7 @@ impl Moment {
             Self::LeaderCommits => 1 << 2,
             Self::Restarted => 1 << 3,
             Self::Disturbed => 1 << 4,
-            Self::Sent { kind } => 1 << (8 + kind % MOST_KINDS),
+            Self::Sent { kind } => 1 << (8 + kind % MAX_KINDS),
         }
     }
 }

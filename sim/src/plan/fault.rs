@@ -1,6 +1,6 @@
 //! One fault: its effect, its hosts and its length. Also how it is turned on other hosts.
 
-use super::{CutLinks, Direction, Effect, Trigger, Shape, StartOrder};
+use super::{CutLinks, Direction, Effect, Shape, StartOrder, Trigger};
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
 
 /// An effect on some hosts, for some time. It undoes itself, so it can be removed from a plan without any other change.

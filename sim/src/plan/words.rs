@@ -1,8 +1,8 @@
 //! Describes faults, their triggers and the surroundings of a run in words, for timelines and explanations.
 
 use super::{
-    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, Fault, Milestone, Moment, Trigger,
-    Network, WriteError, class_of,
+    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, Fault, Milestone, Moment, Network, Trigger,
+    WriteError, class_of,
 };
 use crate::base::{HostSet, NodeId, in_ms};
 
@@ -333,7 +333,7 @@ fn ms(ns: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::{CutLinks, Direction, Shape, StartOrder};
+    use crate::plan::{CutLinks, Direction, Shape, StartOrder};
 
     const PLAIN: Wording<'_> = Wording { kinds: &["Vote", "Append"], crash: "crash", roles: &[] };
 
@@ -343,16 +343,7 @@ mod tests {
 
     fn trigger(moment: Moment, aim: Aim) -> Trigger {
         let (needs_compound_write, spared, aims_at_receivers, longest_wait_ns) = Default::default();
-        Trigger {
-            moment,
-            nth: 1,
-            after_ns: 0,
-            aim,
-            needs_compound_write,
-            spared,
-            aims_at_receivers,
-            longest_wait_ns,
-        }
+        Trigger { moment, nth: 1, after_ns: 0, aim, needs_compound_write, spared, aims_at_receivers, longest_wait_ns }
     }
 
     #[test]

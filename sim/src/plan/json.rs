@@ -105,7 +105,10 @@ mod tests {
     fn a_step_that_lacks_a_part_is_refused() {
         let crash = r#"{"hosts": [0], "effect": "crash", "for_ns": 9}"#;
         let read = |rest: &str| serde_json::from_str::<Step>(&format!(r#"{{"at_ns": 5, {rest}}}"#));
-        assert_eq!(read(&format!(r#""fault": {crash}"#)).unwrap(), Step::at(5, Fault::new(HostSet::all(1), Effect::Crash, 9)));
+        assert_eq!(
+            read(&format!(r#""fault": {crash}"#)).unwrap(),
+            Step::at(5, Fault::new(HostSet::all(1), Effect::Crash, 9))
+        );
         for (rest, problem) in [
             (r#""fault": {"effect": "crash", "for_ns": 9}"#, "has no \"hosts\""),
             (r#""fault": {"hosts": [0], "effect": "crash"}"#, "has no \"for_ns\""),

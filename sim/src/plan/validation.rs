@@ -1,8 +1,8 @@
 //! Whether a plan makes sense.
 
 use super::{
-    Action, CallTrigger, Clients, Effect, Engine, Fault, LONGEST_NS, MOST_KINDS, Moment, Trigger, Network,
-    Pct, PlanError, RecoveryPhase, Plan, Step, TimedOperation, limits,
+    Action, CallTrigger, Clients, Effect, Engine, Fault, LONGEST_NS, MAX_KINDS, Moment, Network, Pct, Plan, PlanError,
+    RecoveryPhase, Step, TimedOperation, Trigger, limits,
 };
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeSet};
 
@@ -130,8 +130,8 @@ impl Step {
             Action::OnMoment(Trigger { nth: 0, .. }, _) | Action::OnCall(CallTrigger { nth: 0, .. }, _) => {
                 return Err("nth is 0, and must be at least 1".to_owned());
             }
-            Action::OnMoment(Trigger { moment: Moment::Sent { kind }, .. }, _) if kind >= MOST_KINDS => {
-                return Err(format!("a trigger can wait for message types 0 to {}, not for {kind}", MOST_KINDS - 1));
+            Action::OnMoment(Trigger { moment: Moment::Sent { kind }, .. }, _) if kind >= MAX_KINDS => {
+                return Err(format!("a trigger can wait for message types 0 to {}, not for {kind}", MAX_KINDS - 1));
             }
             Action::OnMoment(trigger, _) => check_times([trigger.after_ns, trigger.longest_wait_ns.unwrap_or(0)])?,
             Action::Now(_) | Action::OnCall(..) => {}

@@ -135,8 +135,11 @@ impl<Settings> Plan<Settings> {
         let may_stop = [Crash, ProcessCrash, Pause, Partition, Isolation].iter().any(|class| classes.contains(class));
         // With state, only the quorums that can spare their leader get a failover.
         let has_outage = recovery.outside.iter().any(|state| state.is_outage());
-        recovery.asks_for =
-            AskedStages { following: reads_facts, stable_leader: is_drawn, failover: is_drawn && may_stop || has_outage };
+        recovery.asks_for = AskedStages {
+            following: reads_facts,
+            stable_leader: is_drawn,
+            failover: is_drawn && may_stop || has_outage,
+        };
     }
 }
 

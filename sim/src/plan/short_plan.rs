@@ -3,7 +3,7 @@
 //! Each fault waits for the one before it, and then for an election or a commit. No fault has a time or names a host,
 //! so such a plan depends little on timing.
 
-use super::{Action, Aim, CutLinks, DiskPlan, Effect, Fault, Moment, Trigger, Network, Shape, Step};
+use super::{Action, Aim, CutLinks, DiskPlan, Effect, Fault, Moment, Network, Shape, Step, Trigger};
 use crate::base::{Choice, HostSet};
 
 /// The numbers of faults in a short plan.
