@@ -1,4 +1,5 @@
-//! The trace hashes of a few runs of `sim::raft`, alone and inside `Synchronous`. CONTRIBUTING.md says when they change.
+//! The trace hashes of a few runs of `sim::raft`, alone and inside `Synchronous`.
+//! CONTRIBUTING.md says when they change.
 
 use sim::raft::scenario;
 use sim::subject::Synchronous;

@@ -19,6 +19,12 @@ fn hashes(name: &str, test: &Test) -> String {
     (0..SEEDS).map(line).collect()
 }
 
+/// With `hermetic`, tokio can have worker threads. Runs then differ, so that build has its own files.
+fn assert_golden(name: &str, table: &str) {
+    let suffix = if cfg!(feature = "hermetic") { "_hermetic" } else { "" };
+    insta::assert_snapshot!(format!("{name}{suffix}"), table);
+}
+
 /// Adds clients that read and write registers at the host `front`.
 fn with_workload(test: Test, nemesis: Nemesis) -> Test {
     test.faults(nemesis).timeout(Duration::from_millis(400)).workload(
@@ -46,7 +52,7 @@ fn trace_hashes_of_a_test_with_files() {
         hashes("with a bug", &with_workload(store(false), Nemesis::crashes())),
         hashes("script", &scripted),
     ];
-    insta::assert_snapshot!(table.concat());
+    assert_golden("trace_hashes_of_a_test_with_files", &table.concat());
 }
 
 /// Faults are drawn in another way for more than seven hosts.
@@ -69,5 +75,5 @@ fn trace_hashes_of_twelve_hosts() {
         hashes("network", &with_workload(hosts.clone(), Nemesis::network())),
         hashes("spared", &with_workload(hosts.spare("front").spare_majority("store"), Nemesis::crashes())),
     ];
-    insta::assert_snapshot!(table.concat());
+    assert_golden("trace_hashes_of_twelve_hosts", &table.concat());
 }
