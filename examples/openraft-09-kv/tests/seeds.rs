@@ -125,3 +125,20 @@ fn a_vote_without_a_sync_is_caught() {
 fn a_wrong_install_snapshot_is_caught() {
     assert_caught_by("same_state", Bug::WrongInstall);
 }
+
+#[test]
+#[ignore = "a measurement: see tests/bugs/EXAMPLES.md in the repository of the simulator"]
+fn detection_rates() {
+    for (name, bug, checker) in [
+        ("ignored-timeout", Bug::IgnoredTimeout, "linearizable_reads"),
+        ("log-without-sync", Bug::LogWithoutSync, "durability"),
+        ("vote-without-sync", Bug::VoteWithoutSync, "promises"),
+        ("wrong-install", Bug::WrongInstall, "same_state"),
+    ] {
+        let campaign = Campaign { seeds: 0..100, jobs: 2, fail_fast: false };
+        let report = campaign.run(&scenario(Some(bug)), |_| true).expect("valid plans");
+        let found = report.failures.iter().filter(|(_, failure)| failure.checker == checker).count();
+        println!("rate: openraft-09-kv/{name} {checker} {found} {}", report.runs);
+        assert!(found > 0);
+    }
+}

@@ -37,3 +37,13 @@ fn a_leader_that_does_not_wait_for_its_own_disk_is_caught() {
 fn the_hasty_log_survives_faults() {
     sim::check(&scenario::<true>(), 300);
 }
+
+#[test]
+#[ignore = "a measurement: see tests/bugs/EXAMPLES.md in the repository of the simulator"]
+fn detection_rates() {
+    let campaign = Campaign { seeds: 0..2_000, jobs: 2, fail_fast: false };
+    let report = campaign.run(&scenario::<true>(), |_| true).expect("valid plans");
+    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "decided").count();
+    println!("rate: own-protocol/hasty-leader decided {found} {}", report.runs);
+    assert!(found > 0);
+}

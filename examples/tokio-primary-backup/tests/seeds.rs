@@ -167,3 +167,13 @@ fn five_hundred_seeds_have_one_hash_with_one_thread_with_two_and_in_another_proc
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains(&expected), "{expected}, but the other process says {text}");
 }
+
+#[test]
+#[ignore = "a measurement: see tests/bugs/EXAMPLES.md in the repository of the simulator"]
+fn detection_rates() {
+    let campaign = Campaign { seeds: 0..1_000, jobs: 2, fail_fast: false };
+    let report = campaign.run(&scenario(true), |_| true).expect("valid plans");
+    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "linearizability").count();
+    println!("rate: tokio-primary-backup/local-reads linearizability {found} {}", report.runs);
+    assert!(found > 0);
+}

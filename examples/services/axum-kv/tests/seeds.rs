@@ -10,7 +10,7 @@ mod hosts;
 use axum_kv::{Client, Config};
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::program::{Node, Process, Program};
-use sim::{Choice, FaultClass, Nemesis, Scenario};
+use sim::{Campaign, Choice, FaultClass, Nemesis, Scenario};
 
 struct Chain;
 
@@ -98,4 +98,14 @@ fn a_reply_before_the_sync_is_found_and_shrunk() {
 #[test]
 fn another_process_has_the_same_hash() {
     checks::assert_one_hash(&scenario(false));
+}
+
+#[test]
+#[ignore = "a measurement: see tests/bugs/EXAMPLES.md in the repository of the simulator"]
+fn detection_rates() {
+    let campaign = Campaign { seeds: 0..300, jobs: 2, fail_fast: false };
+    let report = campaign.run(&scenario(true), |_| true).expect("valid plans");
+    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "linearizability").count();
+    println!("rate: axum-kv/reply-before-sync linearizability {found} {}", report.runs);
+    assert!(found > 0);
 }

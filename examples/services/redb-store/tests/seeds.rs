@@ -141,3 +141,13 @@ fn a_transaction_is_lost_without_durability() {
     println!("seed {seed:#x}: {}", failure.detail);
     assert_eq!(failure.checker, "linearizability");
 }
+
+#[test]
+#[ignore = "a measurement: see tests/bugs/EXAMPLES.md in the repository of the simulator"]
+fn detection_rates() {
+    let campaign = Campaign { seeds: 0..200, jobs: 2, fail_fast: false };
+    let report = campaign.run(&scenario(false), |_| true).expect("valid plans");
+    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "linearizability").count();
+    println!("rate: redb-store/no-durability linearizability {found} {}", report.runs);
+    assert!(found > 0);
+}

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use sim::{Nemesis, Test};
+use sim::{Campaign, Nemesis, Test};
 use tokio_raft::Client;
 
 const MEMBERS: [&str; 3] = ["raft-1:7000", "raft-2:7000", "raft-3:7000"];
@@ -42,4 +42,14 @@ async fn serve_without_votes(number: u8) -> io::Result<()> {
 #[test]
 fn a_vote_that_a_crash_forgets_is_found() {
     assert_eq!(cluster(serve_without_votes).expect_failure(1_000).checker, "one_vote");
+}
+
+#[test]
+#[ignore = "a measurement: see tests/bugs/EXAMPLES.md in the repository of the simulator"]
+fn detection_rates() {
+    let campaign = Campaign { seeds: 0..300, jobs: 2, fail_fast: false };
+    let report = campaign.run(&cluster(serve_without_votes).scenario("hosts"), |_| true).expect("valid plans");
+    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "one_vote").count();
+    println!("rate: tokio-raft/forgotten-vote one_vote {found} {}", report.runs);
+    assert!(found > 0);
 }

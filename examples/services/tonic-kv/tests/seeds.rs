@@ -5,7 +5,7 @@ mod checks;
 
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::program::{Node, Process, Program};
-use sim::{Choice, FaultClass, Nemesis, Scenario};
+use sim::{Campaign, Choice, FaultClass, Nemesis, Scenario};
 use tonic_kv::{Client, connect};
 
 struct Chain;
@@ -88,4 +88,14 @@ fn a_retry_that_applies_twice_is_found_and_shrunk() {
 #[test]
 fn another_process_has_the_same_hash() {
     checks::assert_one_hash(&scenario(false));
+}
+
+#[test]
+#[ignore = "a measurement: see tests/bugs/EXAMPLES.md in the repository of the simulator"]
+fn detection_rates() {
+    let campaign = Campaign { seeds: 0..200, jobs: 2, fail_fast: false };
+    let report = campaign.run(&scenario(true), |_| true).expect("valid plans");
+    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "linearizability").count();
+    println!("rate: tonic-kv/retry-with-new-id linearizability {found} {}", report.runs);
+    assert!(found > 0);
 }
