@@ -110,9 +110,23 @@ impl Stream {
     }
 }
 
+/// Removes escape sequences and trailing white space. Tabs and other control characters become spaces.
 pub(super) fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\x1b[");
-    let first = parts.next();
-    let others = parts.filter_map(|part| Some(part.split_once(|one: char| one.is_ascii_alphabetic())?.1));
-    first.into_iter().chain(others).collect::<String>().trim_end().replace(char::is_control, " ")
+    // The library would drop a tab, and so join two words. Escape and bell begin and end its sequences.
+    let spaced = line.replace(|one: char| one.is_control() && !matches!(one, '\x1b' | '\x07'), " ");
+    // Every line of a server comes here, and most have nothing to parse.
+    let plain = if spaced.contains(char::is_control) { strip_ansi_escapes::strip_str(spaced) } else { spaced };
+    plain.trim_end().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::without_colours;
+
+    #[test]
+    fn escape_sequences_are_removed_and_tabs_still_separate_words() {
+        assert_eq!(without_colours("\x1b[1;31mERROR\x1b[0m:\tüber\r"), "ERROR: über");
+        assert_eq!(without_colours("\x1b]8;;file:///a.c\x07a.c\x1b]8;;\x07:7\x1b(B"), "a.c:7");
+        assert_eq!(without_colours("cut off\x1b[3"), "cut off");
+    }
 }

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::io::{self, BufReader, Read, Write};
 use std::net::Shutdown;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -15,6 +16,7 @@ use gdbstub::conn::Connection;
 use gdbstub::stub::GdbStub;
 use gdbstub::stub::state_machine::GdbStubStateMachine as State;
 use nix::sys::socket;
+use tempfile::TempDir;
 
 use super::session::Session;
 use super::stub::stop_reason;
@@ -42,12 +44,17 @@ pub(super) fn check(gdb: &Path) -> Result<(), String> {
     Command::new(gdb).arg("--version").output().map(drop).map_err(problem)
 }
 
-/// The folder with the socket and gdb's scripts.
-struct Folder(PathBuf);
+/// The folder with the socket and gdb's scripts. It is deleted when it is dropped.
+struct Folder(TempDir);
 
 impl Folder {
+    fn create_in(parent: &Path) -> io::Result<Self> {
+        let only_user = fs::Permissions::from_mode(0o700);
+        tempfile::Builder::new().prefix("raft-sim-").permissions(only_user).tempdir_in(parent).map(Self)
+    }
+
     fn socket(&self) -> PathBuf {
-        self.0.join("socket")
+        self.0.path().join("socket")
     }
 
     fn connect(&self) -> String {
@@ -58,14 +65,14 @@ impl Folder {
     /// connection makes gdb forget all that it knows of threads, libraries and memory.
     fn write_follow_up(&self, has_moved: bool) -> io::Result<()> {
         fs::write(
-            self.0.join("follow-up"),
+            self.0.path().join("follow-up"),
             if has_moved { format!("disconnect\n{}\n", self.connect()) } else { String::new() },
         )
     }
 
     /// Makes links by which gdb finds the libraries that processes see in a `moved` folder.
     fn mirror(&self, moved: &Moved) -> io::Result<PathBuf> {
-        let root = self.0.join("libraries");
+        let root = self.0.path().join("libraries");
         for (seen, real) in moved.pairs() {
             let folder = root.join(seen.trim_start_matches('/'));
             fs::create_dir_all(&folder)?;
@@ -79,15 +86,9 @@ impl Folder {
 
     fn prepare(&self, moved: &Moved) -> io::Result<UnixListener> {
         let libraries = format!("set solib-search-path {}\n", self.mirror(moved)?.display());
-        let hook = format!("define hookpost-monitor\nsource {}\nend\n", self.0.join("follow-up").display());
-        fs::write(self.0.join("settings"), [SETTINGS, &libraries, &hook].concat())?;
+        let hook = format!("define hookpost-monitor\nsource {}\nend\n", self.0.path().join("follow-up").display());
+        fs::write(self.0.path().join("settings"), [SETTINGS, &libraries, &hook].concat())?;
         UnixListener::bind(self.socket())
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 
@@ -100,11 +101,14 @@ pub(super) fn run(
 ) -> Result<ExitCode, String> {
     let temporary = std::env::temp_dir();
     let in_folder = |error: io::Error| format!("cannot make a socket in {}: {error}; set TMPDIR", temporary.display());
-    let folder = nix::unistd::mkdtemp(&temporary.join("raft-sim-XXXXXX"));
-    let folder = Folder(folder.map_err(|code| in_folder(code.into()))?);
+    let folder = Folder::create_in(&temporary).map_err(in_folder)?;
     let listener = folder.prepare(moved).map_err(in_folder)?;
     let mut command = Command::new(gdb);
-    command.args(["-q", program, "-x"]).arg(folder.0.join("settings")).args(["-ex", &folder.connect()]).args(arguments);
+    command
+        .args(["-q", program, "-x"])
+        .arg(folder.0.path().join("settings"))
+        .args(["-ex", &folder.connect()])
+        .args(arguments);
     let mut child = command.spawn().map_err(|error| format!("cannot start {}: {error}", gdb.display()))?;
     ignore_terminal();
     let mut served = Ok(());
@@ -134,7 +138,7 @@ fn serve(stream: &UnixStream, folder: &Folder, session: &mut Session) -> Result<
     let ((sender, input), interrupt) = (channel(), session.travel.interrupt.clone());
     interrupt.store(false, Ordering::Relaxed);
     (session.traps, session.has_moved) = (Vec::new(), false);
-    folder.write_follow_up(false).map_err(|error| format!("{}: {error}", folder.0.display()))?;
+    folder.write_follow_up(false).map_err(|error| format!("{}: {error}", folder.0.path().display()))?;
     thread::scope(|threads| {
         threads.spawn(move || {
             for byte in BufReader::new(stream).bytes().map_while(Result::ok) {
@@ -156,7 +160,7 @@ fn answer(input: &Receiver<u8>, mut output: &UnixStream, folder: &Folder, sessio
     let mut send = |replies: &mut Replies| _ = output.write_all(&std::mem::take(&mut replies.0));
     loop {
         if std::mem::take(&mut session.has_moved) {
-            folder.write_follow_up(true).map_err(|error| format!("{}: {error}", folder.0.display()))?;
+            folder.write_follow_up(true).map_err(|error| format!("{}: {error}", folder.0.path().display()))?;
         }
         state = match state.map_err(|error| format!("cannot serve gdb: {error}"))? {
             State::Idle(mut gdb) => {
