@@ -34,15 +34,13 @@ fn machines_and_seeds_start_with_other_clocks_and_process_ids() {
     assert!(seconds.len() > 1 && seconds.last() <= Some(&60), "{seconds:?}");
 }
 
-/// The timeline of a run in which threads are held, with this model of machines.
-fn with_holds(program: &CProgram, how: &str, model: u32) -> String {
+/// The timeline of a run in which threads are held.
+fn with_holds(program: &CProgram, how: &str) -> String {
     program.world(how, "", 0);
     let mut plan = sim_exec::scenario(program.folder.join("cluster.toml")).expect("the file is valid").plan(0);
-    let mut settings = serde_json::to_value(&plan.settings).expect("plain data");
-    settings["model"] = model.into();
     let holds = Fault::new(NodeSet::all(1), Effect::HoldThreads { one_in: 1, longest_ns: 40 * MS }, 900 * MS);
-    (plan.settings, plan.steps) =
-        (serde_json::from_value(settings).expect("settings"), vec![Step::at(100 * MS, holds)]);
+    plan.clear_faults();
+    plan.steps.push(Step::at(100 * MS, holds));
     (plan.duration_ns, plan.recovery) = (1_000 * MS, None);
     let mut world = World::<Server>::recording(plan, 0).expect("the plan is valid");
     finish(&mut world);
@@ -50,13 +48,12 @@ fn with_holds(program: &CProgram, how: &str, model: u32) -> String {
 }
 
 #[test]
-fn a_thread_can_be_held_after_any_wake_up_except_in_early_tapes() {
+fn a_thread_can_be_held_after_any_wake_up() {
     if !sim_exec::is_available() {
         return;
     }
     let program = CProgram::compile("simulated/machines.c");
     for how in ["futex", "pipe", "sleep"] {
-        assert!(with_holds(&program, how, 6).contains("stdout: late"), "{how}");
-        assert!(!with_holds(&program, how, 5).contains("stdout: late"), "{how}");
+        assert!(with_holds(&program, how).contains("stdout: late"), "{how}");
     }
 }

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::{env, fs};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use sim::tape::Tape;
 use sim_exec::{Server, is_available as can_run};
 
@@ -104,6 +104,8 @@ fn stored_tapes_keep_their_settings_and_their_failures() {
         let mut settings = stored["plan"]["settings"].clone();
         // Each machine has its own programs.
         settings["programs"].take();
+        // Reading converts the settings to today's model.
+        settings["model"].take();
         assert_eq!(lost_values(&settings, [tape.plan.settings.clone()]), [""; 0], "{}", file.display());
         // The signature may depend on the version of a server.
         if let Some((checker, _)) = tape.expects.split_once(": ").filter(|_| can_run()) {
@@ -115,7 +117,46 @@ fn stored_tapes_keep_their_settings_and_their_failures() {
     assert!(count > 0);
 }
 
-/// The server in each of these tapes writes what it notices into the file `journal`, with times rounded to 10 ms.
+#[test]
+fn the_defaults_of_an_old_model_become_settings() {
+    let tape: Value = read(&files::root().join("56930f9f/tapes/short-plan.json")).parse().expect("JSON");
+    let converted = |model: u32| {
+        let mut settings = tape["plan"]["settings"].clone();
+        settings["timeout"] = "1s".into();
+        settings["model"] = model.into();
+        settings["file_system"].take();
+        settings["excuse_aborts"].take();
+        let cluster: sim_exec::Cluster = serde_json::from_value(settings).expect("valid settings");
+        let written = serde_json::to_value(cluster).expect("plain data");
+        Value::from_iter(["model", "kill_after", "file_system", "excuse_aborts"].map(|key| written[key].clone()))
+    };
+    assert_eq!(converted(1), json!([7, "10s", "journalling", true]));
+    assert_eq!(converted(2), json!([7, null, "journalling", true]));
+    assert_eq!(converted(6), json!([7, null, "journalling", true]));
+    assert_eq!(converted(7), json!([7, null, null, null]));
+}
+
+/// Replays a stored tape, and returns the standard output and the standard error.
+fn replay(tape: &str, options: &[&str]) -> (String, String) {
+    let mut command = command(&[&["replay", "--tape", tape], options].concat());
+    let output = command.current_dir(files::root()).output().expect("this program runs again");
+    assert_ne!(output.status.code(), Some(2), "{output:?}");
+    (String::from_utf8_lossy(&output.stdout).into_owned(), String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+#[test]
+fn only_a_tape_from_other_machines_gets_a_warning_about_its_model() {
+    if !can_run() {
+        return;
+    }
+    for (tape, is_outdated) in [("cfa28aff/tapes/bit-rot.json", true), ("56930f9f/tapes/short-plan.json", false)] {
+        let (_, errors) = replay(tape, &["--json"]);
+        assert_eq!(errors.contains("an older model of machines, so the run may differ"), is_outdated, "{errors}");
+    }
+}
+
+/// The server in each of these tapes writes what it notices into the file `journal`, with times rounded to 10 ms. It
+/// counts from its own start, which is up to 10 ms after that of the run.
 #[track_caller]
 fn assert_journal(name: &str, expected: &[&str]) {
     if !can_run() {
@@ -145,7 +186,7 @@ fn a_stored_fault_waits_for_its_call_and_hits_the_caller() {
         "09800 ms: n2 restarts",
         "09900 ms: n1 restarts",
         "10120 ms: n1 restarts",
-        "10130 ms: n2 restarts",
+        "10120 ms: n2 restarts",
     ];
     assert_journal("at-call", &journal);
 }
@@ -155,25 +196,37 @@ fn the_nanoseconds_of_a_stored_kill_or_pause_name_its_role() {
     let journal = [
         "00130 ms: a1 restarts",
         "00130 ms: b1 restarts",
-        "00230 ms: a1 restarts",
-        "00330 ms: b1 restarts",
-        "00330 ms: b2 restarts",
-        "00430 ms: c2 restarts",
-        "00530 ms: a2 restarts",
+        "00220 ms: a1 restarts",
+        "00320 ms: b1 restarts",
+        "00320 ms: b2 restarts",
+        "00420 ms: c2 restarts",
+        "00520 ms: a2 restarts",
         "00630 ms: a1 restarts",
         "00630 ms: b1 restarts",
-        "00780 ms: b2 resumes",
-        "00880 ms: a1 resumes",
-        "00880 ms: b1 resumes",
-        "00930 ms: c2 restarts",
+        "00770 ms: b2 resumes",
+        "00870 ms: a1 resumes",
+        "00870 ms: b1 resumes",
+        "00920 ms: c2 restarts",
     ];
     assert_journal("roles", &journal);
 }
 
 #[test]
-fn stored_holds_pauses_and_bit_rot_have_their_effects() {
-    assert_journal("hold-threads", &["00600 ms: n2 was held, and overtaken"]);
-    let journal = ["00300 ms: n1 hears n3", "00330 ms: n1 hears n2", "00360 ms: n2 hears n1", "00360 ms: n3 hears n1"];
+fn a_stored_hold_delays_each_thread_by_itself() {
+    if !can_run() {
+        return;
+    }
+    // The second thread is held too, when it wakes up.
+    assert_journal("hold-threads", &["00600 ms: n2 was held with all threads"]);
+    let (output, _) = replay("cfa28aff/tapes/hold-threads.json", &["--trace", "full"]);
+    let held: BTreeSet<&str> =
+        output.lines().filter_map(|line| line.split_once(" is held for ")?.0.rsplit(' ').next()).collect();
+    assert_eq!(held.len(), 2, "{output}");
+}
+
+#[test]
+fn stored_pauses_and_bit_rot_have_their_effects() {
+    let journal = ["00290 ms: n1 hears n3", "00320 ms: n1 hears n2", "00350 ms: n2 hears n1", "00360 ms: n3 hears n1"];
     assert_journal("reordering-pause", &journal);
-    assert_journal("bit-rot", &["00150 ms: n2 finds damage", "00150 ms: n2 restarts"]);
+    assert_journal("bit-rot", &["00140 ms: n2 finds damage", "00140 ms: n2 restarts"]);
 }

@@ -32,6 +32,9 @@ impl Cluster {
             cluster.move_to(&named.map_or_else(|| folder_of(Path::new(".")), Ok)?)?;
         }
         cluster.set_view();
+        if cluster.has_outdated_machines {
+            tell_once("warning: the tape was made with an older model of machines, so the run may differ".to_owned());
+        }
         for change in cluster.changed_programs().chain(cluster.origin.changes(&cluster.moved)) {
             tell_once(format!("warning: {change}, so the run may differ"));
         }
@@ -51,13 +54,12 @@ impl Description {
         let below_root = |dir: &Path, root: &Path| dir.strip_prefix(root).map_or(0, |rest| rest.components().count());
         let root = self.origin.checkout.as_deref().or(root_of(Path::new(&self.dir)));
         let own_above = root.map_or(0, |root| below_root(Path::new(&self.dir), root)).max(self.reach().unwrap_or(0));
-        self.view =
-            if self.is_portable() { Moved::fixed(&real.to_string_lossy(), own_above) } else { self.moved.clone() };
+        self.view = Moved::fixed(&real.to_string_lossy(), own_above);
     }
 
     /// Where processes see a `path` of these settings.
     pub(super) fn seen(&self, path: &str) -> String {
-        if self.is_portable() { self.view.seen(&self.moved.real(path)) } else { path.to_owned() }
+        self.view.seen(&self.moved.real(path))
     }
 
     /// The programs, scripts and shared paths that are named relative to the cluster file.

@@ -15,6 +15,7 @@ mod raft;
 mod roles;
 mod rounds;
 mod start;
+mod stored;
 mod suite;
 mod tasks;
 mod template;
@@ -45,13 +46,11 @@ use self::start::Ready;
 use self::template::short_command;
 use crate::kernel::Moved;
 
-/// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
-const MODEL: u32 = 7;
 /// The default of `storm_after`.
 const STORM_AFTER: u64 = 10_000;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize)]
 #[serde(transparent)]
 pub struct Cluster(pub(crate) Arc<Description>);
 
@@ -156,9 +155,9 @@ pub(crate) struct Description {
     /// The folders in the user's `PATH`.
     #[serde(default)]
     path: Vec<String>,
-    /// The [`MODEL`] of the version that has read the file.
-    #[serde(default = "first_model")]
-    pub(crate) model: u32,
+    /// The machine model that these settings are written for. `stored.rs` converts those of older models.
+    #[serde(default = "stored::first_model")]
+    model: u32,
     #[serde(default)]
     pub(crate) start: Start,
     /// The choices in which the seed has not taken the usual alternative.
@@ -176,6 +175,9 @@ pub(crate) struct Description {
     /// Early tapes lack it.
     #[serde(default)]
     origin: Origin,
+    /// True for a tape that was made on machines which behaved differently from today's.
+    #[serde(skip)]
+    has_outdated_machines: bool,
     /// All that a seed can choose from the whole file, in words.
     #[serde(skip)]
     alternatives: Vec<String>,
@@ -191,10 +193,6 @@ pub(crate) struct Description {
     /// What a tape cannot find on this machine. The tape still opens, but no machine of it boots.
     #[serde(skip)]
     pub(crate) missing: Option<String>,
-}
-
-fn first_model() -> u32 {
-    1
 }
 
 fn default_peer() -> String {
@@ -282,26 +280,16 @@ impl Description {
     }
 
     pub(crate) fn file_system(&self) -> FileSystemKind {
-        self.file_system.unwrap_or(if self.model >= 7 { FileSystemKind::Ext4 } else { FileSystemKind::Journalling })
+        self.file_system.unwrap_or(FileSystemKind::Ext4)
     }
 
-    /// `None` if it depends on the abort. In early tapes, a disk error has excused all.
+    /// `None` if it depends on the abort.
     pub(crate) fn excuses_aborts(&self) -> Option<bool> {
-        self.excuse_aborts.or((self.model < 7).then_some(true))
+        self.excuse_aborts
     }
 
     pub(crate) fn cpus(&self) -> u8 {
         self.cpus.unwrap_or(2)
-    }
-
-    /// True unless this is an early tape, whose runs depend on the user's `PATH` and folder.
-    pub(crate) fn is_portable(&self) -> bool {
-        self.model >= 5
-    }
-
-    /// True unless this is an early tape, whose machines boot alike, and whose threads are held after no wake-up.
-    pub(crate) fn have_machines_own_timing(&self) -> bool {
-        self.model >= 6
     }
 
     /// A real scheduler may keep a thread waiting for 10 ms too.

@@ -100,8 +100,7 @@ impl Description {
     /// The `PATH` of a command whose program is at `program`. Its folder comes first, and the usual ones last.
     pub(super) fn path_for(&self, program: &str) -> String {
         let (own, mut folders) = (program.rsplit_once('/').map_or("", |(folder, _)| folder), Vec::new());
-        let others = if self.is_portable() { &[OTHER_PROGRAMS.to_owned()][..] } else { &self.path };
-        for folder in [own].into_iter().chain(others.iter().map(String::as_str)).chain(USUAL_FOLDERS) {
+        for folder in [own, OTHER_PROGRAMS].into_iter().chain(USUAL_FOLDERS) {
             if !folders.contains(&folder) {
                 folders.push(folder);
             }

@@ -53,8 +53,6 @@ impl Role {
 impl Description {
     /// All roles, with the defaults of the file filled in.
     pub(crate) fn roles(&self) -> Vec<Role> {
-        // A tape of the first model was made when every server was killed after 10 timeouts.
-        let kill_after = self.kill_after.or((self.model < 2).then_some(Span(10 * self.timeout.0)));
         let only = Role {
             name: ONLY_ROLE.to_owned(),
             nodes: None,
@@ -75,7 +73,7 @@ impl Description {
             peer: role.peer.or_else(|| Some(self.peer.clone())),
             env: self.env.clone().into_iter().chain(role.env).collect(),
             stop_signal: role.stop_signal.or_else(|| self.stop_signal.clone()),
-            kill_after: role.kill_after.or(kill_after),
+            kill_after: role.kill_after.or(self.kill_after),
             may_exit: role.may_exit.or(Some(self.may_exit)),
             ..role
         };

@@ -127,7 +127,7 @@ impl Cluster {
         deployment.wrapped_programs.clone_from(&cluster.wrapped_programs);
         deployment.client_hosts = cluster.client_machines();
         (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
-        deployment.has_watches = cluster.workload.watch && cluster.model >= 4;
+        deployment.has_watches = cluster.workload.watch;
         deployment.ready_within =
             (cluster.start != Start::Timed).then(|| Duration::from_nanos(cluster.ready_within_ns()));
         sim::__private::look_for_livelocks(&mut deployment, cluster.storm_after());

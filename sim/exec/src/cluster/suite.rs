@@ -8,7 +8,8 @@ use sim::Choice;
 
 use super::checks::check_names;
 use super::origin::Origin;
-use super::{Cluster, Description, MODEL, parse};
+use super::stored::MODEL;
+use super::{Cluster, Description, parse};
 
 /// A larger file is refused.
 const MOST_BYTES: u64 = 1 << 20;

@@ -99,8 +99,7 @@ impl<'a> Machine<'a> {
             "server" => self.cluster.name(self.server),
             "address" => self.address_of(self.node).to_string(),
             "data" => DATA.to_owned(),
-            "dir" if self.cluster.is_portable() => self.cluster.view.seen.clone(),
-            "dir" => self.cluster.dir.clone(),
+            "dir" => self.cluster.view.seen.clone(),
             "nodes" => self.servers().count().to_string(),
             _ => return None,
         })

@@ -154,8 +154,9 @@ impl Kernel {
             "/etc/resolv.conf" | "/etc/host.conf" | "/etc/gai.conf" => String::new(),
             "/etc/passwd" => format!("root:x:0:0:root:/root:/bin/sh\nnobody:x:{USER}:{USER}:nobody:/data:/bin/sh\n"),
             "/etc/group" => format!("root:x:0:\nnogroup:x:{USER}:\n"),
-            "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => format!("0-{}\n", cpus - 1),
-            "/sys/devices/system/cpu/present" if self.hardware.has_all_files => format!("0-{}\n", cpus - 1),
+            "/sys/devices/system/cpu/online"
+            | "/sys/devices/system/cpu/possible"
+            | "/sys/devices/system/cpu/present" => format!("0-{}\n", cpus - 1),
             _ => return None,
         })
     }

@@ -94,8 +94,6 @@ pub(crate) struct Hardware {
     pub(crate) boots: u32,
     /// The number of process ids before that of its first process.
     pub(crate) skipped_ids: u32,
-    /// False for an early tape, whose threads are [held](Holds) only after calls on files and sockets.
-    pub(crate) holds_after_waits: bool,
     pub(crate) address: Ipv4Addr,
     /// The number of machines with servers. Their addresses end with 1 and the following numbers.
     pub(crate) servers: u8,
@@ -107,8 +105,6 @@ pub(crate) struct Hardware {
     pub(crate) moved: Moved,
     /// The real folders of the user's `PATH`.
     pub(crate) path: Vec<String>,
-    /// False for an early tape, whose machines lack some files of `/proc`.
-    pub(crate) has_all_files: bool,
     /// The longest rest of a thread that [only polls](busy_waits).
     pub(crate) busy_wait_step_ns: u64,
     /// The real CPU time that a thread may use between two calls.

@@ -1,7 +1,7 @@
 //! A folder that processes see at another path than its real one.
 //!
 //! Paths change a run: programs look at each of their folders, and have them on their stacks. So processes see the
-//! folder of the cluster file at one fixed path. Those of an early tape see their checkout where the tape was made.
+//! folder of the cluster file at one fixed path.
 
 use std::path::Path;
 
@@ -35,7 +35,7 @@ impl Moved {
         Self { seen: FIXED.to_owned(), real: real.to_owned(), own_above: Some(own_above) }
     }
 
-    pub(super) fn is_fixed(&self) -> bool {
+    fn is_fixed(&self) -> bool {
         self.own_above.is_some()
     }
 

@@ -36,7 +36,7 @@ impl Kernel {
             }
             ["thread-self", ..] => return self.in_process(call, call.thread, &names[1..]),
             [first, ..] if let Ok(id) = first.parse() => return self.in_process(call, id, &names[1..]),
-            _ => self.about_machine(&names.join("/")).or_else(|| self.more_about_machine(&names.join("/")))?,
+            _ => self.about_machine(&names.join("/"))?,
         };
         Some(Place::Text(text.into_bytes(), 0))
     }
@@ -73,7 +73,6 @@ impl Kernel {
                 .map(|(id, (path, kind, device))| format!("{id} 1 0:1 / {path} rw - {kind} {device} rw\n"))
                 .collect(),
             ["net", name] => self.about_network(name)?,
-            _ if !self.hardware.has_all_files => return None,
             ["auxv"] => return Some(Place::Text(real("auxv")?, 0)),
             ["cgroup"] => "0::/\n".to_owned(),
             ["smaps"] => {
@@ -166,15 +165,6 @@ impl Kernel {
             "sys/net/core/somaxconn" => LONGEST_BACKLOG.to_string(),
             "sys/net/ipv4/ip_local_port_range" => "32768\t60999".to_owned(),
             "sys/vm/overcommit_memory" => "1".to_owned(),
-            _ => return None,
-        };
-        Some(line + if name == "cpuinfo" { "\n\n" } else { "\n" })
-    }
-
-    /// The files that the machines of early tapes lack.
-    fn more_about_machine(&self, name: &str) -> Option<String> {
-        let line = match name {
-            _ if !self.hardware.has_all_files => return None,
             "cmdline" | "diskstats" => return Some(String::new()),
             "swaps" => "Filename\tType\tSize\tUsed\tPriority".to_owned(),
             "vmstat" => return Some(zeros("pgpgin pgpgout pswpin pswpout pgfault pgmajfault", "")),
@@ -190,7 +180,7 @@ impl Kernel {
             "sys/kernel/randomize_va_space" | "sys/vm/swappiness" | "sys/vm/zone_reclaim_mode" => "0".to_owned(),
             _ => return None,
         };
-        Some(line + "\n")
+        Some(line + if name == "cpuinfo" { "\n\n" } else { "\n" })
     }
 
     /// A file in `/proc/net`.

@@ -33,8 +33,7 @@ impl Kernel {
 
     /// True for a file of the user's project. An installation inside it, such as a virtual environment, does not count.
     fn is_own(&self, path: &str) -> bool {
-        let moved = &self.hardware.moved;
-        moved.is_fixed() && moved.pairs().any(|(seen, _)| is_below(path, seen)) && !path.contains("/lib/python")
+        self.hardware.moved.pairs().any(|(seen, _)| is_below(path, seen)) && !path.contains("/lib/python")
     }
 
     /// Whether Python's caches exist depends on what has run outside the simulator.

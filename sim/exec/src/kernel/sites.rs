@@ -204,10 +204,7 @@ impl Kernel {
     /// Called when a call ends for which the thread has waited. On a busy machine, it may not get a processor at once.
     pub(super) fn note_wake_up(&mut self, id: Id) {
         let &mut Thread { process, registers, .. } = self.thread(id);
-        if self.sites.holds.is_some()
-            && self.hardware.holds_after_waits
-            && self.job_of(process).is_some_and(|job| job.role.is_some())
-        {
+        if self.sites.holds.is_some() && self.job_of(process).is_some_and(|job| job.role.is_some()) {
             // The threads of a pool wait in the same place, and one of them may seldom wake up.
             let site = hash([registers.orig_rax, registers.rip, registers.rsp % STACK_UNIT, id as u64]);
             let name = Sysno::new(registers.orig_rax as usize).map_or("a call", |number| number.name());

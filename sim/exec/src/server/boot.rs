@@ -24,13 +24,10 @@ pub(super) struct Boot {
 }
 
 impl Boot {
-    /// That of all machines in early tapes.
-    pub(super) const USUAL: Self = Self { uptime_ns: UPTIME_NS.0, delay_ns: 0, skipped_ids: 0 };
+    /// The placeholder of a machine that has not booted yet.
+    pub(super) const UNSTARTED: Self = Self { uptime_ns: UPTIME_NS.0, delay_ns: 0, skipped_ids: 0 };
 
     pub(super) fn draw(cluster: &Description, node: NodeId, choice: &mut Choice) -> Self {
-        if !cluster.have_machines_own_timing() {
-            return Self::USUAL;
-        }
         let machines = u64::from(cluster.machines());
         Self {
             uptime_ns: UPTIME_NS.0 + choice.below(UPTIME_NS.1),

@@ -101,8 +101,8 @@ impl Clients {
         let (cluster, now_ns) = (machine.cluster, kernel.now_ns());
         let server = match id.filter(|_| cluster.is_client(machine.node)) {
             Some(id) => {
-                // A watch stays with its server while the writes of its client fail over. In early tapes, it moved too.
-                let call = asked.call().filter(|_| !self.is_healed && cluster.model >= 3);
+                // A watch stays with its server while the writes of its client fail over.
+                let call = asked.call().filter(|_| !self.is_healed);
                 let watched = call.and_then(|call| self.programs.watched_server(call));
                 let server = watched.unwrap_or_else(|| self.choose_server(machine, id));
                 log::info!(target: "client", "asks {}", cluster.name(server));

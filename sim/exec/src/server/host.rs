@@ -331,9 +331,9 @@ impl Host {
         self.follow_shutdown(out)
     }
 
-    /// True if operations wait for such a call, as the faults of its round do. In early tapes, they never did.
+    /// True if operations wait for such a call, as the faults of its round do.
     fn aims_operations_at(&self, calls: Calls) -> bool {
-        matches!(calls, Calls::Rare(_)) && self.place.cluster.0.model >= 3
+        matches!(calls, Calls::Rare(_))
     }
 
     fn run_processes(&mut self, now_ns: u64) -> Result<(), Limit> {

@@ -1,7 +1,7 @@
 //! Reads the plans of all formats.
 //!
 //! Up to format 4, a plan had one list `faults` for its steps, bursts and small knobs, and `heal` for its recovery phase.
-//! `faults.rs` and `heal.rs` have their types, and `steps.rs` converts the list. These two keys are read in any format.
+//! `faults.rs` and `heal.rs` have their types, and `steps.rs` converts the list.
 
 mod faults;
 mod heal;
@@ -46,11 +46,14 @@ pub(crate) struct StoredPlan<Settings> {
 impl<Settings> StoredPlan<Settings> {
     /// The plan, for a cluster whose machines have this number of `roles`.
     pub(crate) fn into_plan(self, roles: usize) -> Result<Plan<Settings>, PlanError> {
-        if self.steps.is_none() && self.faults.is_none() {
-            return Err(PlanError { field: "steps", problem: "the field is missing".to_owned() });
+        let wrong = |field, problem: &str| Err(PlanError { field, problem: problem.to_owned() });
+        match (&self.steps, &self.faults) {
+            (None, None) => return wrong("steps", "the field is missing"),
+            (Some(_), Some(_)) => return wrong("faults", "this plan has its faults under \"steps\""),
+            _ => {}
         }
         if self.recovery.is_some() && self.heal.is_some() {
-            return Err(PlanError { field: "heal", problem: "the plan has \"recovery\" too; keep one".to_owned() });
+            return wrong("heal", "this plan has its recovery phase under \"recovery\"");
         }
         let mut plan = Plan {
             nodes: self.nodes,

@@ -1,0 +1,38 @@
+//! Converts the settings of old tapes when they are read. No other code depends on the version of a tape's machines.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer};
+
+use super::{Cluster, Description, FileSystemKind, Span};
+
+/// The version of the machine model. It grows when machines behave differently, or a default of cluster files changes.
+pub(super) const MODEL: u32 = 7;
+/// The first model with today's machines. Later ones have changed only defaults, which [`convert`] restores.
+const FIRST_WITH_CURRENT_MACHINES: u32 = 6;
+
+/// The model of a tape that names none.
+pub(super) fn first_model() -> u32 {
+    1
+}
+
+impl<'de> Deserialize<'de> for Cluster {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut cluster = Description::deserialize(deserializer)?;
+        convert(&mut cluster);
+        Ok(Self(Arc::new(cluster)))
+    }
+}
+
+/// Turns the defaults of an old model into explicit settings of today's model.
+fn convert(cluster: &mut Description) {
+    if cluster.model < 2 {
+        cluster.kill_after.get_or_insert(Span(10 * cluster.timeout.0));
+    }
+    if cluster.model < 7 {
+        cluster.file_system.get_or_insert(FileSystemKind::Journalling);
+        cluster.excuse_aborts.get_or_insert(true);
+    }
+    cluster.has_outdated_machines = cluster.model < FIRST_WITH_CURRENT_MACHINES;
+    cluster.model = cluster.model.max(MODEL);
+}
