@@ -1,4 +1,4 @@
-//! What others can read of a run, while it goes on and after its end.
+//! Read-only access to a run, while it goes on and after its end.
 
 use crate::base::{HostSet, NodeId};
 use crate::plan::{Clients, Decision, Engine, Plan};
@@ -6,7 +6,7 @@ use crate::trace::{History, Mark, MarkCounts, Record, Totals};
 use crate::world::{Cluster, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
-    /// What clients have asked for, and the answers.
+    /// The requests of all clients, and their replies.
     pub(crate) fn history(&self) -> &History {
         &self.history
     }
@@ -20,17 +20,17 @@ impl<O: Observer> Simulator<O> {
         self.links.closed_from(sender)
     }
 
-    /// True if the run plays a tape that names decisions, and has come to none of them.
+    /// True if the run plays a tape that has decisions, and has not used any of them.
     pub(crate) fn ignores_tape(&self) -> bool {
         self.taped.as_ref().is_some_and(|taped| taped.is_ignored())
     }
 
-    /// The decisions of the run's tape that it has not come to.
+    /// The decisions of the run's tape that it has not used.
     pub(crate) fn unused_decisions(&self) -> Vec<Decision> {
         self.taped.as_ref().map_or_else(Vec::new, |taped| taped.unused())
     }
 
-    /// True if the run has done what a real one cannot, so that it reports no failure.
+    /// True if the run has done something that is impossible on a real host. Such a run reports no failure.
     pub(crate) fn is_unreal(&self) -> bool {
         self.machines.is_unreal
     }
@@ -43,7 +43,8 @@ impl<O: Observer> Simulator<O> {
         self.trace.records()
     }
 
-    /// True if the plan asks this subject for progress after the faults. Its nodes must have started.
+    /// True if the run checks that the subject makes progress after the faults. Call it only after the nodes have
+    /// started.
     pub(crate) fn checks_progress(&self) -> bool {
         let Plan { clients, engine, .. } = &self.cluster.plan;
         let has_goal = self.cluster.subject.has_conditions() || !matches!(clients, Clients::Closed { count: 0, .. });
@@ -54,7 +55,7 @@ impl<O: Observer> Simulator<O> {
         self.are_faults_over
     }
 
-    /// True if a node has reached a [fault point](crate::buggify).
+    /// True if a node has reached a [buggify](crate::buggify) point.
     pub(crate) fn has_fault_points(&self) -> bool {
         self.context.fault_points.is_used
     }
@@ -68,12 +69,12 @@ impl<O: Observer> Simulator<O> {
         self.trace.events
     }
 
-    /// Those of real processes.
+    /// The number of system calls that real processes have made.
     pub(crate) fn system_calls(&self) -> u64 {
         self.context.system_calls
     }
 
-    /// What has happened, in numbers. The caller adds what only the observer counts.
+    /// The statistics of the run. The caller adds the numbers that only the observer counts.
     pub(crate) fn totals(&self) -> Totals {
         let mut marks = MarkCounts::default();
         marks[Mark::TornWriteFound] = self.torn_writes_found;

@@ -13,10 +13,11 @@ use crate::world::{Checked, ClientRequest, Event, HeldMessage, NEVER, Observer, 
 /// A subject with many keys needs many draws for a command on one of them.
 const MAX_DRAWS: u32 = 100_000;
 
-/// What is under way, outside the simulator's queue.
+/// The messages, writes, replies and faults that are pending in a story. They wait here, not in the simulator's queue,
+/// until the story chooses them.
 #[derive(Debug, Default)]
 pub(crate) struct Hand {
-    /// In the order in which they were sent.
+    /// The messages in flight, in the order in which they were sent.
     pub(crate) mail: Vec<Parcel>,
     /// How many messages have been put into the mail.
     posted: u64,
@@ -39,14 +40,14 @@ pub(crate) struct Parcel {
     pub(crate) message: HeldMessage,
 }
 
-/// One event.
+/// An event that a story can choose.
 #[derive(Debug)]
 pub(crate) enum HandMove {
     /// The node notices its deadline.
     Wake(NodeId),
     Deliver(Parcel),
     Lose(Parcel),
-    /// One that [`Hand::take_due`] has returned.
+    /// Completes a write or delivers a reply that [`Hand::take_due`] has returned.
     Finish(Event),
     Ask(NodeId, ClientRequest),
     Operate(NodeId, Operation),
@@ -56,12 +57,19 @@ pub(crate) enum HandMove {
 }
 
 impl Hand {
-    /// Takes the oldest answer to a client, or the oldest write of a node for which `writes` is true.
-    pub(crate) fn take_due(&mut self, has_answers: bool, writes: &dyn Fn(NodeId) -> bool) -> Option<Event> {
-        let place = self.others.iter().position(|event| event.receiver().map_or(has_answers, writes))?;
-        Some(self.others.remove(place))
+    /// Removes and returns the oldest pending event that qualifies. A reply to a client qualifies if `includes_answers`
+    /// is true. A write qualifies if `includes_writes_of` returns true for its node.
+    pub(crate) fn take_due(
+        &mut self,
+        includes_answers: bool,
+        includes_writes_of: &dyn Fn(NodeId) -> bool,
+    ) -> Option<Event> {
+        let qualifies = |event: &Event| event.receiver().map_or(includes_answers, includes_writes_of);
+        let index = self.others.iter().position(qualifies)?;
+        Some(self.others.remove(index))
     }
 
+    /// Adds a message to the mail, and returns its number.
     fn post(&mut self, sent_ns: u64, message: HeldMessage) -> u64 {
         self.posted += 1;
         self.mail.push(Parcel { number: self.posted, sent_ns, is_held: false, message });
@@ -72,7 +80,9 @@ impl Hand {
 impl<O: Observer> Simulator<O> {
     /// Starts the nodes of a taped run that has not begun. Its plan waits for [`hand_over`](Self::hand_over).
     pub(crate) fn start_by_hand(&mut self, adapter: &mut dyn AnyAdapter, hand: &mut Hand) {
-        self.taped.iter_mut().for_each(|taped| taped.is_by_hand = true);
+        if let Some(taped) = &mut self.taped {
+            taped.is_by_hand = true;
+        }
         self.queue.drain(|_, _| {});
         let loan = self.context.lend();
         self.start_all(adapter);
@@ -118,7 +128,9 @@ impl<O: Observer> Simulator<O> {
             }
             HandMove::Finish(event) => self.execute_rare(adapter, event),
             HandMove::Ask(to, request) => {
-                self.taped.iter_mut().for_each(|taped| _ = taped.asks(now_ns, request.id, 0, to, to.0 + 1));
+                if let Some(taped) = &mut self.taped {
+                    taped.asks(now_ns, request.id, 0, to, to.0 + 1);
+                }
                 self.deliver_request(adapter, to, 0, request)
             }
             HandMove::Operate(node, operation) => {
@@ -128,38 +140,45 @@ impl<O: Observer> Simulator<O> {
                     says,
                     is_dropped: false,
                 });
-                self.taped.iter_mut().for_each(|taped| taped.operation(now_ns, node, operation));
+                if let Some(taped) = &mut self.taped {
+                    taped.operation(now_ns, node, operation);
+                }
                 self.step_with_operation(adapter, node, operation)
             }
             HandMove::Inject(fault) => {
-                let (number, title) = (self.entries.len(), fault.title(self.cluster.plan.settings.wording()));
+                let number = self.entries.len();
+                let title = fault.title(self.cluster.plan.settings.wording());
                 self.entries.push(Entry::Now(fault));
                 hand.faults.push((number, fault, now_ns));
                 self.trace.note(now_ns, None, Source::Fault(number), || What::Fault { number, says: title.clone() });
                 self.trace.note_details(|details| details.fault = Some(Box::new(ShownFault { fault, title })));
                 self.trace.leads_to(Source::Fault(number));
-                self.taped.iter_mut().for_each(|taped| taped.fault(now_ns, number, fault));
+                if let Some(taped) = &mut self.taped {
+                    taped.fault(now_ns, number, fault);
+                }
                 self.inject(adapter, Owner::Entry(number), &fault).map(drop)
             }
             HandMove::Undo(number) => {
-                let place = hand.faults.iter().position(|(open, ..)| *open == number).expect("the fault is in force");
-                self.set_length(hand.faults.remove(place), now_ns);
+                let index = hand.faults.iter().position(|(open, ..)| *open == number).expect("the fault is in force");
+                self.set_length(hand.faults.remove(index), now_ns);
                 self.fault_ends(adapter, number)
             }
         }
     }
 
-    /// A fault of the story gets its length when its end is known.
+    /// Stores the length of a story's fault in its entry and on the tape. Called once the end of the fault is known.
     fn set_length(&mut self, (number, mut fault, began_ns): (usize, Fault, u64), ends_ns: u64) {
         let before = fault;
         fault.set_lasts_ns(ends_ns - began_ns);
         if fault.effect.closes_links() {
-            // Links know a partition by its value.
+            // `Links` finds a partition by comparing faults, so its copy needs the new length too.
             self.links.heal(&before);
             self.links.cut(fault);
         }
         self.entries[number] = Entry::Now(fault);
-        self.taped.iter_mut().for_each(|taped| taped.set_length(number, ends_ns - began_ns));
+        if let Some(taped) = &mut self.taped {
+            taped.set_length(number, ends_ns - began_ns);
+        }
     }
 
     /// Moves what the last event has started from the queue into `hand`. Clients do nothing by themselves.
@@ -170,17 +189,19 @@ impl<O: Observer> Simulator<O> {
             Event::Written { .. } | Event::Response { .. } => hand.others.push(event),
             _ => {}
         });
+        // Drop the completions of writes that a crash or a write error has cancelled.
         hand.others.retain(|event| match event {
             Event::Written { node, incarnation, generation } => {
-                (self.hosts[*node].incarnation, self.hosts[*node].write_generation) == (*incarnation, *generation)
+                let host = &self.hosts[*node];
+                host.incarnation == *incarnation && host.write_generation == *generation
             }
             _ => true,
         });
     }
 
-    /// Puts a copy of the message at `place` into the mail, and returns its number.
-    pub(crate) fn copy_by_hand(&mut self, adapter: &mut dyn AnyAdapter, hand: &mut Hand, place: usize) -> u64 {
-        let Parcel { sent_ns, message: HeldMessage { from, to, kind, ref letter }, .. } = hand.mail[place];
+    /// Puts a copy of the message at `index` into the mail, and returns its number.
+    pub(crate) fn copy_by_hand(&mut self, adapter: &mut dyn AnyAdapter, hand: &mut Hand, index: usize) -> u64 {
+        let Parcel { sent_ns, message: HeldMessage { from, to, kind, ref letter }, .. } = hand.mail[index];
         let letter = self.copy_letter(adapter, (from, to), letter);
         hand.post(sent_ns, HeldMessage { from, to, kind, letter })
     }
@@ -203,20 +224,24 @@ impl<O: Observer> Simulator<O> {
         None
     }
 
-    /// From here on, the plan and the seed decide. What is under way arrives, and the faults of the story end, each
-    /// after up to `within_ns`. A message that is not held, and a write, take their usual time.
+    /// Ends the story: from here on, the plan and the seed choose the events. Held messages arrive, and the story's
+    /// faults end, each after a random time of up to `within_ns`. Other messages and writes take their usual time.
     pub(crate) fn hand_over(&mut self, hand: Hand, seed: u64, within_ns: u64) {
         let now_ns = self.cluster.now_ns + 1;
         let mut choice = self.choices.rerolled(seed).of_node(Kind::Crash, NodeId(0));
-        self.taped.iter_mut().for_each(|taped| taped.is_by_hand = false);
-        // A tape names each command by its position in the stream of its client, so the streams must stay.
+        if let Some(taped) = &mut self.taped {
+            taped.is_by_hand = false;
+        }
+        // A tape names each command by its position in the stream of its client, so the streams must stay. Each client
+        // only jumps to a random position in its stream.
         for client in &mut self.clients {
             client.choice = client.choice.at_position(choice.below(1 << 32));
         }
         self.schedule_plan(now_ns);
         let plan = &mut self.cluster.plan;
         plan.retime(&|at_ns| at_ns.saturating_add(now_ns), false);
-        let (latency_ns, write_ns) = (plan.network.latency_ns, plan.disk.write_ns);
+        let latency_ns = plan.network.latency_ns;
+        let write_ns = plan.disk.write_ns;
         self.ends_ns = plan.duration_ns;
         for Parcel { is_held, message: HeldMessage { from, to, kind, letter }, .. } in hand.mail {
             let delay_ns = choice.within(if is_held { (1, within_ns) } else { latency_ns });
@@ -228,7 +253,9 @@ impl<O: Observer> Simulator<O> {
             self.alarms.set(node, alarm_ns.max(now_ns + choice.within(latency_ns)));
         }
         for event in hand.others {
-            self.queue.push(event.receiver().map_or(now_ns, |node| self.hosts[node].writes_end_ns), event);
+            // A write completes at the time drawn above. A reply arrives at once.
+            let at_ns = event.receiver().map_or(now_ns, |node| self.hosts[node].writes_end_ns);
+            self.queue.push(at_ns, event);
         }
         for fault in hand.faults {
             let ends_ns = now_ns + choice.within((1, within_ns));

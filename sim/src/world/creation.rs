@@ -1,4 +1,4 @@
-//! Makes a run from its plan and its seed, and draws the rest of a run anew.
+//! Makes a run from its plan and its seed, and reseeds a run that is under way.
 
 use super::network::connections::Connections;
 use super::recovery::{Recovery, Responders};
@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
     ///
     /// # Errors
-    /// Where the plan makes no sense.
+    /// If the plan is invalid, or the subject does not allow it.
     pub(crate) fn new(plan: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
         Self::with_choices(plan, Choices::new(seed), None, observer)
     }
@@ -38,6 +38,10 @@ impl<O: Observer> Simulator<O> {
         let history = History::new(plan.subject().workload);
         let mut entries = Vec::with_capacity(plan.entry_count());
         plan.for_entries(&mut |_, entry| entries.push(entry));
+        let ends_ns = match ready_within {
+            Some(time) => time.as_nanos().clamp(1, LONGEST_NS.into()) as u64,
+            None => plan.duration_ns,
+        };
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
@@ -62,7 +66,7 @@ impl<O: Observer> Simulator<O> {
             write_ns: plan.disk.write_ns,
             slowed_by_ns: 0,
             origin_ns: ready_within.is_none().then_some(0),
-            ends_ns: ready_within.map_or(plan.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
+            ends_ns,
             are_faults_over: false,
             recovery: Recovery::default(),
             stage: None,
@@ -96,12 +100,14 @@ impl<O: Observer> Simulator<O> {
         simulator.counts[FaultClass::ClockDrift] = drifting as u64;
         match simulator.origin_ns {
             Some(origin_ns) => simulator.schedule_plan(origin_ns),
+            // The plan begins when the cluster is ready. Until then, the network has no faults.
             None => simulator.links.calm(HostSet::all(nodes)),
         }
         Ok(simulator)
     }
 
-    /// Schedules the faults and operations of the plan, and the first request of each client. Their times count from `origin_ns`.
+    /// Schedules the faults and operations of the plan, and the first request of each client. Their times count from
+    /// `origin_ns`.
     pub(super) fn schedule_plan(&mut self, origin_ns: u64) {
         let mut fault = 0;
         self.cluster.plan.for_entries(&mut |at_ns, _| {
@@ -129,13 +135,13 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Keeps a record of every event from here on. For a run that has not begun.
+    /// Makes the run keep a record of every event. Call it before the run begins.
     pub(crate) fn record(&mut self) {
         self.trace = Trace::recording();
         self.context.record();
     }
 
-    /// The hash and the records, and what belongs to the log lines of nodes.
+    /// The trace: its hash, its records, and the state for capturing the log lines of nodes.
     pub(crate) fn trace_mut(&mut self) -> &mut Trace {
         &mut self.trace
     }
@@ -146,8 +152,8 @@ impl<O: Observer> Simulator<O> {
         self.turn = Some(Turn::default());
     }
 
-    /// Draws anew whatever is still to be drawn. Messages under way and the timers that nodes have set stay as they
-    /// are. The same `salt` always gives the same numbers.
+    /// Reseeds all random choices that the run has not made yet. Messages under way and the timers that nodes have set
+    /// stay as they are. The same `salt` always gives the same numbers.
     pub(crate) fn reroll(&mut self, salt: u64) {
         if let Some(turn) = &self.turn {
             turn.take(salt);

@@ -1,5 +1,5 @@
-//! The checks of a run as a whole. They are made when it ends: at its time, with a failure, or because its user stops
-//! it. A slow run also gets them on its way.
+//! The checks of a run as a whole. They are made when the run ends: as planned, with a failure, or because the user
+//! stops it. A slow run is also checked from time to time before its end.
 
 use crate::base::HostSet;
 use crate::findings::Class;
@@ -7,7 +7,7 @@ use crate::subject::AnyAdapter;
 use crate::trace::history::Stamp;
 use crate::world::{Observer, Simulator};
 
-/// The history of a slow run is first checked after so many events.
+/// The number of events after which the history of a slow run is first checked.
 pub(super) const FIRST_HISTORY_CHECK: u64 = 500;
 
 impl<O: Observer> Simulator<O> {
@@ -22,7 +22,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// The same for a run that stops before its time. Its history may be too short for a verdict.
+    /// Like [`end_run`](Self::end_run), for a run that is stopped early. Its history may be too short for a verdict.
     pub(crate) fn stop_run(&mut self, adapter: &dyn AnyAdapter) {
         self.check_nodes(adapter, self.cluster.all());
         self.finish_facts();
@@ -33,8 +33,8 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called when a run has ended. If a crash or a lack of progress has ended it, its history may have been wrong
-    /// before. The run then fails with that, so that a known crash hides no lost write.
+    /// Checks the history of a run that has failed with a crash or a lack of progress. A wrong history replaces that
+    /// failure, so that a known crash cannot hide a lost write. Called whenever a run has ended.
     #[cold]
     pub(crate) fn check_history_after_failure(&mut self) {
         self.finish_facts();
@@ -45,8 +45,8 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Ends a slow run whose history is wrong already. Returns the number of events after which to call this again. The
-    /// gaps grow by a quarter, so all calls together cost about five times the last one.
+    /// Fails a slow run if its history so far is wrong. Returns the number of events after which to call this again.
+    /// The gaps grow by a quarter, so all calls together cost about five times the last one.
     #[cold]
     pub(super) fn check_history_early(&mut self) -> u64 {
         if !self.cluster.subject.platform.is_slow || self.are_faults_over || self.failure.is_some() {

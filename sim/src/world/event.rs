@@ -32,15 +32,15 @@ pub(crate) enum Event {
     ClientWakes { client: u16 },
     /// A client has waited long enough for the answer to this attempt. The first attempt has the number 1.
     RequestTimesOut { id: RequestId, attempt: u32 },
-    /// A fault of the plan strikes, or begins to wait for its trigger.
+    /// A fault of the plan is due. It is injected, or begins to wait for its trigger.
     FaultStarts { fault: usize },
-    /// A fault has waited as long for its trigger as it may.
+    /// A fault's wait for its trigger times out.
     FaultStopsWaiting { fault: usize },
-    /// A fault strikes that has waited for its trigger.
+    /// A fault is injected after it has waited for its trigger.
     FaultStrikes { fault: usize },
     /// A fault is over.
     FaultEnds { fault: usize },
-    /// A node restarts that went down with others, in a [`CrashTogether`](crate::faults::Effect::CrashTogether).
+    /// One of the nodes of a [`CrashTogether`](crate::faults::Effect::CrashTogether) restarts.
     NodeRestarts { fault: usize, node: NodeId },
     /// An operator asks for an operation of the plan.
     OperatorAsks { operation: usize },
@@ -83,7 +83,10 @@ impl Event {
         }
     }
 
-    /// What the trace hash takes in of the event, in addition to its time and its effects.
+    /// The number that stands for the event in the trace hash, in addition to its time and its effects.
+    ///
+    /// The bits from 32 up number the kind of event, and the lower bits hold its main fields. Fields may overlap, since
+    /// nothing decodes a tag. Changing a tag changes the trace hashes.
     pub(super) fn trace_tag(&self) -> u64 {
         match self {
             Self::Deliver { from, to, kind, .. } => {

@@ -12,8 +12,8 @@ use crate::subject::{
 use crate::trace::{History, Stamp};
 use crate::world::{Cluster, VoteRequest};
 
-/// Passes the list of all facts to the macro `$then`. The list makes both the trait [`Observer`] and its implementation for
-/// all checkers together.
+/// Passes the list of all facts to the macro `$then`. The list makes both the trait [`Observer`] and its implementation
+/// for all checkers together.
 macro_rules! with_facts {
     ($then:ident $($first:tt)?) => { $then! { $($first)?
         // ---- Nodes ----
@@ -21,14 +21,14 @@ macro_rules! with_facts {
         started(cluster: &Cluster, start: &Start) -> Checked;
         /// A node says that it is broken and stops. The run ends after this step.
         stopped(cluster: &Cluster, node: NodeId);
-        /// A node has crashed. `subject` is the node as it was before, and `None` if it was not running or did not [show its
-        /// state](crate::Subject::shows_state). Its disk has what the crash has left.
+        /// A node has crashed. `subject` is the node as it was before, and `None` if it was not running or did not
+        /// [show its state](crate::Subject::shows_state). Its disk has what the crash has left.
         crashed(cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Checked;
         /// The run is over. Called for each node that is up and [shows its state](crate::Subject::shows_state).
         ended(cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked;
 
         // ---- Messages ----
-        /// A node sends a message, whatever the network does with it.
+        /// A node sends a message. Called once, even if the network loses or duplicates it.
         #[inline(always)] speaks(cluster: &Cluster, from: NodeId, to: NodeId);
         /// A copy of a message is sent. `event` is the number of the event in which this happens.
         #[inline(always)] sent(cluster: &Cluster, envelope: &Envelope, event: u64);
@@ -42,12 +42,12 @@ macro_rules! with_facts {
         taken_up(cluster: &Cluster, from: NodeId, node: NodeId);
         /// `leader` handles a message that says that `follower` follows it in `term`.
         #[inline] followed(cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64);
-        /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the node's
-        /// next write completes.
+        /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the
+        /// node's next write completes.
         #[inline]
         acknowledged(cluster: &Cluster, node: NodeId, term: u64, index: u64, subject: &dyn AnyNode, disk: &dyn AnyDisk) -> Checked;
-        /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's next
-        /// write completes.
+        /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's
+        /// next write completes.
         claimed(cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked;
         /// `candidate` handles a pre-vote that names no election, and may count it for `term`.
         got_pre_vote(candidate: NodeId, voter: NodeId, term: u64);
@@ -59,11 +59,11 @@ macro_rules! with_facts {
         term_handled(cluster: &Cluster, node: NodeId, heard: u64) -> Checked;
 
         // ---- Steps ----
-        /// A node that leads has been stepped. Called before all methods below, and also where the node shows nothing new.
+        /// A node that leads has been stepped. Called before all methods below, even if the node shows nothing new.
         #[inline(always)] leads(cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked;
-        /// A node shows another role, term or vote than before.
+        /// A node shows a changed role, term or vote.
         role_changed(cluster: &Cluster, change: &Change) -> Checked;
-        /// A snapshot has taken the place of more of the node's log.
+        /// A snapshot has replaced more of the node's log.
         snapshot_changed(cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked;
         /// The node's log has changed.
         #[inline] log_changed(cluster: &Cluster, change: &Change, log: &LogChange) -> Checked;
@@ -81,12 +81,13 @@ macro_rules! with_facts {
         #[inline] applied(cluster: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked;
         /// A node of a protocol that shows only what it has [decided](crate::Subject::decided) has been stepped.
         decides(cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked;
-        /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that have
-        /// an [invariant](crate::Subject::invariant).
+        /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that
+        /// have an [invariant](crate::Subject::invariant).
         invariant_due(invariant: Invariant<'_>) -> Checked;
         /// A node has been stepped, and asks to be woken at `deadline_ns` on its own clock.
         #[inline] step_ended(cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked;
-        /// A node has been stepped, and has neither a deadline nor an unfinished write. It has not answered the `open` requests.
+        /// A node has been stepped, and has neither a deadline nor an unfinished write. It has not answered the `open`
+        /// requests.
         waits_for_peers(cluster: &Cluster, node: NodeId, open: &[(RequestId, bool)]) -> Checked;
         /// A node is about to be stepped because its deadline has come.
         #[inline] woken(cluster: &Cluster, node: NodeId);
@@ -102,7 +103,7 @@ macro_rules! with_facts {
         #[inline(always)] disk_changed(cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Checked;
         /// More of the entries that a node has [committed alone](Change::commits_alone) are durable on its `disk`.
         lone_commit_written(cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked;
-        /// A crash has lost the others. The committed log ends at `last` now.
+        /// A crash has lost the lone commits that were not durable. The committed log now ends at `last`.
         lone_commit_lost(last: u64);
         /// Nothing is left of a node's disk, and the node never starts again.
         disk_lost(cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked;
@@ -112,7 +113,7 @@ macro_rules! with_facts {
         asked(cluster: &Cluster, question: &Question);
         /// A request arrives at a node that is up.
         arrived(cluster: &Cluster, arrival: &Arrival);
-        /// A node answers a request. Whether and when the client hears of it makes no difference.
+        /// A node answers a request. Called even if the answer never reaches the client.
         answered(cluster: &Cluster, answered: &Answered<'_>) -> Checked;
         /// A node ends a request without an answer.
         gave_up(node: NodeId, id: RequestId);
@@ -122,14 +123,14 @@ pub(crate) use with_facts;
 
 macro_rules! observer {
     ($($(#[$attribute:meta])* $fact:ident($($name:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
-        /// Receives every fact of a run. Each checker implements this, and so does [`Checkers`](crate::checkers::Checkers),
-        /// which passes the facts on to all of them.
+        /// Receives every fact of a run. Each checker implements this, and so does
+        /// [`Checkers`](crate::checkers::Checkers), which passes the facts on to all of them.
         ///
-        /// The simulator calls each method when the fact happens. The [`Cluster`] is then as it was just before: the simulator
-        /// records the fact after the call. An observer implements the methods of the facts that it needs. The others are
-        /// inlined, and cost nothing.
+        /// The simulator calls each method when the fact happens. The [`Cluster`] is then as it was just before: the
+        /// simulator records the fact after the call. An observer implements the methods of the facts that it needs.
+        /// The others are inlined, and cost nothing.
         ///
-        /// A step in which a node shows another state than before is reported part by part, in this order. A part that is the
+        /// A step in which a node shows a changed state is reported part by part, in this order. A part that is the
         /// same as before is left out.
         ///
         /// | Part | What is recorded by then |
@@ -141,7 +142,8 @@ macro_rules! observer {
         /// | [`commit_moved`](Self::commit_moved), and [`committed`](Self::committed) for each entry that no node had committed before | the committed log up to that entry |
         /// | [`stepped`](Self::stepped), always | everything |
         ///
-        /// A method returns an error where the fact violates a property. The run then ends, unless the checker is switched off.
+        /// A method returns an error if the fact violates a property. The run then ends, unless the checker is switched
+        /// off.
         pub(crate) trait Observer {
             $($(#[$attribute])*
             fn $fact(&mut self, $(_: $type),*) $(-> $result)? {
@@ -160,7 +162,7 @@ macro_rules! observer {
                 false
             }
 
-            /// True if the run goes on after `finding`: its checker is ignored, or it is kept as advice.
+            /// True if the run goes on after `finding`: its checker is ignored, or it is only a warning.
             fn tolerates(&mut self, _finding: &Finding) -> bool {
                 false
             }
@@ -186,7 +188,7 @@ pub(crate) struct Envelope {
     pub(crate) to: NodeId,
 }
 
-/// A node shows another state than before.
+/// A node shows a changed state.
 pub(crate) struct Change<'a> {
     /// The disks, and the other nodes.
     pub(crate) adapter: &'a dyn AnyAdapter,
@@ -195,13 +197,14 @@ pub(crate) struct Change<'a> {
     pub(crate) now: &'a Observation,
     /// Whether the node leads, and did not lead this term before.
     pub(crate) is_elected: bool,
-    /// Whether the node goes on leading a term that it has won earlier, without a campaign. openraft does so after a restart.
+    /// Whether the node goes on leading a term that it has won earlier, without a campaign. openraft does so after a
+    /// restart.
     pub(crate) resumes: bool,
-    /// Whether the node's commit index is another than before.
+    /// Whether the node's commit index has changed.
     pub(crate) moves_commit: bool,
-    /// Whether the node shows another configuration than before.
+    /// Whether the node shows a changed configuration.
     pub(crate) reconfigures: bool,
-    /// Whether the node's state machine has taken in more, or a snapshot has taken the place of more of the log.
+    /// Whether the node's state machine has applied more, or a snapshot has replaced more of the log.
     pub(crate) applies: bool,
     /// Whether the node is the first to commit some entry. Known from [`Observer::stepped`] on.
     pub(crate) commits_first: bool,
@@ -239,7 +242,7 @@ impl<'a> Change<'a> {
         self.now.term_and_vote.term
     }
 
-    /// Whether the node's term is another than before.
+    /// Whether the node's term has changed.
     pub(crate) fn is_new_term(&self) -> bool {
         self.before.term_and_vote.term != self.term()
     }
@@ -250,7 +253,7 @@ impl<'a> Change<'a> {
     }
 }
 
-/// A snapshot has taken the place of more of a log.
+/// A snapshot has replaced more of a log.
 #[derive(Debug)]
 pub(crate) struct SnapshotChange {
     /// The term of the last entry in the snapshot, as the node remembers it.
@@ -267,7 +270,7 @@ pub(crate) struct SnapshotChange {
 /// A log has changed.
 #[derive(Debug)]
 pub(crate) struct LogChange {
-    /// The first index that is another than before.
+    /// The first index whose entry has changed.
     pub(crate) from: u64,
     /// Whether entries were removed, other than by a snapshot.
     pub(crate) is_truncated: bool,
@@ -282,8 +285,8 @@ pub(crate) struct Appended {
     pub(crate) previous_term: u64,
     /// The entry of the same index and term that some log had before.
     pub(crate) known: Option<Link>,
-    /// The configuration that the entry holds, as the node says. Not asked for where another log had the entry without
-    /// one.
+    /// The configuration that the entry holds, according to the node. The node is not asked if another log had the same
+    /// entry without a configuration.
     pub(crate) membership: Option<Membership>,
     /// True if the node is carrying out a request of an operator.
     pub(crate) is_operated: bool,
@@ -317,7 +320,7 @@ pub(crate) struct Arrival {
 
 /// A node answers a request.
 pub(crate) struct Answered<'a> {
-    /// It holds the answer.
+    /// The adapter, which holds the contents of the answer.
     pub(crate) adapter: &'a dyn AnyAdapter,
     pub(crate) node: NodeId,
     pub(crate) subject: &'a dyn AnyNode,

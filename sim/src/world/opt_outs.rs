@@ -1,4 +1,5 @@
-//! A failure that a correct system could cause names what its test can [opt out of](crate::Scenario::without).
+//! If a correct system could cause a failure, the report says which check or fault the test can [opt out
+//! of](crate::Scenario::without).
 
 use crate::findings::{Class, Code, Finding, OPT_OUT};
 use crate::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS, SHUTDOWNS, SMALL_CLUSTERS};
@@ -8,11 +9,13 @@ use crate::world::{Observer, Simulator};
 impl<O: Observer> Simulator<O> {
     /// The last line of the report of `finding`. `None` if only a bug can cause that.
     pub(super) fn how_to_opt_out(&self, finding: &Finding) -> Option<String> {
+        // Each element of `names` is one way to opt out: a list of names for `without`.
         let (cause, names) = match finding.code().correct_cause() {
             // A lease also needs clocks that neither jump nor stop.
             Some(cause) if finding.code() == Code::UnconfirmedRead => {
                 let clocks = [FaultClass::ClockForward, FaultClass::ClockBackward, FaultClass::ClockFreeze];
-                (cause, vec![[finding.checker()].into_iter().chain(clocks.map(FaultClass::name)).collect()])
+                let names = [finding.checker()].into_iter().chain(clocks.map(FaultClass::name)).collect();
+                (cause, vec![names])
             }
             Some(cause) => (cause, vec![vec![finding.checker()]]),
             None => {
@@ -20,6 +23,7 @@ impl<O: Observer> Simulator<O> {
                 ("your system is not meant to pass this", parts.map(|name| vec![name]).collect())
             }
         };
+        // Real servers opt out with a key in their cluster file, and other subjects with a method call.
         let spelled = |names: &Vec<&str>| match self.cluster.subject.platform.has_kernel {
             true => format!(" = {names:?}"),
             false => format!("(&{names:?})"),
@@ -28,9 +32,10 @@ impl<O: Observer> Simulator<O> {
         (!names.is_empty()).then(|| format!("If {cause}{OPT_OUT}{calls}"))
     }
 
-    /// The names of what this run has, and a system that fails with `code` may not be meant for.
+    /// The names of the optional parts of this run that could make a correct system fail with `code`.
     fn optional_parts(&self, code: Code) -> Vec<&'static str> {
-        let (plan, stalls) = (&self.cluster.plan, code.class() == Class::Liveness);
+        let plan = &self.cluster.plan;
+        let stalls = code.class() == Class::Liveness;
         // A server may exit on purpose once it has lacked a leader for long, or if its cluster is too small.
         let gives_up = stalls || matches!(code, Code::Stops | Code::CannotStart);
         let (has_deaf, has_connected) = self.outside_servers();

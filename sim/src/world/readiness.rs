@@ -1,4 +1,5 @@
-//! The start of a cluster of machines: its set-up, and the wait until it is [ready](crate::subject::Deployment::ready_within).
+//! The start of a cluster of real servers: its set-up, and the wait until it is
+//! [ready](crate::subject::Deployment::ready_within).
 
 use crate::base::{Caller, HostSet, NodeId, Scope};
 use crate::findings::{Failure, Finding};
@@ -10,13 +11,18 @@ impl<O: Observer> Simulator<O> {
     /// Called before the nodes start. Returns false if the set-up has failed, and with it the run.
     #[cold]
     pub(super) fn prepare_machines(&mut self) -> bool {
-        let (settings, caller) = (&self.cluster.plan.settings, Caller::current());
+        let settings = &self.cluster.plan.settings;
+        let caller = Caller::current();
         // A set-up makes runs of its own, and a thread can make only one at a time.
         let _outside = Scope::outside();
         #[cfg(feature = "os")]
         #[allow(clippy::disallowed_methods, reason = "only the summary of a campaign has this time")]
         let began = std::time::Instant::now();
-        let prepared = std::thread::scope(|threads| threads.spawn(|| (caller.enter(), settings.prepare()).1).join());
+        let prepare = || {
+            let _caller = caller.enter();
+            settings.prepare()
+        };
+        let prepared = std::thread::scope(|threads| threads.spawn(prepare).join());
         #[cfg(feature = "os")]
         crate::subject::servers::spend(crate::subject::servers::SET_UP, began.elapsed());
         let failure = prepared.unwrap_or_else(|panic| std::panic::resume_unwind(panic)).err();
@@ -27,12 +33,15 @@ impl<O: Observer> Simulator<O> {
     /// Called after each event until the cluster is ready. The plan begins then.
     #[cold]
     pub(super) fn check_readiness(&mut self, adapter: &mut dyn AnyAdapter) {
-        let (now_ns, all) = (self.cluster.now_ns, self.cluster.all());
+        debug_assert!(self.origin_ns.is_none(), "the plan has not begun");
+        let now_ns = self.cluster.now_ns;
+        let all = self.cluster.all();
         if self.failure.is_some() || adapter.condition(ConditionKind::Eventually, all, now_ns).is_err() {
             return;
         }
         let plan = &self.cluster.plan;
-        (self.origin_ns, self.ends_ns) = (Some(now_ns), now_ns + plan.duration_ns);
+        self.origin_ns = Some(now_ns);
+        self.ends_ns = now_ns + plan.duration_ns;
         self.links = Links::of(plan, self.choices);
         self.schedule_plan(now_ns);
         self.trace.events += 1;
@@ -43,10 +52,13 @@ impl<O: Observer> Simulator<O> {
         self.end_event(result);
     }
 
-    /// Called when the time for the start is over. Fails the run, unless it gets that time once more.
+    /// Called when the cluster is not ready in time. Returns true if it gets the same time once more, now without
+    /// skipping busy waits. Otherwise the run fails.
     #[cold]
     pub(super) fn give_start_more_time(&mut self, adapter: &dyn AnyAdapter) -> bool {
-        let (now_ns, all) = (self.cluster.now_ns, self.cluster.all());
+        debug_assert!(self.origin_ns.is_none(), "the plan has not begun");
+        let now_ns = self.cluster.now_ns;
+        let all = self.cluster.all();
         if self.stop_skipping_busy_waits() {
             self.ends_ns = now_ns.saturating_mul(2);
             return true;

@@ -20,12 +20,15 @@ const MAX_EVENTS_PER_MS: u64 = 200;
 const MAX_ALARMS_AT_ONCE: u64 = 2_000;
 /// The largest number of events that may wait in the queue.
 const MAX_WAITING: usize = 10_000;
-/// The limits above are for seven nodes, and for a plan with fewer clients, and fewer faults and operations, than these.
+/// The limits above hold for up to seven nodes, fewer than `USUAL_CLIENTS` clients, and up to `USUAL_PLANNED` faults
+/// and operations. They grow for larger runs.
 const USUAL_CLIENTS: usize = 32;
 const USUAL_PLANNED: usize = 1_000;
-/// A request in a burst counts as so many entries of the plan.
+/// The number of entries of the plan that one request in a burst counts as.
 const ENTRIES_OF_A_REQUEST: usize = 50;
-/// So many kinds of messages are named in a failure.
+/// The number of extra events that each further entry of a large plan is allowed.
+const EVENTS_PER_ENTRY: u64 = 4;
+/// The largest number of kinds of messages that a failure names.
 const MAX_KINDS: usize = 4;
 
 /// Counts what grows in a runaway.
@@ -86,10 +89,14 @@ impl<O: Observer> Simulator<O> {
         // Nor are those of the requests in bursts, each of which leaves its timeout in the queue.
         let requests = self.clients.iter().filter(|_| !plan.bursts.is_empty()).map(|client| client.requests() as usize);
         let planned = planned + ENTRIES_OF_A_REQUEST * requests.sum::<usize>();
-        let scale = (1 + self.clients.len() / USUAL_CLIENTS) * usize::from(plan.nodes).div_ceil(MAX_NODES).pow(2);
-        let most_events = (MAX_EVENTS_AT_ONCE + MAX_EVENTS_PER_MS * ms) * scale as u64 + 4 * planned as u64;
+        let client_scale = 1 + self.clients.len() / USUAL_CLIENTS;
+        // The number of links grows with the square of the number of nodes.
+        let link_scale = usize::from(plan.nodes).div_ceil(MAX_NODES).pow(2);
+        let scale = client_scale * link_scale;
+        let max_events =
+            (MAX_EVENTS_AT_ONCE + MAX_EVENTS_PER_MS * ms) * scale as u64 + EVENTS_PER_ENTRY * planned as u64;
         let waiting = self.queue.len().saturating_sub(self.growth.stale_to_come);
-        if self.trace.events > most_events || waiting > MAX_WAITING * scale + planned {
+        if self.trace.events > max_events || waiting > MAX_WAITING * scale + planned {
             let messages = self.messages_under_way(adapter);
             self.fail(Finding::TooManyEvents { events: self.trace.events, ms, waiting: waiting as u64, messages });
         }
@@ -106,7 +113,7 @@ impl<O: Observer> Simulator<O> {
         }
         let Growth { next_length_check, next_history_check, .. } = self.growth;
         self.growth.event_limit =
-            most_events.min(next_length_check).min(next_history_check).min(self.growth.work.next_check());
+            max_events.min(next_length_check).min(next_history_check).min(self.growth.work.next_check());
     }
 
     /// How many messages of each kind are under way, the most frequent first, on a line of its own.

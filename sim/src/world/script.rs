@@ -18,8 +18,8 @@ pub(super) const HAS_TESTS: bool = cfg!(all(feature = "io", feature = "tokio"));
 
 /// A host is not idle if it has a timer within this time. That is how long a thread may take to start.
 const SOON_NS: u64 = 1_000_000;
-/// Some hosts are never idle. Clients wait at most so long for them.
-const LONGEST_WAIT_NS: u64 = 1_000_000_000;
+/// The longest time that clients wait for the hosts to be idle. Some hosts never are.
+const MAX_WAIT_NS: u64 = 1_000_000_000;
 
 /// The state of the scripts. Times are nanoseconds.
 #[derive(Clone, Debug)]
@@ -27,13 +27,16 @@ pub(crate) struct Script {
     layout: Arc<Layout>,
     /// The clients that have not ended.
     running: HostSet,
-    /// Those of them that wait for the hosts to be idle, and until when at the latest.
-    waiting: (HostSet, u64),
+    /// Those of them that wait for the hosts to be idle.
+    waiting: HostSet,
+    /// When they go on even if the hosts are not idle.
+    waiting_until_ns: u64,
     /// The hosts that were asked to shut down, each with the [incarnation](super::Host::incarnation) that has to end.
     stopping: Vec<(NodeId, u32)>,
     /// The hosts that run without their program.
     empty: HostSet,
-    /// The hosts on which a script has caused this fault, and not ended it.
+    /// The hosts on which a script has caused a crash, and not ended it. The next three sets are the same for other
+    /// faults.
     crashed: HostSet,
     paused: HostSet,
     failing_disks: HostSet,
@@ -49,7 +52,8 @@ impl Script {
         Box::new(Self {
             layout: Arc::clone(layout),
             running: layout.clients,
-            waiting: (HostSet::NONE, 0),
+            waiting: HostSet::NONE,
+            waiting_until_ns: 0,
             stopping: Vec::new(),
             empty: HostSet::NONE,
             crashed: HostSet::NONE,
@@ -72,7 +76,8 @@ impl Script {
             if RunContext::process(node).is_stopped { self.empty.with(node) } else { self.empty.without(node) };
     }
 
-    /// Called when the process of `node` exits. After an error of a disk that a script has broken, it waits for the script.
+    /// Called when the process of `node` exits. Returns true if its program stays stopped until a script restarts it: a
+    /// script has stopped it, or has broken its disk.
     pub(super) fn note_exit(&self, node: NodeId) -> bool {
         RunContext::change_process(node, |faults| {
             faults.is_stopped |= self.failing_disks.union(self.full_disks).contains(node);
@@ -114,23 +119,28 @@ impl<O: Observer> Simulator<O> {
             match RunContext::take_order() {
                 Some(order) => self.take_order(adapter, order),
                 None if self.may_clients_go_on(adapter) => self.let_clients_go_on(adapter),
-                None => return self.ends_ns = self.next_look_ns(),
+                None => {
+                    self.ends_ns = self.next_check_ns();
+                    return;
+                }
             }
         }
     }
 
     /// When [`continue_scripts`](Self::continue_scripts) is called, unless an event comes earlier.
-    fn next_look_ns(&self) -> u64 {
-        let (Some(script), now_ns) = (&self.script, self.cluster.now_ns) else { return self.ends_ns };
+    fn next_check_ns(&self) -> u64 {
+        let Some(script) = &self.script else { return self.ends_ns };
+        let now_ns = self.cluster.now_ns;
         let duration_ns = self.cluster.plan.duration_ns;
         if script.running.is_empty() {
             return if script.layout.ends_with_scripts() { now_ns + 1 } else { duration_ns.max(now_ns + 1) };
         }
-        let times_ns = [script.waiting.1, duration_ns, self.limit_of_scripts_ns(script)];
+        let times_ns = [script.waiting_until_ns, duration_ns, self.limit_of_scripts_ns(script)];
         // The length of a run is estimated from this time, so it must not be far.
-        times_ns.into_iter().filter(|at_ns| *at_ns > now_ns).fold(now_ns + LONGEST_WAIT_NS, u64::min)
+        times_ns.into_iter().filter(|at_ns| *at_ns > now_ns).fold(now_ns + MAX_WAIT_NS, u64::min)
     }
 
+    /// The time by which all scripts must have ended.
     fn limit_of_scripts_ns(&self, script: &Script) -> u64 {
         script.layout.within_ns + if script.layout.has_drawn_faults { self.cluster.plan.duration_ns } else { 0 }
     }
@@ -170,7 +180,8 @@ impl<O: Observer> Simulator<O> {
         self.script.as_ref().map_or(HostSet::NONE, |script| script.crashed.union(script.paused))
     }
 
-    /// Called where a fault of the seed ends on `node`. Puts back what a script has done to it.
+    /// Applies the faults that a script has injected on `node` again. Called when a fault of the plan ends there, which
+    /// may have undone them.
     pub(super) fn keep_faults_of_scripts(&mut self, node: NodeId) {
         let Some(script) = self.script.as_deref() else { return };
         if script.failing_disks.contains(node) {
@@ -184,7 +195,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called once the faults of the seed have ended.
+    /// Lets the hosts that check the test's conditions go on. Called once the faults of the plan have ended.
     pub(super) fn begin_conditions(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         let conditions = self.script.as_ref().map_or(HostSet::NONE, |script| script.layout.conditions);
         conditions.iter().try_for_each(|node| self.signal(adapter, node, Signal::GoOn))
@@ -204,8 +215,10 @@ impl<O: Observer> Simulator<O> {
 
     /// Calls the checks that a test makes after each run that has not failed, once. Returns true if it has called any.
     pub(super) fn check_after_run(&mut self) -> bool {
-        let is_due = |script: &&mut Box<Script>| HAS_TESTS && !script.is_checked && !script.layout.after.is_empty();
-        let Some(script) = self.script.as_mut().filter(is_due).filter(|_| self.failure.is_none()) else { return false };
+        let Some(script) = &mut self.script else { return false };
+        if !HAS_TESTS || script.is_checked || script.layout.after.is_empty() || self.failure.is_some() {
+            return false;
+        }
         script.is_checked = true;
         let mut result = Ok(());
         let panic = catch_panic(|| result = script.layout.after.iter().try_for_each(|check| check()));
@@ -217,15 +230,17 @@ impl<O: Observer> Simulator<O> {
 
     // ---- Clients that wait ----
 
+    /// True if clients wait and may go on now: every process that was told to stop has exited, and either the hosts are
+    /// idle or the wait has timed out.
     fn may_clients_go_on(&mut self, adapter: &dyn AnyAdapter) -> bool {
-        let Some(script) = self.script.as_deref_mut().filter(|script| !script.waiting.0.is_empty()) else {
+        let Some(script) = self.script.as_deref_mut().filter(|script| !script.waiting.is_empty()) else {
             return false;
         };
         script.stopping.retain(|(node, incarnation)| self.hosts[*node].incarnation == *incarnation);
         let now_ns = self.cluster.now_ns;
-        // A script may do all its work in its first step, so a hold must be in force by then.
-        let is_early_hold = |effect: &Effect| matches!(effect, Effect::HoldTasks { at: Some(_), .. });
-        if self.queue.peek_ns() == Some(0) && self.cluster.plan.has(is_early_hold) {
+        // A script may do all its work in its first step, so a fault that preempts tasks must be in force by then.
+        let is_early_preemption = |effect: &Effect| matches!(effect, Effect::HoldTasks { at: Some(_), .. });
+        if self.queue.peek_ns() == Some(0) && self.cluster.plan.has(is_early_preemption) {
             return false;
         }
         let is_working = |node: NodeId| {
@@ -235,12 +250,13 @@ impl<O: Observer> Simulator<O> {
         adapter.for_each_message(&mut |_| under_way += 1);
         let has_messages = under_way > self.held_messages.len() + self.growth.stale_to_come;
         let is_idle = !has_messages && !self.cluster.all().difference(script.layout.clients).iter().any(is_working);
-        script.stopping.is_empty() && (is_idle || now_ns >= script.waiting.1)
+        script.stopping.is_empty() && (is_idle || now_ns >= script.waiting_until_ns)
     }
 
     fn let_clients_go_on(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(script) = self.script.as_deref_mut() else { return };
-        let (waiting, _) = std::mem::take(&mut script.waiting);
+        let waiting = std::mem::take(&mut script.waiting);
+        script.waiting_until_ns = 0;
         self.change_processes(self.cluster.all(), &|faults| faults.is_hurried = false);
         for node in waiting.iter() {
             self.begin_own_event(Some(node), || What::Timer);
@@ -255,7 +271,10 @@ impl<O: Observer> Simulator<O> {
     fn take_order(&mut self, adapter: &mut dyn AnyAdapter, order: Order) {
         let Some(script) = self.script.as_deref_mut() else { return };
         match order {
-            Order::Waits(node) => script.waiting = (script.waiting.0.with(node), self.cluster.now_ns + LONGEST_WAIT_NS),
+            Order::Waits(node) => {
+                script.waiting = script.waiting.with(node);
+                script.waiting_until_ns = self.cluster.now_ns + MAX_WAIT_NS;
+            }
             Order::Ends(node) => {
                 script.running = script.running.without(node);
                 self.trace.remark(|| format!("the script of {node} ends"));
@@ -283,6 +302,7 @@ impl<O: Observer> Simulator<O> {
         self.end_event(result);
     }
 
+    /// Begins an event that does not come from the queue. The caller ends it with `end_event`.
     fn begin_own_event(&mut self, node: Option<NodeId>, what: impl FnOnce() -> What) {
         self.trace.events += 1;
         self.trace.fold(self.cluster.now_ns);
@@ -305,7 +325,7 @@ impl<O: Observer> Simulator<O> {
         self.signal(adapter, node, Signal::Terminate)
     }
 
-    /// Ends the process of `node` at once. Its machine closes its sockets, and runs on.
+    /// Ends the process of `node` at once. Its host closes its sockets, and runs on.
     pub(super) fn kill_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         RunContext::change_process(node, |faults| faults.is_stopped = true);
         let incarnation = self.hosts[node].incarnation;
@@ -325,18 +345,23 @@ impl<O: Observer> Simulator<O> {
     /// Starts the program of `node`, whatever has stopped it. A process that still runs is killed first.
     pub(super) fn restart_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.kill_program(adapter, node)?;
-        RunContext::change_process(node, |faults| (faults.is_hurried, faults.is_stopped) = (true, false));
+        RunContext::change_process(node, |faults| {
+            faults.is_hurried = true;
+            faults.is_stopped = false;
+        });
         self.kill(adapter, node, FOR_GOOD)?;
         self.hosts[node].downed_by = Some(FOR_GOOD);
         self.restart(adapter, node, FOR_GOOD)
     }
 
+    /// Resumes `node`, whichever fault has paused it.
     pub(super) fn resume_at_once(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         if let Some(fault) = self.hosts[node].paused_by {
             self.resume(adapter, node, fault);
         }
     }
 
+    /// Gives `signal` to the process of `node`, and steps the node so that it notices.
     fn signal(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, signal: Signal) -> Checked {
         RunContext::change_process(node, |faults| faults.signal = Some(signal));
         self.step_node(adapter, node, AnyInput::DeadlineReached)

@@ -7,6 +7,7 @@ use crate::subject::{AnyAdapter, Command, RequestId, Response};
 /// One client. It sends one request at a time, unless it is a [`Stream`](Clients::Stream).
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
+    /// The index of this client among all clients.
     number: u16,
     requests: u32,
     waiting_for: Option<RequestId>,
@@ -19,10 +20,12 @@ pub(crate) struct Client {
     /// How many answers in a row were refusals that named no leader.
     refusals: u32,
     /// How many attempts the client has made since one last took effect.
-    in_vain: u32,
+    attempts_since_success: u32,
+    /// The node that the client believes to be the leader.
     leader: Option<NodeId>,
     /// The number after that of the latest answered request. Only for a stream.
     unanswered_from: u32,
+    /// The random stream for commands and think times. Each of the following streams has one other purpose.
     pub(crate) choice: Choice,
     target: Choice,
     latency: Choice,
@@ -30,9 +33,9 @@ pub(crate) struct Client {
     pub(crate) retry: Choice,
 }
 
-/// In this many of a million cases, a client sends a read to any node instead of the leader.
+/// The chance that a client sends a read to a random node instead of the leader, in parts per million.
 const READS_ANYWHERE_PPM: u32 = 250_000;
-/// In this many of a million cases, a client repeats a request instead of giving it up.
+/// The chance that a client retries a request instead of giving up, in parts per million.
 const RETRIES_PPM: u32 = 750_000;
 
 /// The waiting time of a client is doubled at most this many times.
@@ -50,7 +53,7 @@ impl Client {
             is_repeatable: false,
             attempts: 0,
             refusals: 0,
-            in_vain: 0,
+            attempts_since_success: 0,
             leader: None,
             unanswered_from: 0,
             choice: choices.of_client(Kind::Client, number),
@@ -88,7 +91,7 @@ impl Client {
         self.requests += 1;
         self.waiting_for = Some(id);
         self.attempts = 1;
-        self.in_vain += 1;
+        self.attempts_since_success += 1;
         id
     }
 
@@ -106,12 +109,13 @@ impl Client {
         if self.waiting_for != Some(id) {
             return None;
         }
+        debug_assert!(!self.is_repeatable || self.kept.is_some(), "a repeatable request has kept its command");
         let command = self.kept.as_ref().filter(|_| self.is_repeatable)?;
         if !self.retry.chance_ppm(RETRIES_PPM) {
             return None;
         }
         self.attempts += 1;
-        self.in_vain += 1;
+        self.attempts_since_success += 1;
         Some(adapter.copy_command(command))
     }
 
@@ -146,7 +150,10 @@ impl Client {
     /// Called for each answer, except in a stream, even if the client no longer waits for it.
     pub(crate) fn count_answer<Answer>(&mut self, response: &Response<Answer>) {
         match response {
-            Response::Done { .. } => (self.refusals, self.in_vain) = (0, 0),
+            Response::Done { .. } => {
+                self.refusals = 0;
+                self.attempts_since_success = 0;
+            }
             Response::NotLeader { leader: Some(_) } => self.refusals = 0,
             Response::NotLeader { leader: None } | Response::NoEffect => self.refusals += 1,
         }
@@ -155,14 +162,22 @@ impl Client {
     /// The factor by which the client waits longer than usual before its next request or attempt. It grows with the
     /// number of refusals in a row. If the subject `is_paced`, redirects and attempts without an answer count too.
     pub(crate) fn backoff(&self, is_paced: bool) -> u64 {
-        1 << if is_paced { self.in_vain.min(MAX_PACED_DOUBLINGS) } else { (self.refusals / 2).min(MAX_DOUBLINGS) }
+        let doublings = if is_paced {
+            self.attempts_since_success.min(MAX_PACED_DOUBLINGS)
+        } else {
+            (self.refusals / 2).min(MAX_DOUBLINGS)
+        };
+        1 << doublings
     }
 
     /// The pause before the next request, at `now_ns` of the plan. It is `usual_ns`, unless a burst ends it earlier.
     #[cold]
     pub(crate) fn pause_ns(&mut self, bursts: &[Burst], now_ns: u64, usual_ns: u64) -> u64 {
         const PARTS: u64 = 1_000;
-        let (part, backoff) = (self.choice.below(PARTS), self.backoff(false));
+        // The client uses a random fraction, `part / PARTS`, of a burst's think time.
+        let part = self.choice.below(PARTS);
+        let backoff = self.backoff(false);
+        // The pause that puts the next request into `burst`. `None` if the burst would be over by then.
         let in_burst = |burst: &Burst| {
             let pause_ns = burst.at_ns.saturating_sub(now_ns) + burst.think_ns * part / PARTS * backoff;
             (now_ns + pause_ns < burst.at_ns.saturating_add(burst.for_ns)).then_some(pause_ns)

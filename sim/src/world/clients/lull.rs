@@ -1,5 +1,5 @@
-//! [Lulls](crate::plan::Effect::Lull): times in which clients begin no request. A new entry often repairs what a
-//! server has got wrong while it was catching up.
+//! [Lulls](crate::plan::Effect::Lull): periods in which clients send no new request. They expose bugs in catching up,
+//! which the next log entry would often repair and so hide.
 
 use crate::world::{Event, Observer, Simulator};
 
@@ -7,7 +7,7 @@ use crate::world::{Event, Observer, Simulator};
 pub(crate) struct Lull {
     /// The number of lulls in force.
     count: u32,
-    /// The clients that wait for their end.
+    /// The clients that wait for the lulls to end.
     waiting: Vec<u16>,
 }
 
@@ -28,6 +28,7 @@ impl<O: Observer> Simulator<O> {
         waits
     }
 
+    /// Ends one lull, and wakes the waiting clients. They wait again if another lull is still in force.
     pub(crate) fn end_lull(&mut self) {
         self.lull.count = self.lull.count.saturating_sub(1);
         for client in std::mem::take(&mut self.lull.waiting) {

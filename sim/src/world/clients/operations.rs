@@ -35,7 +35,8 @@ impl<O: Observer> Simulator<O> {
         self.step_with_operation(adapter, leader, operation)
     }
 
-    /// Called before `leader` gets an operation.
+    /// Records a request to transfer leadership to a voter, for the checkers. Called before `leader` gets any
+    /// operation.
     pub(crate) fn note_transfer(&mut self, leader: NodeId, operation: Operation) {
         if let Operation::TransferLeadership { to } = operation
             && !self.cluster.is_searched
@@ -46,7 +47,8 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Returns the [supported part](Self::supported_part) of `operation`, and names it in the timeline.
+    /// Returns the [supported part](Self::supported_part) of `operation`, and notes in the timeline if that is not the
+    /// whole operation.
     pub(crate) fn fit_operation(&mut self, leader: NodeId, operation: Operation) -> Operation {
         let fitted = self.supported_part(leader, operation);
         if fitted != operation {
@@ -58,19 +60,25 @@ impl<O: Observer> Simulator<O> {
     /// The part of `operation` that the subject supports, as `leader` gets it.
     pub(crate) fn supported_part(&self, leader: NodeId, operation: Operation) -> Operation {
         let Operation::ChangeMembership { mut voters, mut learners } = operation else { return operation };
-        let (options, now) = (self.cluster.subject.options, self.cluster.membership_of(leader));
+        let options = self.cluster.subject.options;
+        let now = self.cluster.membership_of(leader);
         if !options.has_learners {
             learners = NodeSet::default();
         }
         if options.changes_one_member {
             // Voters join before others leave, and broken ones leave first. So a quorum that works goes on working.
             let leaving = now.voters.difference(voters);
-            let others = NodeSet(now.learners.0 ^ learners.0);
-            let order = [voters.difference(now.voters), leaving.difference(self.working_nodes()), leaving, others];
+            let joining = voters.difference(now.voters);
+            let broken_and_leaving = leaving.difference(self.working_nodes());
+            // The XOR of the two bit sets has the nodes that become learners or stop being learners.
+            let changed_learners = NodeSet(now.learners.0 ^ learners.0);
+            let order = [joining, broken_and_leaving, leaving, changed_learners];
             let first = order.iter().find_map(|nodes| nodes.iter().next());
             let one = first.map_or(NodeSet::default(), |node| NodeSet::default().with(node));
+            // Only that one node moves to its place in the goal. All others stay as they are.
             let step = |now: NodeSet, goal: NodeSet| now.difference(one).union(goal.intersection(one));
-            (voters, learners) = (step(now.voters, voters), step(now.learners, learners));
+            voters = step(now.voters, voters);
+            learners = step(now.learners, learners);
         }
         Operation::ChangeMembership { voters, learners }
     }
@@ -82,7 +90,8 @@ fn without_gone(operation: Operation, gone: NodeSet) -> Option<Operation> {
     match operation {
         Operation::TransferLeadership { to } if gone.contains(to) => None,
         Operation::ChangeMembership { voters, learners } => {
-            let (voters, learners) = (voters.difference(gone), learners.difference(gone));
+            let voters = voters.difference(gone);
+            let learners = learners.difference(gone);
             (!voters.is_empty()).then_some(Operation::ChangeMembership { voters, learners })
         }
         _ => Some(operation),

@@ -44,7 +44,8 @@ impl<O: Observer> Simulator<O> {
     /// Sends a new request of a client that does not wait for answers.
     fn send_stream_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16, every_ns: u64, timeout_ns: u64) {
         let request = self.new_request(adapter, client);
-        let (id, to) = (request.id, self.draw_target(client, request.command.changes_nothing));
+        let id = request.id;
+        let to = self.draw_target(client, request.command.changes_nothing);
         if !self.has_taped_requests() {
             self.queue.push(self.cluster.now_ns + every_ns, Event::ClientWakes { client });
             self.queue.push(self.cluster.now_ns + timeout_ns, Event::RequestTimesOut { id, attempt: 1 });
@@ -56,7 +57,8 @@ impl<O: Observer> Simulator<O> {
     /// that a tape leaves out because they reached no node.
     fn send_closed_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16, timeout_ns: u64, lost_attempts: u16) {
         let request = self.new_request(adapter, client);
-        let (id, to) = (request.id, self.draw_target(client, request.command.changes_nothing));
+        let id = request.id;
+        let to = self.draw_target(client, request.command.changes_nothing);
         let state = &mut self.clients[usize::from(client)];
         state.attempts += u32::from(lost_attempts);
         if request.command.takes_effect_once {
@@ -87,6 +89,7 @@ impl<O: Observer> Simulator<O> {
         }
         self.enter_client(id.client, &self.clients[usize::from(id.client)].choice);
         let choice = &mut self.clients[usize::from(id.client)].choice;
+        // A workload draws the command, if there is one. Otherwise the subject does.
         let clients = self.history.workload.as_ref();
         let call = clients.and_then(|clients| adapter.command_of(clients.draw(id.client, id.number, choice)));
         call.unwrap_or_else(|| adapter.draw_command(id, choice))
@@ -94,7 +97,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Chooses the node that a client sends its request to.
     fn draw_target(&mut self, client: u16, is_read: bool) -> NodeId {
-        let (state, nodes) = (&mut self.clients[usize::from(client)], self.cluster.plan.nodes);
+        let state = &mut self.clients[usize::from(client)];
+        let nodes = self.cluster.plan.nodes;
         if self.history.workload.as_ref().is_some_and(|clients| clients.rules.has_sessions()) {
             return state.stay_with_target(nodes);
         }
@@ -103,8 +107,9 @@ impl<O: Observer> Simulator<O> {
 
     /// The node that gets all requests of `client`, if the subject has client hosts.
     fn host_of(&self, client: u16) -> Option<NodeId> {
-        let place = client.checked_rem(self.cluster.subject.client_hosts.into())?;
-        Some(NodeId(self.cluster.subject.first_asked(self.cluster.plan.nodes).0 + place as u8))
+        // Clients are spread over the client hosts in turn. Without such hosts, `checked_rem` returns `None`.
+        let index = client.checked_rem(self.cluster.subject.client_hosts.into())?;
+        Some(NodeId(self.cluster.subject.first_asked(self.cluster.plan.nodes).0 + index as u8))
     }
 
     /// The node that leads the latest term, as far as the running nodes know. Operators ask this node. `None` if no
@@ -126,7 +131,8 @@ impl<O: Observer> Simulator<O> {
     /// Sends a request, or an attempt to repeat it, over the network.
     fn send_request(&mut self, adapter: &mut dyn AnyAdapter, mut to: NodeId, request: ClientRequest) {
         let id = request.id;
-        let (network, host) = (self.cluster.plan.network, self.host_of(id.client));
+        let network = self.cluster.plan.network;
+        let host = self.host_of(id.client);
         let state = &mut self.clients[usize::from(id.client)];
         let attempt = u16::try_from(state.attempts.saturating_sub(1)).unwrap_or(u16::MAX);
         let mut delay_ns = state.delay_ns(&network);
@@ -171,7 +177,8 @@ impl<O: Observer> Simulator<O> {
         command: Command,
         is_repeated: bool,
     ) -> ClientRequest {
-        let (digest, access) = (adapter.command_digest(&command), command.access);
+        let digest = adapter.command_digest(&command);
+        let access = command.access;
         if digest == LogEntry::NO_COMMAND {
             let command = adapter.describe_command(&command);
             self.fail(Finding::ZeroDigest { command });

@@ -25,6 +25,7 @@ impl<O: Observer> Simulator<O> {
                 None => (self.responders.kind_of(adapter, &response, is_read), Progress::None),
                 Some(_) => self.record_reply(adapter, id, &response)?,
             };
+            // The recovery phase needs the response without its contents.
             let plain = Some(match response {
                 Response::Done { index, .. } => Response::Done { answer: (), index },
                 Response::NotLeader { leader } => Response::NotLeader { leader },
@@ -97,7 +98,8 @@ impl<O: Observer> Simulator<O> {
     /// repeats the request or gives it up. Does nothing if a tape says when clients send requests.
     fn schedule_repetition(&mut self, id: RequestId) {
         if !self.has_taped_requests() {
-            let (attempt, pause_ns) = (self.clients[usize::from(id.client)].attempts, self.draw_pause_ns(id.client));
+            let attempt = self.clients[usize::from(id.client)].attempts;
+            let pause_ns = self.draw_pause_ns(id.client);
             self.queue.push(self.cluster.now_ns + pause_ns, Event::RequestTimesOut { id, attempt });
         }
     }
@@ -124,26 +126,26 @@ impl<O: Observer> Simulator<O> {
     #[inline(never)]
     pub(crate) fn request_times_out(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, attempt: u32) {
         let RequestId { client, number } = id;
-        let place = usize::from(client);
+        let index = usize::from(client);
         if self.is_stream(client) {
-            if self.clients[place].stream_times_out(number) {
+            if self.clients[index].stream_times_out(number) {
                 self.trace.note(self.cluster.now_ns, None, Source::Asked(id), || What::GivesUp { client, number });
             }
             return;
         }
-        if self.clients[place].attempts != attempt {
+        if self.clients[index].attempts != attempt {
             return;
         }
         if !self.are_faults_over
             && let Clients::Closed { timeout_ns, .. } = self.cluster.plan.clients
-            && let Some(command) = self.clients[place].maybe_retry(adapter, id)
+            && let Some(command) = self.clients[index].maybe_retry(adapter, id)
         {
-            let attempt = self.clients[place].attempts;
+            let attempt = self.clients[index].attempts;
             self.repeat_request(adapter, id, command);
             self.queue.push(self.cluster.now_ns + timeout_ns, Event::RequestTimesOut { id, attempt });
             return;
         }
-        if self.clients[place].end(id, None) {
+        if self.clients[index].end(id, None) {
             self.trace.note(self.cluster.now_ns, None, Source::Asked(id), || What::GivesUp { client, number });
             self.schedule_next_request(client);
         }
@@ -162,6 +164,7 @@ impl<O: Observer> Simulator<O> {
             let state = &mut self.clients[usize::from(client)];
             let mut think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.options.is_paced);
             if !self.cluster.plan.bursts.is_empty() {
+                // Bursts are given in the time of the plan, which may begin later than the run and skip ahead.
                 let now_ns = self.cluster.now_ns - self.origin_ns.unwrap_or(0) + self.fast_forward.skipped_ns();
                 think_ns = state.pause_ns(&self.cluster.plan.bursts, now_ns, think_ns);
             }

@@ -6,10 +6,12 @@ use crate::subject::{AnyAdapter, Handle, RequestId, Response};
 use crate::workload::{CHECKER, Clients, Progress, Reply, Report};
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
-/// A failure describes so many cases of an anomaly. `check` shows all losses.
+/// The largest number of cases of an anomaly that a failure describes. `check` shows all losses.
 const MAX_CASES: usize = 8;
-/// One grant in 8 is held for long: up to 4 timeouts of the client.
-const LONG_HOLDS: (u64, u64) = (8, 4);
+/// A client that gets the lock holds it for a long time in one of this many cases.
+const LONG_HOLD_ONE_IN: u64 = 8;
+/// The longest such hold, in timeouts of the client.
+const MAX_HOLD_TIMEOUTS: u64 = 4;
 
 impl<O: Observer> Simulator<O> {
     /// True while the final reads of a workload go on.
@@ -44,18 +46,20 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// How much longer `client` waits before its next call because it has the lock. Leases expire and faults strike meanwhile.
+    /// Draws how much longer `client` waits before its next call because it holds the lock, in ns. A long hold gives
+    /// leases time to expire, and faults time to happen.
     #[inline(never)]
     pub(super) fn draw_hold_ns(&mut self, client: u16, timeout_ns: u64) -> u64 {
         let choice = &mut self.clients[usize::from(client)].choice;
         let is_long = self.history.workload.as_ref().is_some_and(|clients| clients.is_granted(client))
-            && choice.below(LONG_HOLDS.0) == 0;
-        if is_long { choice.within((0, timeout_ns.saturating_mul(LONG_HOLDS.1))) } else { 0 }
+            && choice.below(LONG_HOLD_ONE_IN) == 0;
+        if is_long { choice.within((0, timeout_ns.saturating_mul(MAX_HOLD_TIMEOUTS))) } else { 0 }
     }
 
     /// Called when `node` crashes. The clients that run on it lose their sessions.
     pub(crate) fn end_sessions_on(&mut self, node: NodeId) {
-        let (subject, now) = (&self.cluster.subject, self.stamp().into());
+        let subject = &self.cluster.subject;
+        let now = self.stamp().into();
         let has_clients = subject.platform.has_clients_on_nodes || subject.client_hosts > 0;
         if let Some(clients) = self.history.workload.as_mut().filter(|_| has_clients) {
             clients.end_sessions(Some(node), now);
@@ -71,12 +75,13 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Fails the run if its history has an anomaly. An error says why a history without any is not known to be valid.
+    /// Fails the run if its history has an anomaly. Returns an error, with the reason, if the check is inconclusive.
     pub(crate) fn check_workload(&mut self) -> Checked {
         self.check_workload_with(Clients::check)
     }
 
-    /// The same for a run that ends before its time, and so may not have finished its final reads.
+    /// Like [`check_workload`](Self::check_workload), for a run that ends early and so may not have finished its final
+    /// reads.
     pub(crate) fn check_workload_so_far(&mut self) -> Checked {
         self.check_workload_with(|clients| clients.check_so_far())
     }
@@ -97,8 +102,8 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// Called at the end of a run. One without a recovery phase may have too little for a verdict, and is then only
-    /// counted.
+    /// Checks the workload at the end of a run. An inconclusive check fails the run only if the cluster has converged.
+    /// Otherwise the history may be too short for a verdict, and the run is only counted as inconclusive.
     pub(crate) fn end_workload(&mut self) {
         // The bursts of a `Test` may have too many calls at once for a verdict, and the user has not asked for them.
         let has_bursts = self.script.is_some() && !self.cluster.plan.bursts.is_empty();

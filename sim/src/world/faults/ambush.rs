@@ -1,4 +1,4 @@
-//! Faults with a [`Trigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
+//! Faults with a [`Trigger`]: they wait for a moment of the run, such as the start of a write, and are injected when it
 //! comes.
 
 use crate::base::{HostSet, NodeId};
@@ -11,16 +11,17 @@ use crate::world::{Event, Observer, Simulator};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ambushes {
     waiting: Vec<WaitingFault>,
-    /// The [bits](Moment::bit) of all moments that a fault waits for. Mostly 0: then the simulator looks for no moment.
+    /// The moments that a fault or a held message waits for, as a set with one [bit](Moment::bit) for each. It is
+    /// usually 0, and the simulator then skips all checks for moments.
     awaited: u32,
-    /// Those of the bits that would release held messages.
+    /// The subset of `awaited` that held messages wait for.
     releasing: u32,
-    /// The write that starts now is [compound](crate::Disk::is_compound).
+    /// True if the write that starts now is [compound](crate::Disk::is_compound).
     is_compound: bool,
-    /// Something waits for the start of any write.
+    /// True if a fault or a held message waits for the start of any write, compound or not.
     awaits_any_write: bool,
-    /// The faults that [take turns](Trigger::longest_wait_ns), have not struck, and whose time has come. It is
-    /// the turn of the first.
+    /// The queue of the faults that [take turns](Trigger::longest_wait_ns), are due, and have not been injected. Only
+    /// the first one waits for its moment.
     in_line: Vec<(usize, Trigger)>,
 }
 
@@ -30,9 +31,9 @@ struct WaitingFault {
     /// The number of its entry in the plan.
     number: usize,
     trigger: Trigger,
-    /// How often the moment must still come before the fault strikes.
+    /// How often the moment must still come before the fault is triggered.
     remaining: u32,
-    /// Of all writes, only compound ones count.
+    /// True if only compound writes count as its moment.
     needs_compound: bool,
 }
 
@@ -44,7 +45,7 @@ impl Ambushes {
         self.update_awaited();
     }
 
-    /// Removes all faults. They never strike.
+    /// Removes all faults. They are never injected.
     pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }
@@ -59,11 +60,12 @@ impl Ambushes {
         self.awaited & Moment::Disturbed.bit() != 0
     }
 
-    /// Counts that `moment` has come. Removes and returns the faults that strike because of that.
+    /// Counts that `moment` has come. Removes and returns the faults that this triggers.
     fn take_triggered(&mut self, moment: Moment) -> Vec<WaitingFault> {
         let mut triggered = Vec::new();
         self.waiting.retain_mut(|fault| {
-            if fault.trigger.moment != moment || fault.needs_compound && !self.is_compound {
+            let is_wrong_write = fault.needs_compound && !self.is_compound;
+            if fault.trigger.moment != moment || is_wrong_write {
                 return true;
             }
             fault.remaining -= 1;
@@ -84,18 +86,27 @@ impl Ambushes {
         self.update_awaited();
     }
 
+    /// Recomputes `awaited` and `awaits_any_write`. Called whenever `waiting` or `releasing` has changed.
     fn update_awaited(&mut self) {
+        // The union of the moments of held messages and those of all waiting faults.
         self.awaited = self.waiting.iter().fold(self.releasing, |bits, fault| bits | fault.trigger.moment.bit());
-        let is_met = |fault: &WaitingFault| fault.trigger.moment == Moment::WriteStarts && !fault.needs_compound;
-        self.awaits_any_write = self.releasing & Moment::WriteStarts.bit() != 0 || self.waiting.iter().any(is_met);
+        let accepts_any_write =
+            |fault: &WaitingFault| fault.trigger.moment == Moment::WriteStarts && !fault.needs_compound;
+        let write_releases_messages = self.releasing & Moment::WriteStarts.bit() != 0;
+        self.awaits_any_write = write_releases_messages || self.waiting.iter().any(accepts_any_write);
     }
 }
 
 impl<O: Observer> Simulator<O> {
-    /// The time of the fault with this `number` has come.
+    /// Called when the fault with this `number` is due. It begins to wait for its moment, unless it must first wait for
+    /// its turn.
     pub(super) fn await_moment(&mut self, number: usize, trigger: Trigger) {
-        self.ambushes.in_line.extend(trigger.longest_wait_ns.map(|_| (number, trigger)));
-        if trigger.longest_wait_ns.is_none() || self.ambushes.in_line.len() == 1 {
+        debug_assert!(!self.are_faults_over, "no fault begins to wait in the recovery phase");
+        let takes_turns = trigger.longest_wait_ns.is_some();
+        if takes_turns {
+            self.ambushes.in_line.push((number, trigger));
+        }
+        if !takes_turns || self.ambushes.in_line.len() == 1 {
             self.begin_wait_for_moment(number, trigger);
         }
     }
@@ -109,31 +120,31 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called when the fault with this `number` has struck.
+    /// Called when the fault with this `number` has been injected. If it was the first in line, the next one begins to
+    /// wait for its moment.
     pub(super) fn pass_turn(&mut self, number: usize) {
         if self.ambushes.in_line.first().is_some_and(|(first, _)| *first == number) {
             self.ambushes.in_line.remove(0);
-            self.ambushes
-                .in_line
-                .first()
-                .copied()
-                .inspect(|(next, trigger)| self.begin_wait_for_moment(*next, *trigger));
+            if let Some(&(next, trigger)) = self.ambushes.in_line.first() {
+                self.begin_wait_for_moment(next, trigger);
+            }
         }
     }
 
-    /// Lets the fault with this `number` strike, if it still waits.
+    /// Called when the wait of the fault with this `number` times out. If the fault still waits, it is triggered as if
+    /// its moment had come at the leader.
     #[cold]
     pub(crate) fn end_wait_for_moment(&mut self, number: usize) {
-        let Some(place) = self.ambushes.waiting.iter().position(|fault| fault.number == number) else { return };
-        let WaitingFault { trigger, .. } = self.ambushes.waiting.remove(place);
+        let Some(index) = self.ambushes.waiting.iter().position(|fault| fault.number == number) else { return };
+        let WaitingFault { trigger, .. } = self.ambushes.waiting.remove(index);
         self.ambushes.update_awaited();
         let stated = self.latest_stated_leadership().map(|(leader, _)| leader);
         let leader = stated.or_else(|| self.latest_leader()).unwrap_or(NodeId(0));
         self.fire(number, trigger, leader, leader);
     }
 
-    /// Lets the faults strike that wait for `moment`, which has come at `node`. `peer` is the other node that the
-    /// moment is about, such as the receiver of a message. Where there is none, it is `node` too.
+    /// Triggers the faults that wait for `moment`, which has come at `node`. `peer` is the other node that the
+    /// moment is about, such as the receiver of a message. If there is none, it is `node` too.
     #[inline]
     pub(crate) fn notice(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
         if self.ambushes.awaited != 0 && self.ambushes.awaited & moment.bit() != 0 {
@@ -152,7 +163,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Releases the messages that wait for this moment. Aims each fault that it triggers, and schedules when it strikes.
+    /// Releases the messages that wait for this moment. Fires each fault that it triggers.
     #[cold]
     fn trigger_faults(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
         if self.ambushes.releasing & moment.bit() != 0 {
@@ -163,14 +174,16 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Chooses the hosts of a triggered fault, and schedules its injection. `node` and `peer` are those of
+    /// [`notice`](Self::notice).
     fn fire(&mut self, number: usize, trigger: Trigger, node: NodeId, peer: NodeId) {
-        let (all, only) = (HostSet::all(self.cluster.plan.nodes), HostSet::only);
+        let all = HostSet::all(self.cluster.plan.nodes);
         let leader = self.stated_leader().or_else(|| self.latest_leader()).unwrap_or(node);
         let targets = match trigger.aim {
             Aim::Named => None,
-            Aim::There => Some(only(node)),
-            Aim::Peer => Some(only(peer)),
-            Aim::Leader => Some(only(leader)),
+            Aim::There => Some(HostSet::only(node)),
+            Aim::Peer => Some(HostSet::only(peer)),
+            Aim::Leader => Some(HostSet::only(leader)),
             Aim::Followers => Some(all.without(leader)),
         };
         if let Some(targets) = targets.filter(|targets| !targets.is_empty())
@@ -180,11 +193,12 @@ impl<O: Observer> Simulator<O> {
         }
         self.trace.leads_to(Source::Fault(number));
         self.queue.push(self.cluster.now_ns.saturating_add(trigger.after_ns), Event::FaultStrikes { fault: number });
+        // If the next fault in line has a longest wait of 0, it fires at the same moment.
         if trigger.longest_wait_ns.is_some()
-            && let [_, (next, along @ Trigger { longest_wait_ns: Some(0), .. }), ..] = self.ambushes.in_line[..]
+            && let [_, (next, next_trigger @ Trigger { longest_wait_ns: Some(0), .. }), ..] = self.ambushes.in_line[..]
         {
             self.ambushes.in_line.remove(1);
-            self.fire(next, along, node, peer);
+            self.fire(next, next_trigger, node, peer);
         }
     }
 

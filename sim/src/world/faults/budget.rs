@@ -34,8 +34,9 @@ impl DamageBudget {
         self.gone = self.gone.union(nodes);
     }
 
-    /// Says whether a healthy quorum that makes no progress could have done so. `holders` are the nodes that have
-    /// everything committed. `elects` is true if a node of the healthy quorum could get enough votes in it.
+    /// Called when the healthy `quorum` makes no progress. Returns a finding that says whether the faults explain that.
+    /// `holders` are the nodes that have all committed entries. `elects` is true if a node of the quorum could get
+    /// enough votes within it.
     pub(crate) fn verdict(
         &self,
         quorum: NodeSet,
@@ -44,7 +45,8 @@ impl DamageBudget {
         elects: bool,
     ) -> Finding {
         let no_quorum = memberships.iter().find(|membership| !membership.is_quorum(quorum));
-        let (has_commits, quorum) = (!quorum.intersection(holders).is_empty(), quorum.into());
+        let has_commits = !quorum.intersection(holders).is_empty();
+        let quorum = quorum.into();
         match no_quorum {
             Some(membership) => Finding::ExcusedNoQuorum { quorum, membership: *membership },
             None if !has_commits => Finding::ExcusedLostCommits { quorum },

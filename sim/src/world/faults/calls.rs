@@ -7,7 +7,7 @@ use crate::trace::{Source, What};
 use crate::world::{Checked, Event, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
-    /// `number` is that of the entry.
+    /// Lets the plan's entry with this `number` wait for a system call. An earlier wait ends first.
     pub(super) fn begin_wait_for_call(
         &mut self,
         adapter: &mut dyn AnyAdapter,
@@ -17,12 +17,13 @@ impl<O: Observer> Simulator<O> {
         let now_ns = self.cluster.now_ns;
         self.trace.note(now_ns, None, Source::Plan, || What::FaultWaits { number, says: trigger.in_words() });
         self.end_wait_for_call(None);
+        debug_assert!(self.awaited_call.is_none(), "only one entry waits for a call at a time");
         self.awaited_call = Some(number);
         self.queue.push(now_ns.saturating_add(trigger.for_ns), Event::FaultEnds { fault: number });
         self.announce_awaited_call(adapter, self.cluster.all())
     }
 
-    /// Lets `nodes` count calls, if a step waits for one.
+    /// Tells `nodes` to count their system calls, if a step of the plan waits for one.
     pub(crate) fn announce_awaited_call(&mut self, adapter: &mut dyn AnyAdapter, nodes: HostSet) -> Checked {
         match self.awaited_call.filter(|_| !self.are_faults_over).map(|number| self.entries[number]) {
             Some(Entry::Wait(trigger, _)) => self.notify_machines(adapter, nodes, MachineEvent::CountCalls(trigger)),
@@ -30,19 +31,22 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called after each step of a machine, with the kind and the words of the awaited call that it has ended with.
+    /// Called after each step of a real server. If the step has ended with the awaited system call, `call` has the kind
+    /// and the description of that call.
     pub(crate) fn note_call(&mut self, node: NodeId, call: Option<(u32, String)>) {
-        // A machine reports each line then, since only the simulator reads facts.
+        // While the plan waits for election wins, a server reports every log line as a call, since only the simulator
+        // can tell which lines are wins. `note_win` ends that wait.
         let call = call.filter(|_| self.awaited_wins().is_none());
         if cfg!(feature = "os") {
             self.skip_if_reached(call.is_some() && self.awaited_call.is_some());
         }
-        let Some((kind, words)) = call else { return };
+        let Some((kind, description)) = call else { return };
         if let (Some(taped), Some(number)) = (&mut self.taped, self.awaited_call) {
             let is_wait = |entry: &&Entry| matches!(entry, Entry::Wait(..));
-            taped.awaited_call_is_made(self.entries[..number].iter().filter(is_wait).count(), kind);
+            let earlier_waits = self.entries[..number].iter().filter(is_wait).count();
+            taped.awaited_call_is_made(earlier_waits, kind);
         }
-        self.end_wait_for_call(Some((node, words)));
+        self.end_wait_for_call(Some((node, description)));
     }
 
     /// Called when `node` has stated that it leads `term`.
@@ -63,15 +67,18 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Lets the faults of the waiting step be injected. `call` has the caller, and its call in words.
+    /// Ends the wait for a system call, and schedules the faults of the waiting step. `call` has the caller and a
+    /// description of its call. It is `None` if the wait ends without the call.
     pub(crate) fn end_wait_for_call(&mut self, call: Option<(NodeId, String)>) {
         let Some(number) = self.awaited_call.take().filter(|_| !self.are_faults_over) else { return };
         let Entry::Wait(_, count @ 1..) = self.entries[number] else { return };
+        // The faults of the step are the `count` entries after the wait.
         let waiting = number + 1..number + 1 + count;
-        if let Some((caller, words)) = call {
-            self.trace.turning_point(|| format!("CALL: {caller} {words}"));
-            self.trace.note_details(|details| details.awaited_call = Some(format!("{caller} {words}")));
-            // Only a minority may lose durable data, and the caller may be none of it.
+        if let Some((caller, description)) = call {
+            self.trace.turning_point(|| format!("CALL: {caller} {description}"));
+            self.trace.note_details(|details| details.awaited_call = Some(format!("{caller} {description}")));
+            // Aim the faults at the caller: it swaps places with a victim. Faults that lose durable data keep their
+            // victims, since only a minority may lose data, and the caller may be outside that minority.
             let first = self.entries[waiting.start].fault().filter(|fault| !fault.effect.loses_durable_data());
             let victims = first.map_or(HostSet::NONE, |fault| fault.victims(self.cluster.all()));
             if let Some(victim) = victims.first().filter(|_| !victims.contains(caller)) {

@@ -1,6 +1,6 @@
 //! Faults of disks: slow ones, and those that lose or damage what was durable.
 //!
-//! A node whose disk is destroyed never returns. That happens only where the cluster survives it
+//! A node whose disk is destroyed never returns. That happens only if the cluster survives it
 //! ([`can_lose`](Simulator::can_lose)).
 
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
@@ -29,8 +29,8 @@ impl<O: Observer> Simulator<O> {
 
     // ---- Disks that are destroyed, and the nodes that replace them ----
 
-    /// Destroys the disk of `node`, and takes the node down. Returns false if that cannot be now: the node is down, no
-    /// other node could replace it, or the cluster would not survive it.
+    /// Destroys the disk of `node`, and takes the node down. Returns false if that is not possible now: the node is
+    /// down, no other node could replace it, or the cluster would not survive it.
     pub(crate) fn wipe(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked<bool> {
         if self.hosts[node].downed_by.is_some() || self.find_spare_node().is_none() || !self.can_lose(adapter, node) {
             return Ok(false);
@@ -180,8 +180,8 @@ impl<O: Observer> Simulator<O> {
         nodes.filter(|node| self.hosts[*node].is_rotten).fold(NodeSet::default(), NodeSet::with)
     }
 
-    /// True if the cluster survives that `node` never comes back: without it, the other nodes are a quorum of every
-    /// configuration that counts, and a quorum of them has everything that is committed.
+    /// True if the cluster survives the permanent loss of `node`: the other nodes are a quorum of every configuration
+    /// that counts, and a quorum of them has all committed entries.
     fn can_lose(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
         let all = NodeSet::all(self.cluster.plan.nodes);
         let damaged = self.rotten().with(node);
@@ -197,7 +197,9 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn lose_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.damage_budget.lose(NodeSet::default().with(node));
         let host = &mut self.hosts[node];
-        (host.downed_by, host.disk_before_lie, host.is_rotten) = (Some(FOR_GOOD), None, false);
+        host.downed_by = Some(FOR_GOOD);
+        host.disk_before_lie = None;
+        host.is_rotten = false;
         adapter.disk_mut(node).erase();
         self.observer.disk_lost(&self.cluster, node, adapter.disk(node))
     }
@@ -219,9 +221,12 @@ impl<O: Observer> Simulator<O> {
     /// Lets the disk and the clock of `node` work normally from now on.
     pub(crate) fn repair(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         let host = &mut self.hosts[node];
-        (host.slow, host.failing) = (None, None);
+        host.slow = None;
+        host.failing = None;
         let now_ns = self.cluster.now_ns;
-        if std::mem::take(&mut host.stalled_until_ns) > now_ns {
+        let stalled_until_ns = std::mem::take(&mut host.stalled_until_ns);
+        if stalled_until_ns > now_ns {
+            // Cancel the scheduled completions of the stalled writes, and complete them all now.
             host.write_generation += 1;
             host.writes_end_ns = now_ns;
             host.writes_due_ns.iter_mut().for_each(|due_ns| *due_ns = now_ns);

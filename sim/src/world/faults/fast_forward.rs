@@ -1,10 +1,11 @@
-//! Lets the plan skip ahead once a cluster of machines has reached a [`Milestone`]. Idle time is as costly there as
-//! load, and no plan knows how long an election or a recovery takes.
+//! Lets the plan skip ahead once a cluster of real servers has reached a [`Milestone`]. For such a cluster, idle time
+//! costs as much to simulate as load, and a plan cannot know how long an election or a recovery takes.
 //!
-//! Only the plan skips: its later faults and bursts, and the ends of those in force, come earlier. No clock changes.
+//! Only the plan skips: its later faults and bursts come earlier, and so do the ends of active faults. No clock
+//! changes.
 //!
-//! If a required milestone does not come, the faults end, and the recovery phase decides. The next fault, or the next
-//! entry, often ends a stall that would otherwise last for ever.
+//! If a required milestone does not come in time, the faults end, and the recovery phase checks the cluster. Going on
+//! would hide bugs: the next fault or log entry often ends a stall that would otherwise last for ever.
 
 use crate::base::in_ms;
 use crate::context::RunContext;
@@ -13,15 +14,16 @@ use crate::plan::Milestone;
 use crate::trace::advice::Advice;
 use crate::world::{Event, Observer, Simulator};
 
-/// Times are in ns since the start of the run.
+/// The state of skipping ahead. Times are in ns since the start of the run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FastForward {
-    /// What the latest step of this kind waits for, and until when.
+    /// The milestone that the plan waits for, and the time at which that wait ends.
     awaited: Option<(Milestone, u64)>,
     /// While a required milestone is awaited: how much earlier the faults end without it.
     withheld_ns: u64,
+    /// True if the faults have ended early because a required milestone did not come.
     has_ended_faults: bool,
-    /// When the plan has skipped ahead, and how far in all until then.
+    /// For each skip: its time, and the total length of all skips up to and including it.
     pub(crate) skips: Vec<(u64, u64)>,
 }
 
@@ -33,7 +35,7 @@ impl FastForward {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// `number` is that of the entry.
+    /// Lets the plan's entry with this `number` wait up to `for_ns` for `milestone`.
     pub(super) fn await_milestone(&mut self, number: usize, milestone: Milestone, for_ns: u64) {
         let until_ns = self.cluster.now_ns.saturating_add(for_ns);
         self.fast_forward.awaited = Some((milestone, until_ns));
@@ -41,6 +43,7 @@ impl<O: Observer> Simulator<O> {
         let is_required =
             milestone == Milestone::RequiredWrite || milestone == Milestone::CaughtUp && self.must_catch_up();
         if is_required && for_ns > 0 {
+            // End the faults with the wait. `skip_if_reached` gives the time back if the milestone comes.
             self.fast_forward.withheld_ns = self.ends_ns.saturating_sub(until_ns);
             self.ends_ns -= self.fast_forward.withheld_ns;
         }
@@ -53,7 +56,7 @@ impl<O: Observer> Simulator<O> {
         is_due.then(|| Advice::of(&Finding::StalledBetweenRounds {}, seed))
     }
 
-    /// Called in the event that ends the faults.
+    /// Notes if a missed milestone has ended the faults. Called in the event that ends them.
     pub(crate) fn note_missed_milestone(&mut self) {
         if let FastForward { awaited: Some((milestone, until_ns)), withheld_ns: 1.., .. } = self.fast_forward
             && until_ns <= self.cluster.now_ns
@@ -64,7 +67,8 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called after each step of a machine. `has_called` is true if it has made the call that a fault waits for.
+    /// Skips the rest of the wait if the awaited milestone is reached. Called after each step of a real server.
+    /// `has_called` is true if the server has made the system call that a fault waits for.
     #[inline]
     pub(crate) fn skip_if_reached(&mut self, has_called: bool) {
         let is_reached = |(milestone, _): &(Milestone, u64)| match milestone {
@@ -78,13 +82,16 @@ impl<O: Observer> Simulator<O> {
         if until_ns <= now_ns || self.are_faults_over {
             return;
         }
-        let (by_ns, mut events) = (until_ns - now_ns, Vec::new());
+        let by_ns = until_ns - now_ns;
+        let mut events = Vec::new();
         self.queue.drain(|at_ns, event| events.push((at_ns, event)));
         for (at_ns, event) in events {
             use Event::{ClientWakes, FaultEnds, FaultStarts, NodeRestarts};
             let is_planned =
                 matches!(event, FaultStarts { .. } | FaultEnds { .. } | NodeRestarts { .. } | ClientWakes { .. });
-            self.queue.push(if is_planned { at_ns.max(until_ns) - by_ns } else { at_ns }, event);
+            // A planned event moves `by_ns` earlier. One that was due within the skipped time happens now.
+            let at_ns = if is_planned { at_ns.max(until_ns) - by_ns } else { at_ns };
+            self.queue.push(at_ns, event);
         }
         self.ends_ns += std::mem::take(&mut self.fast_forward.withheld_ns);
         self.ends_ns = self.ends_ns.max(until_ns + 1) - by_ns;

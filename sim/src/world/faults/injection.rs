@@ -16,18 +16,21 @@ pub(crate) enum Owner {
 }
 
 impl Owner {
-    /// What a host remembers as the cause of its state.
+    /// The fault number that a host stores as the cause of a crash, a pause or a failing disk.
     fn number(self) -> usize {
         if let Self::Entry(number) = self { number } else { FOR_GOOD }
     }
 }
 
 impl<O: Observer> Simulator<O> {
-    /// Does what `fault` says. Returns after what time in ns it is to be [undone](Self::undo). `None` if there is
-    /// nothing to undo, because it ends by itself or cannot take effect now.
+    /// Injects `fault`. Returns the delay in ns after which the caller must [undo](Self::undo) it. `None` if there is
+    /// nothing to undo, because the fault ends by itself or cannot take effect now.
     pub(crate) fn inject(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, fault: &Fault) -> Checked<Option<u64>> {
-        let (hosts, for_ns, number) = (fault.hosts, fault.for_ns, owner.number());
+        let hosts = fault.hosts;
+        let for_ns = fault.for_ns;
+        let number = owner.number();
         let end = fault.effect.has_length().then(|| fault.lasts_ns());
+        // Some platforms carry out certain effects themselves, and only need to be told.
         if let Some(class) = (self.cluster.subject.platform.own_faults)(&fault.effect) {
             self.counts[class] += hosts.intersection(self.cluster.running).len() as u64;
             return self.notify_machines(adapter, hosts, MachineEvent::Begins(*fault)).map(|()| end);
@@ -63,7 +66,7 @@ impl<O: Observer> Simulator<O> {
             Effect::Wipe { ask_every_ns } => return Ok(self.wipe(adapter, only(hosts))?.then_some(ask_every_ns)),
             Effect::BitRot => return Ok(self.rot(adapter, only(hosts), number)?.then_some(for_ns)),
             Effect::LyingSync => return Ok(self.begin_lie(adapter, only(hosts)).then_some(for_ns)),
-            // Only machines have threads and system calls, and a run is measured after its end.
+            // Only real servers have threads and system calls, and a run is measured after its end.
             Effect::ReorderingPause { .. }
             | Effect::HoldThreads { .. }
             | Effect::HoldCaller
@@ -86,15 +89,16 @@ impl<O: Observer> Simulator<O> {
         Ok(end)
     }
 
-    /// The effects that are the same for each host.
+    /// Injects `effect` on one host. For the effects that treat each of their hosts separately.
     fn inject_on(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, effect: &Effect, node: NodeId) -> Checked {
-        let (number, by_script) = (owner.number(), owner == Owner::Script);
+        let number = owner.number();
+        let by_script = owner == Owner::Script;
         if by_script {
             self.take_over(adapter, effect, node);
         }
         match *effect {
             Effect::Crash => return self.crash(adapter, node, number),
-            // After a script has ended a process, its machine must refuse connections.
+            // After a script has ended a process, its host must refuse connections.
             Effect::Kill if by_script => return self.kill_program(adapter, node),
             Effect::Terminate if by_script => return self.stop_program(adapter, node),
             Effect::Kill => {
@@ -122,6 +126,7 @@ impl<O: Observer> Simulator<O> {
             }
             Effect::FailAppend { after, is_partial } => {
                 RunContext::change_process(node, |faults| {
+                    // Bit `n` of both masks stands for the append that comes after `n` more appends.
                     faults.failing_appends |= 1 << after;
                     faults.partial_appends |= u64::from(is_partial) << after;
                 });
@@ -144,7 +149,8 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// The order of a script counts even if a fault of the plan has had the same effect on `node` already.
+    /// Called before a script injects `effect`. If a fault of the plan has had the same effect on `node` already, the
+    /// script becomes its owner, so that the end of the plan's fault does not undo it.
     fn take_over(&mut self, adapter: &mut dyn AnyAdapter, effect: &Effect, node: NodeId) {
         let host = &mut self.hosts[node];
         match effect {
@@ -167,7 +173,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Undoes what `fault` has done. After a [wipe](Effect::Wipe), the operator asks for a replacement instead.
     pub(crate) fn undo(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, fault: &Fault) -> Checked {
-        let (hosts, number) = (fault.hosts, owner.number());
+        let hosts = fault.hosts;
+        let number = owner.number();
         if (self.cluster.subject.platform.own_faults)(&fault.effect).is_some() {
             return self.notify_machines(adapter, hosts, MachineEvent::Ends(*fault));
         }
@@ -190,8 +197,10 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
+    /// Undoes `effect` on one host.
     fn undo_on(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, effect: &Effect, node: NodeId) -> Checked {
-        let (number, by_script) = (owner.number(), owner == Owner::Script);
+        let number = owner.number();
+        let by_script = owner == Owner::Script;
         match *effect {
             Effect::Kill if by_script => return self.restart_program(adapter, node),
             Effect::Pause if by_script => self.resume_at_once(adapter, node),
@@ -219,7 +228,7 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// Tells those of `nodes` that are up of `event`.
+    /// Steps each of `nodes` with `event`, unless it is down.
     #[cold]
     pub(crate) fn notify_machines(
         &mut self,
@@ -234,7 +243,7 @@ impl<O: Observer> Simulator<O> {
     }
 }
 
-/// The host of an effect that [has one](Effect::loses_durable_data).
+/// The only host of an effect that [loses durable data](Effect::loses_durable_data).
 fn only(hosts: HostSet) -> NodeId {
     hosts.first().expect("the plan is valid")
 }

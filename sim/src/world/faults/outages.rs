@@ -11,12 +11,12 @@ use crate::world::{Checked, Event, NEVER, Observer, Simulator};
 impl<O: Observer> Simulator<O> {
     // ---- Crashes ----
 
-    /// The power of the node's machine fails. Only durable writes are left.
+    /// The power of the node's host fails. Only durable writes are left.
     pub(crate) fn crash(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         self.take_down(adapter, node, fault, false)
     }
 
-    /// The node's process is killed. Its machine keeps running, and with it the page cache.
+    /// The node's process is killed. Its host keeps running, and with it the page cache.
     pub(crate) fn kill(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         self.take_down(adapter, node, fault, self.cluster.subject.has_cache)
     }
@@ -61,7 +61,8 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// For readers, a node that runs without its program stays down.
+    /// Adds a crash or a start to the trace. A host that runs without its program is left out, so timelines show it as
+    /// down.
     fn note_process(&mut self, node: NodeId, change: Change) {
         if !self.script.as_ref().is_some_and(|script| script.is_empty(node)) {
             self.trace.note_change(|| change);
@@ -89,7 +90,9 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         host.downed_by = None;
-        self.script.iter_mut().for_each(|script| script.note_start(node));
+        if let Some(script) = &mut self.script {
+            script.note_start(node);
+        }
         self.note_process(node, Change::Starts { node });
         self.start(adapter, node)?;
         self.keep_faults_of_scripts(node);
@@ -97,7 +100,8 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// Crashes `nodes` at the same time, and schedules the restart of each after its own time.
+    /// Crashes `nodes` at the same time, and schedules the restart of each after the time that `down_ns` returns for
+    /// it.
     pub(crate) fn crash_together(
         &mut self,
         adapter: &mut dyn AnyAdapter,
@@ -114,7 +118,8 @@ impl<O: Observer> Simulator<O> {
             self.crash(adapter, node, fault)?;
             self.queue.push(self.cluster.now_ns.saturating_add(down_ns), Event::NodeRestarts { fault, node });
         }
-        self.counts[FaultClass::ShuffledRestart] += u64::from(self.counts[FaultClass::Crash] > before + 1);
+        let crashed = self.counts[FaultClass::Crash] - before;
+        self.counts[FaultClass::ShuffledRestart] += u64::from(crashed > 1);
         Ok(())
     }
 
@@ -134,8 +139,8 @@ impl<O: Observer> Simulator<O> {
         self.restart(adapter, node, fault)
     }
 
-    /// Crashes `node` for a rolling upgrade. It restarts when the fault with the number `fault` ends, with other settings
-    /// if the protocol allows that. Does nothing if the node is down already.
+    /// Crashes `node` for a rolling upgrade. It restarts when the fault with the number `fault` ends, with other
+    /// settings if the protocol allows that. Does nothing if the node is down already.
     pub(crate) fn upgrade(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() {

@@ -1,4 +1,4 @@
-//! Faults that strike inside the process of a program, and processes that exit because of a fault.
+//! Faults that act inside the process of a program, and processes that exit because of a fault.
 
 use crate::base::{HostSet, NodeId};
 use crate::context::{RunContext, Signal};
@@ -12,7 +12,8 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn terminate(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         RunContext::change_process(node, |faults| faults.signal = Some(Signal::Terminate));
         self.step_node(adapter, node, AnyInput::DeadlineReached)?;
-        if RunContext::take_signal(node).is_some() { self.kill(adapter, node, fault) } else { Ok(()) }
+        let is_unhandled = RunContext::take_signal(node).is_some();
+        if is_unhandled { self.kill(adapter, node, fault) } else { Ok(()) }
     }
 
     /// Resets both ends of the connections of `hosts`, so that no lost packet leaves one half-open. A paused host would
@@ -47,15 +48,16 @@ impl<O: Observer> Simulator<O> {
         causes.filter(move |(_, cause)| cause.hosts.contains(node))
     }
 
-    /// Called after a step in which the process of `node` has exited. It starts again when the fault is
-    /// over that has caused this, or else at once.
+    /// Called after a step in which the process of `node` has exited. If a fault has caused the exit, the node restarts
+    /// when that fault ends. Otherwise it restarts at once.
     #[cold]
     pub(crate) fn exit(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.unfinished.has_exited = false;
         let failing = self.hosts[node].failing.map(|(fault, _)| fault);
-        let cause =
-            failing.or(self.causes_of_exit(node).next().map(|(number, _)| number).filter(|_| !self.are_faults_over));
+        let other_cause = self.causes_of_exit(node).next().map(|(number, _)| number);
+        let cause = failing.or(other_cause.filter(|_| !self.are_faults_over));
         let waits_for_script = self.script.as_ref().is_some_and(|script| script.note_exit(node));
+        // A host that waits for a script restarts at once, without its program.
         let cause = cause.filter(|_| !waits_for_script);
         self.kill(adapter, node, cause.unwrap_or(FOR_GOOD))?;
         if cause.is_none() { self.restart(adapter, node, FOR_GOOD) } else { Ok(()) }

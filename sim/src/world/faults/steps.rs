@@ -1,5 +1,5 @@
-//! Follows the steps of the plan: when each fault begins to wait, is injected, and ends. `number` is that of an
-//! entry.
+//! Follows the steps of the plan: when each fault begins to wait, is injected, and ends. `number` is always the index
+//! of an entry of the plan.
 
 use crate::plan::{Effect, Entry, Fault, FaultClass};
 use crate::subject::{AnyAdapter, AnyPlan};
@@ -7,7 +7,7 @@ use crate::trace::{ShownFault, Source, What};
 use crate::world::{Checked, Event, Observer, Owner, Simulator};
 
 impl<O: Observer> Simulator<O> {
-    /// The time of an entry has come.
+    /// Called when an entry of the plan is due. Injects its fault, or begins its wait.
     #[inline(never)]
     pub(crate) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         let counts_calls = self.cluster.subject.platform.counts_calls;
@@ -23,7 +23,7 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// The trigger of a fault has fired.
+    /// Injects a fault whose trigger has fired.
     #[inline(never)]
     pub(crate) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.are_faults_over {
@@ -37,12 +37,14 @@ impl<O: Observer> Simulator<O> {
 
     /// Injects a fault, and schedules its end.
     fn inject_entry(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+        debug_assert!(!self.are_faults_over, "the plan injects no fault in the recovery phase");
         let Some(&fault) = self.entries[number].fault() else { return Ok(()) };
         if let Effect::FastForward { at } = fault.effect {
             self.await_milestone(number, at, fault.for_ns);
             return Ok(());
         }
-        // Timelines show each call of a fault point that returns true, and each task that is held. Often there is none.
+        // Timelines leave out these two faults, which often have no effect. They show each buggify call that returns
+        // true, and each task that is preempted.
         if self.trace.is_recording() && !matches!(fault.effect, Effect::FaultPoints { .. } | Effect::HoldTasks { .. }) {
             self.note_fault(number, fault);
         }
@@ -60,16 +62,17 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
+    /// Adds the injection of `fault` to the record of the current event.
     #[cold]
     fn note_fault(&mut self, number: usize, fault: Fault) {
         let wording = self.cluster.plan.settings.wording();
-        let what = || What::Fault { number, says: words_of(&fault, &self.cluster.plan) };
+        let what = || What::Fault { number, says: describe(&fault, &self.cluster.plan) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), what);
         self.trace
             .note_details(|details| details.fault = Some(Box::new(ShownFault { fault, title: fault.title(wording) })));
     }
 
-    /// A fault is over, or the time of a wait for a call.
+    /// Called when a fault ends, or when a wait for a system call times out.
     #[inline(never)]
     pub(crate) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         // From here on, nodes outside the healthy quorum stay broken until the run ends.
@@ -83,7 +86,7 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         };
         self.note_large_change();
-        let ends = || What::FaultEnds { number, says: words_of(&fault, &self.cluster.plan) };
+        let ends = || What::FaultEnds { number, says: describe(&fault, &self.cluster.plan) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
         if let Some(taped) = &mut self.taped
             && !matches!(fault.effect, Effect::Wipe { .. })
@@ -94,7 +97,8 @@ impl<O: Observer> Simulator<O> {
     }
 }
 
-fn words_of(fault: &Fault, plan: &AnyPlan) -> String {
+/// Describes `fault` for timelines.
+fn describe(fault: &Fault, plan: &AnyPlan) -> String {
     let may_end_early = fault.lasts_ns() > 0 && plan.has(Effect::is_fast_forward);
     fault.in_words(plan.settings.wording()) + if may_end_early { " (it may end early)" } else { "" }
 }

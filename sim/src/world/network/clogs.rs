@@ -28,6 +28,7 @@ impl<O: Observer> Simulator<O> {
         kind: u8,
         letter: Letter,
     ) {
+        debug_assert!(self.links.passage(from, to) != Passage::Open, "an open link stops no message");
         let Passage::Clogged { room, is_swizzled } = self.links.passage(from, to) else {
             return self.hold_or_drop(adapter, HeldMessage { from, to, kind, letter }, "cut off");
         };
@@ -41,6 +42,7 @@ impl<O: Observer> Simulator<O> {
         self.held_messages.push(held);
     }
 
+    /// Notes in the trace that a message is held back.
     pub(crate) fn note_held(&mut self, adapter: &dyn AnyAdapter, HeldMessage { from, to, kind, letter }: &HeldMessage) {
         let held = || What::Held(describe(adapter, &self.cluster.subject, (*from, *to, *kind), &letter.message));
         self.trace.note(self.cluster.now_ns, Some(*to), letter.source(), held);

@@ -10,8 +10,11 @@ use crate::world::{Event, HeldMessage, Observer, Passage, Simulator};
 pub(crate) struct Hold {
     /// The number of the fault in the plan.
     fault: usize,
+    /// The kind of message that it keeps.
     kind: u8,
+    /// The largest number of messages that it keeps for each link.
     room: u16,
+    /// The moment that releases the messages. They arrive `after_ns` later.
     until: Moment,
     after_ns: u64,
     messages: Vec<HeldMessage>,
@@ -22,6 +25,7 @@ impl Hold {
         Self { fault, kind, room, until, after_ns, messages: Vec::new() }
     }
 
+    /// True if `message` is of this hold's kind, and the hold has room for another message of its link.
     fn takes(&self, message: &HeldMessage) -> bool {
         let on_its_link = self.messages.iter().filter(|held| (held.from, held.to) == (message.from, message.to));
         message.kind == self.kind && on_its_link.count() < usize::from(self.room)
@@ -32,15 +36,16 @@ impl<O: Observer> Simulator<O> {
     /// Called for a message that cannot be delivered. It is lost for the reason `why`, unless a hold takes it.
     #[cold]
     pub(crate) fn hold_or_drop(&mut self, adapter: &mut dyn AnyAdapter, message: HeldMessage, why: &'static str) {
-        let Some(place) = self.holds.iter().position(|hold| hold.takes(&message)) else {
+        let Some(index) = self.holds.iter().position(|hold| hold.takes(&message)) else {
             return self.drop_message(adapter, message, why);
         };
         self.note_held(adapter, &message);
-        self.holds[place].messages.push(message);
+        self.holds[index].messages.push(message);
         self.await_releases();
     }
 
-    /// Schedules the arrival of the messages that wait for `moment`. The arguments are those of [`notice`](Self::notice).
+    /// Schedules the arrival of the messages that wait for `moment`. The arguments are those of
+    /// [`notice`](Self::notice).
     pub(crate) fn release_from_holds(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
         let is_released = |held: &mut HeldMessage| {
             let ends = [held.from, held.to];

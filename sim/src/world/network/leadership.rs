@@ -1,5 +1,5 @@
-//! What messages say about leadership. It is recorded when they are handled: checkers judge votes, stickiness and
-//! leases by it, and some faults wait for it.
+//! What messages say about leadership. It is recorded when they are handled: checkers use it for votes, stickiness and
+//! leases, and some faults wait for it.
 
 use crate::base::NodeId;
 use crate::subject::{AnyAdapter, Candidacy, Handle, Leadership, LeadershipMessage};
@@ -36,7 +36,8 @@ impl<O: Observer> Simulator<O> {
             }
             LeadershipMessage::Campaigns(candidacy) => (candidacy, self.cluster.must_stick_to(voter, candidacy.term)),
         };
-        let (own_last, before) = (self.cluster.view.last_position(voter), self.cluster.seen(voter).term_and_vote);
+        let own_last = self.cluster.view.last_position(voter);
+        let before = self.cluster.seen(voter).term_and_vote;
         let free_from_ns = self.cluster.sticks_until_ns(voter);
         let must_stick_to = must_stick_to.filter(|_| free_from_ns > 0);
         let request = VoteRequest { voter, candidate, candidacy, own_last, before, must_stick_to };
@@ -48,7 +49,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Reports `message` to the observer if `node`, which was no leader, asks for a vote with it or claims to lead.
-    /// Also notes that it has PreVote.
+    /// If the message asks for a pre-vote, this notes that the node uses PreVote.
     #[inline(never)]
     pub(crate) fn check_candidacy(&mut self, adapter: &dyn AnyAdapter, node: NodeId, message: &Handle) -> Checked {
         match adapter.leadership(message) {

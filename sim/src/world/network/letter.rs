@@ -13,7 +13,7 @@ pub(crate) struct Letter {
 }
 
 impl Letter {
-    /// Identifies the message. When it has been received, another message gets this number.
+    /// The slot in which the adapter stores the message. It is reused once the message has been received.
     pub(crate) fn place(&self) -> u32 {
         self.message.place()
     }

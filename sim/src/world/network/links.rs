@@ -6,8 +6,9 @@ use crate::context::RunContext;
 use crate::plan::{Direction, Effect, Fault, FaultClass, FaultCounts, LinkLatency, Network};
 use crate::subject::AnyPlan;
 
-/// The number of messages of each type on each link that count as the first ones.
-const FIRST: u64 = 8;
+/// The number of messages of each type on each link that count as the first ones. The network may have other fault
+/// rates for them.
+const FIRST_MESSAGES: u64 = 8;
 
 /// All links of a cluster.
 #[derive(Clone, Debug)]
@@ -27,8 +28,10 @@ pub(crate) struct Links {
     clogged: [HostSet; MAX_HOSTS],
     /// The nodes that no client can reach.
     out_of_reach: HostSet,
+    /// The partitions and clogs that are in force, except those of scripts.
     cuts: Vec<Fault>,
-    /// For each sender, the nodes that a script has cut off from it, and those to which a script holds its messages. May be empty.
+    /// For each sender, two sets of receivers: those that a script has cut off from it, and those whose messages a
+    /// script holds back. Empty until a script changes a link.
     scripted: Vec<[HostSet; 2]>,
     /// Between these nodes, no message is lost, doubled or delayed.
     calm: HostSet,
@@ -40,7 +43,7 @@ pub(crate) struct Links {
 #[derive(Clone, Debug)]
 struct Link {
     latency: Choice,
-    /// False once the link has carried its [first](FIRST) messages.
+    /// False once the link has carried its [first](FIRST_MESSAGES) messages.
     is_new: bool,
     /// Each of these is made when it is first used.
     loss: Option<Choice>,
@@ -84,9 +87,10 @@ impl Link {
     }
 }
 
-/// Draws whether a fault with this chance strikes. If so, returns its stream, which `new` makes on first use.
+/// Draws whether a fault with a chance of `ppm` in a million happens. If so, returns its stream, which `new` makes on
+/// first use.
 #[inline(always)]
-fn strikes(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) -> Option<&mut Choice> {
+fn draw_fault(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) -> Option<&mut Choice> {
     let stream = (ppm > 0).then(|| stream.get_or_insert_with(new))?;
     stream.chance_ppm(ppm).then_some(stream)
 }
@@ -124,7 +128,8 @@ impl Links {
 
     /// From now on, each message arrives once and at once. For exhaustive searches, which decide that themselves.
     pub(crate) fn stop_drawing(&mut self) {
-        (self.links, self.is_plain) = (Vec::new(), false);
+        self.links = Vec::new();
+        self.is_plain = false;
     }
 
     /// Uses other random numbers from now on.
@@ -160,6 +165,7 @@ impl Links {
     /// Like `route`, for networks that do more than lose messages.
     #[inline(never)]
     fn route_with_faults(&mut self, from: NodeId, to: NodeId, message_kind: u8, counts: &mut FaultCounts) -> Arrivals {
+        // An exhaustive search has called `stop_drawing`.
         if self.links.is_empty() {
             return Arrivals { first_ns: Some(0), ..Arrivals::default() };
         }
@@ -167,12 +173,13 @@ impl Links {
         if is_calm {
             return self.route_plainly(from, to, message_kind, 0, counts);
         }
-        let (network, choices) = (self.network, self.choices);
+        let network = self.network;
+        let choices = self.choices;
         let latency = self.latencies.get(from.index() * self.nodes + to.index()).copied();
         let Some(link) = self.link_unless_lost(from, to, message_kind, network.loss_ppm, counts) else {
             return Arrivals::default();
         };
-        link.is_new = link.is_new && network.first_ppm > 0 && link.latency.drawn() < FIRST;
+        link.is_new = link.is_new && network.first_ppm > 0 && link.latency.drawn() < FIRST_MESSAGES;
         let network = if link.is_new { network.at_first() } else { network };
         let Network { latency_ns, duplication_ppm, reordering_ppm, reordering_ns, stale_ppm, stale_ns, .. } = network;
         let mut travel_ns = |latencies: &mut Choice| match latency {
@@ -185,12 +192,12 @@ impl Links {
         };
         let mut delay_ns = travel_ns(&mut link.latency);
         let stream = |kind| move || choices.of_link(kind, from, to, message_kind);
-        let held_back_ns = strikes(&mut link.reordering, reordering_ppm, stream(Kind::Reordering))
+        let held_back_ns = draw_fault(&mut link.reordering, reordering_ppm, stream(Kind::Reordering))
             .map(|reordering| reordering.within((0, reordering_ns)));
         delay_ns += held_back_ns.unwrap_or(0);
-        let is_double = strikes(&mut link.duplication, duplication_ppm, stream(Kind::Duplication)).is_some();
+        let is_double = draw_fault(&mut link.duplication, duplication_ppm, stream(Kind::Duplication)).is_some();
         let again_ns = is_double.then(|| travel_ns(&mut link.latency));
-        let stale_ns = strikes(&mut link.stale, stale_ppm, stream(Kind::StaleReplay))
+        let stale_ns = draw_fault(&mut link.stale, stale_ppm, stream(Kind::StaleReplay))
             .map(|stale| delay_ns + stale.within((stale_ns / 8, stale_ns)));
         counts[FaultClass::Reordering] += u64::from(held_back_ns.is_some());
         counts[FaultClass::Duplication] += u64::from(is_double);
@@ -207,11 +214,11 @@ impl Links {
         loss_ppm: u32,
         counts: &mut FaultCounts,
     ) -> Option<&mut Link> {
-        let place = (from.index() * self.nodes + to.index()) * self.message_kinds + usize::from(message_kind);
+        let index = (from.index() * self.nodes + to.index()) * self.message_kinds + usize::from(message_kind);
         let choices = self.choices;
-        let link = self.links[place].get_or_insert_with(move || Link::new(choices, from, to, message_kind));
+        let link = self.links[index].get_or_insert_with(move || Link::new(choices, from, to, message_kind));
         let is_lost =
-            strikes(&mut link.loss, loss_ppm, || choices.of_link(Kind::Loss, from, to, message_kind)).is_some();
+            draw_fault(&mut link.loss, loss_ppm, || choices.of_link(Kind::Loss, from, to, message_kind)).is_some();
         counts[FaultClass::Loss] += u64::from(is_lost);
         (!is_lost).then_some(link)
     }
@@ -224,10 +231,13 @@ impl Links {
         arrivals: Arrivals,
         counts: &mut FaultCounts,
     ) -> Arrivals {
-        let (mut latency_ns, mut loss_ppm) = (None, 0);
+        let mut latency_ns = None;
+        let mut loss_ppm = 0;
+        // Later settings override earlier ones.
         RunContext::with(|context| {
             for setting in context.link_settings.iter().filter(|setting| setting.covers(from, to)) {
-                (latency_ns, loss_ppm) = (setting.latency_ns.or(latency_ns), setting.loss_ppm.unwrap_or(loss_ppm));
+                latency_ns = setting.latency_ns.or(latency_ns);
+                loss_ppm = setting.loss_ppm.unwrap_or(loss_ppm);
             }
         });
         if loss_ppm > 0 && self.link_unless_lost(from, to, kind, loss_ppm, counts).is_none() {
@@ -256,6 +266,7 @@ impl Links {
             }
             _ => None,
         };
+        // A script's hold has unlimited room, and takes precedence over a clog of the plan.
         let is_scripted = self.scripted.get(from.index()).is_some_and(|[_, held]| held.contains(to));
         let by_script = Passage::Clogged { room: u16::MAX, is_swizzled: false };
         self.cuts.iter().find_map(of_link).filter(|_| !is_scripted).unwrap_or(by_script)
@@ -264,7 +275,8 @@ impl Links {
     /// The links on which no message arrives now: they are cut or clogged. Each has the sender first.
     #[cold]
     pub(crate) fn blocked(&self) -> Vec<(NodeId, NodeId)> {
-        let (mut blocked, all) = (Vec::new(), HostSet::all(self.nodes as u8));
+        let mut blocked = Vec::new();
+        let all = HostSet::all(self.nodes as u8);
         for from in NodeId::all(self.nodes as u8) {
             for to in self.closed_from(from).intersection(all).iter() {
                 blocked.push((from, to));
@@ -292,8 +304,8 @@ impl Links {
 
     /// Ends the partition or clog that [`cut`](Self::cut) began.
     pub(crate) fn heal(&mut self, fault: &Fault) {
-        if let Some(place) = self.cuts.iter().position(|cut| cut == fault) {
-            self.cuts.remove(place);
+        if let Some(index) = self.cuts.iter().position(|cut| cut == fault) {
+            self.cuts.remove(index);
         }
         self.update_blocked_links();
     }
@@ -335,15 +347,19 @@ impl Links {
         self.network.latency_ns = latency_ns;
     }
 
+    /// Recomputes `closed`, `clogged` and `out_of_reach` from all partitions and clogs that are in force.
     fn update_blocked_links(&mut self) {
-        let (all, nodes) = (HostSet::all(self.nodes as u8), self.nodes);
-        let (deaf, clogged) = (&mut self.closed[..nodes], &mut self.clogged[..nodes]);
+        let all = HostSet::all(self.nodes as u8);
+        let nodes = self.nodes;
+        // Until the last loop, `closed` has only the links that drop messages.
+        let dropping = &mut self.closed[..nodes];
+        let clogged = &mut self.clogged[..nodes];
         for from in 0..nodes {
-            [deaf[from], clogged[from]] = self.scripted.get(from).copied().unwrap_or_default();
+            [dropping[from], clogged[from]] = self.scripted.get(from).copied().unwrap_or_default();
         }
         self.out_of_reach = HostSet::NONE;
         for cut in &self.cuts {
-            let closed = if matches!(cut.effect, Effect::Clog { .. }) { &mut *clogged } else { &mut *deaf };
+            let closed = if matches!(cut.effect, Effect::Clog { .. }) { &mut *clogged } else { &mut *dropping };
             cut.for_closed_links(all, &mut |Direction { from: senders, to: receivers }| {
                 for from in senders.intersection(all).iter() {
                     closed[from.index()] = closed[from.index()].union(receivers);
@@ -353,8 +369,11 @@ impl Links {
                 self.out_of_reach = self.out_of_reach.union(cut.hosts);
             }
         }
-        for (deaf, clogged) in deaf.iter_mut().zip(clogged) {
-            (*deaf, *clogged) = (deaf.union(*clogged), clogged.difference(*deaf));
+        // A link is closed if it drops or holds messages. One that would do both drops them.
+        for (closed, clogged) in dropping.iter_mut().zip(clogged) {
+            let dropping = *closed;
+            *closed = dropping.union(*clogged);
+            *clogged = clogged.difference(dropping);
         }
     }
 }

@@ -7,12 +7,12 @@ use crate::trace::{Message, Sent, What};
 use crate::world::script::HAS_TESTS;
 use crate::world::{Arrivals, Checked, Envelope, Event, HeldMessage, Letter, Observer, Passage, Simulator};
 
-/// The network doubles no more messages while so many events wait. If a protocol answers each message with another one, copies
-/// would multiply, and the checker `runaway` would blame the protocol.
+/// The network stops duplicating messages while more events than this wait in the queue. If a protocol answers each
+/// message with another one, copies would multiply, and the checker `runaway` would blame the protocol.
 const CROWDED: usize = 500;
 
 impl<O: Observer> Simulator<O> {
-    /// A node sends a message in the step under way.
+    /// Sends a message in the current step: decides how many copies arrive and when, and schedules them.
     #[inline(always)]
     pub(crate) fn route(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
         if self.cluster.is_searched {
@@ -32,8 +32,8 @@ impl<O: Observer> Simulator<O> {
         if let Some(traffic) = &mut self.traffic {
             arrivals = traffic.carry(self.cluster.now_ns, from, to, adapter.message_bytes(&message), arrivals);
         }
-        // The hash takes in the order of sends too. So it shows if something other than the seed decides about this
-        // order.
+        // The trace hash includes the order of sends, so it exposes an order that does not depend on the seed alone.
+        // The 10 in the high bits marks a send. The receiver, the kind and the number of copies have a byte each.
         let copies = u64::from(arrivals.first_ns.is_some()) + u64::from(arrivals.again_ns.is_some());
         self.trace.fold(10 << 32 | u64::from(to.0) << 16 | u64::from(kind) << 8 | copies);
         self.trace.note_sent(|| {
@@ -105,14 +105,16 @@ impl<O: Observer> Simulator<O> {
         letter
     }
 
-    /// One more copy of a message that is under way.
+    /// Makes another copy of a message that is under way, and reports it as sent. `link` has the sender first.
     #[cold]
     pub(crate) fn copy_letter(&mut self, adapter: &mut dyn AnyAdapter, link: (NodeId, NodeId), of: &Letter) -> Letter {
         let letter = Letter { message: adapter.copy_message(&of.message), ..*of };
         let envelope = Envelope { place: letter.place(), from: link.0, to: link.1 };
         self.observer.sent(&self.cluster, &envelope, self.trace.events);
         self.trace.leads_to(letter.source());
-        self.taped.iter_mut().for_each(|taped| taped.copied(of.place(), letter.place()));
+        if let Some(taped) = &mut self.taped {
+            taped.copied(of.place(), letter.place());
+        }
         letter
     }
 
@@ -166,7 +168,7 @@ impl<O: Observer> Simulator<O> {
         self.deliver(adapter, from, to, kind, letter)
     }
 
-    /// Why a message is lost that arrives on an open link. `None` if the node receives it.
+    /// Called when a message arrives on an open link. Returns why it is lost anyway, or `None` if the node receives it.
     #[inline]
     fn is_lost(&mut self, from: NodeId, to: NodeId, letter: &Letter) -> Option<&'static str> {
         if !self.cluster.running.contains(to) {
@@ -201,6 +203,7 @@ impl<O: Observer> Simulator<O> {
         result
     }
 
+    /// Adds the delivery of a message to the record of the current event.
     #[cold]
     fn note_delivery(&mut self, adapter: &dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, letter: &Letter) {
         let delivery = || What::Delivery(describe(adapter, &self.cluster.subject, (from, to, kind), &letter.message));
@@ -208,6 +211,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.note_details(|details| details.meaning = adapter.meaning_of(&letter.message));
     }
 
+    /// Drops a message, and notes `why` in the trace.
     #[cold]
     pub(crate) fn drop_message(
         &mut self,

@@ -22,6 +22,7 @@ impl<O: Observer> Simulator<O> {
             delay_ns = delay_ns.max(host.stalled_until_ns - self.cluster.now_ns);
             self.counts[FaultClass::DiskStall] += 1;
         }
+        // A write that takes no time needs no event. It completes at the end of this step.
         if delay_ns == 0 && host.writes.is_empty() && host.failing.is_none() {
             self.unfinished.durable_at_once.push(write);
             return;
@@ -31,6 +32,7 @@ impl<O: Observer> Simulator<O> {
         }
         let own_end_ns = self.cluster.now_ns.saturating_add(delay_ns);
         let ends_ns = if self.cluster.plan.disk.overtakes {
+            // Even then, the writes to one file complete in order.
             let ends_ns = own_end_ns.max(host.last_due_ns(adapter, adapter.file(&write)));
             host.writes_due_ns.push_back(ends_ns);
             ends_ns
@@ -64,8 +66,8 @@ impl<O: Observer> Simulator<O> {
         write_ns
     }
 
-    /// A write of `node` is due. It completes, waits for a stalled disk, or fails. `incarnation` and `plan` are those
-    /// of the [event](crate::world::event::Event::Written).
+    /// A write of `node` is due. It completes, waits for a stalled disk, or fails. `incarnation` and `generation` are
+    /// those of the [event](crate::world::event::Event::Written).
     #[inline(never)]
     pub(crate) fn complete_write(
         &mut self,
@@ -92,14 +94,14 @@ impl<O: Observer> Simulator<O> {
         if let Some((fault, error)) = host.failing {
             return self.fail_writes(adapter, node, fault, error);
         }
-        let Some((place, write)) = host.take_completed_write() else { return Ok(()) };
-        self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, place), || What::Written);
+        let Some((index, write)) = host.take_completed_write() else { return Ok(()) };
+        self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, index), || What::Written);
         if let Some(taped) = &mut self.taped {
-            taped.written(self.cluster.now_ns, node, place);
+            taped.written(self.cluster.now_ns, node, index);
         }
         self.store(adapter, node, write)?;
-        if place > 0 {
-            return self.step_with_early_write(adapter, node, place);
+        if index > 0 {
+            return self.step_with_early_write(adapter, node, index);
         }
         self.step_with(adapter, node, &mut |driver, adapter, local_ns| adapter.written(driver, node, local_ns))
     }
@@ -110,12 +112,14 @@ impl<O: Observer> Simulator<O> {
         self.observe_disk(node, adapter.store(node, write))
     }
 
-    /// Tells `node` that a write is durable before the `place` writes that were started earlier and are unfinished.
+    /// Tells `node` that a write is durable although earlier ones are not. `index` is its position among the unfinished
+    /// writes, and so the number of writes that it has overtaken.
     #[cold]
-    fn step_with_early_write(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, place: usize) -> Checked {
+    fn step_with_early_write(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, index: usize) -> Checked {
+        debug_assert!(index > 0, "the oldest write overtakes no other");
         self.counts[FaultClass::ReorderedWrites] += 1;
-        self.trace.remark(|| format!("{place} writes of {node} that were started before it are not"));
-        self.step_node(adapter, node, AnyInput::Overtaken { place })
+        self.trace.remark(|| format!("{index} writes of {node} that were started before it are not"));
+        self.step_node(adapter, node, AnyInput::Overtaken { place: index })
     }
 
     // ---- Writes that fail ----
@@ -133,6 +137,7 @@ impl<O: Observer> Simulator<O> {
         host.writes_end_ns = self.cluster.now_ns;
         if let Some(taped) = &mut self.taped {
             taped.written(self.cluster.now_ns, node, 0);
+            // For the tape, the later writes are gone as after a crash.
             taped.crashed(node);
         }
         let may_be_torn = error == WriteError::Io && self.cluster.plan.disk.tears;
@@ -210,12 +215,12 @@ impl<O: Observer> Simulator<O> {
         if writes.is_empty() {
             return writes;
         }
-        let surviving = match self.cluster.plan.disk.loses {
-            true => {
-                let (drawn, most) = (host.crash_choice.stream().below(writes.len() as u64 + 1), writes.len() as u64);
-                self.taped.as_mut().map_or(drawn, |taped| taped.left(node, drawn, most)) as usize
-            }
-            false => writes.len(),
+        let surviving = if self.cluster.plan.disk.loses {
+            let max = writes.len() as u64;
+            let drawn = host.crash_choice.stream().below(max + 1);
+            self.taped.as_mut().map_or(drawn, |taped| taped.left(node, drawn, max)) as usize
+        } else {
+            writes.len()
         };
         if surviving < writes.len() {
             self.counts[FaultClass::LostWrite] += 1;

@@ -1,4 +1,4 @@
-//! The machines that nodes run on, and the times at which nodes want to be woken.
+//! The hosts that nodes run on, and the times at which nodes want to be woken.
 
 use std::collections::VecDeque;
 
@@ -15,7 +15,7 @@ pub(crate) const FOR_GOOD: usize = usize::MAX;
 /// The deadline of a node that does not want to be woken.
 pub(crate) const NEVER: u64 = u64::MAX;
 
-/// The machine of one node.
+/// The host of one node: the state of its process and its disk.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     /// How often the node has gone down. A write that completes in a later incarnation than it was started in is
@@ -35,20 +35,22 @@ pub(crate) struct Host {
     pub(crate) requests: Vec<(RequestId, bool)>,
     /// The number of operations that the node was asked for since it started and has not ended.
     pub(crate) operations: u32,
-    /// The inputs from before the recovery phase that still wait for [an earlier step](super::open_steps).
+    /// The number of inputs that arrived before the recovery phase and still wait for [an earlier
+    /// step](super::open_steps) to end.
     pub(crate) queued_in_faults: u32,
-    /// True during the step in which it gets an operation, which it may end at once.
+    /// True during the step in which the node gets an operation, which it may end at once.
     pub(crate) gets_operation: bool,
-    /// A later term than its own that the node has [heard](crate::Outputs::hears_term) of and that is yet to be judged, or 0.
+    /// The highest term above its own that the node has [heard](crate::Outputs::hears_term) of, until the checkers have
+    /// seen its reaction. Otherwise 0.
     pub(crate) later_term: u64,
     /// The unfinished writes, the oldest first.
     pub(crate) writes: VecDeque<Handle>,
     /// Grows when the events of all unfinished writes become void although the node stays up: the writes have failed,
     /// or a repaired disk completes them earlier.
     pub(crate) write_generation: u32,
-    /// When the last unfinished write completes, in ns. Used where writes complete in order.
+    /// When the last unfinished write completes, in ns. Used if writes complete in order.
     pub(crate) writes_end_ns: u64,
-    /// When each unfinished write completes, in ns. Empty where writes complete in order.
+    /// When each unfinished write completes, in ns. Empty if writes complete in order.
     pub(crate) writes_due_ns: VecDeque<u64>,
     /// Decides how long writes take.
     pub(crate) delay_choice: LazyChoice,
@@ -63,7 +65,7 @@ pub(crate) struct Host {
     /// What the disk held when it began to lie. It has reported all later writes as durable, and they may not be.
     /// `None` for an honest disk.
     pub(crate) disk_before_lie: Option<DiskState>,
-    /// True if a fault has damaged a record on the disk, and the node has not started since.
+    /// True if a fault has damaged a record on the disk, and the disk has not been destroyed since.
     pub(crate) is_rotten: bool,
     /// True if a crash has left a part of a write on the disk, and the node has not started since.
     pub(crate) has_torn_write: bool,
@@ -84,7 +86,7 @@ pub(crate) struct Alarms {
 }
 
 impl Host {
-    /// The machine of `node` at the start of a run: the disk is empty, and the node is not started.
+    /// The host of `node` at the start of a run: the disk is empty, and the node is not started.
     pub(crate) fn new(choices: Choices, node: NodeId) -> Self {
         Self {
             incarnation: 0,
@@ -114,7 +116,7 @@ impl Host {
         }
     }
 
-    /// Draws everything anew that was not drawn yet.
+    /// Reseeds the random streams of the host.
     pub(crate) fn reroll(&mut self, choices: Choices, node: NodeId) {
         self.delay_choice = LazyChoice::new(choices, Kind::DiskDelay, node);
         self.crash_choice = LazyChoice::new(choices, Kind::Crash, node);
@@ -128,48 +130,50 @@ impl Host {
         self.incarnation += 1;
         self.generation = self.generation.wrapping_add(1);
         self.requests.clear();
-        (self.operations, self.queued_in_faults, self.later_term) = (0, 0, 0);
+        self.operations = 0;
+        self.queued_in_faults = 0;
+        self.later_term = 0;
         self.writes_end_ns = now_ns;
         std::mem::take(&mut self.backlog)
     }
 
-    /// When the last unfinished write to `file` completes, in ns. 0 where there is none, or where the writes have no file.
+    /// When the last unfinished write to `file` completes, in ns. 0 if there is none, or if the writes have no file.
     pub(crate) fn last_due_ns(&self, adapter: &dyn AnyAdapter, file: Option<u8>) -> u64 {
         let unfinished = self.writes.iter().zip(&self.writes_due_ns);
         let in_file = unfinished.filter(|(write, _)| file.is_some() && adapter.file(write) == file);
         in_file.map(|(_, due_ns)| *due_ns).max().unwrap_or(0)
     }
 
-    /// The event that completes a write of this host, which is that of `node`.
+    /// The event that completes a write of `node`, which runs on this host.
     pub(crate) fn written(&self, node: NodeId) -> Event {
         Event::Written { node, incarnation: self.incarnation, generation: self.write_generation }
     }
 
-    /// Removes and returns the write that completes now, and its place among the unfinished writes. That is the oldest
+    /// Removes and returns the write that completes now, and its index among the unfinished writes. That is the oldest
     /// one, or the one that was due first if writes may overtake each other.
     pub(crate) fn take_completed_write(&mut self) -> Option<(usize, Handle)> {
         let due = self.writes_due_ns.iter().enumerate().min_by_key(|(_, due_ns)| **due_ns);
-        let place = due.map_or(0, |(place, _)| place);
-        self.writes_due_ns.remove(place);
-        Some((place, self.writes.remove(place)?))
+        let index = due.map_or(0, |(index, _)| index);
+        self.writes_due_ns.remove(index);
+        Some((index, self.writes.remove(index)?))
     }
 
     /// Called when the node answers a request or gives it up. Returns whether the request only reads.
     ///
     /// # Errors
-    /// Where the node did not get this request since it started, or has answered it already.
+    /// If the node did not get this request since it started, or has answered it already.
     pub(crate) fn answered(&mut self, node: NodeId, id: RequestId) -> Checked<bool> {
-        let Some(place) = self.requests.iter().rposition(|(asked, _)| *asked == id) else {
+        let Some(index) = self.requests.iter().rposition(|(asked, _)| *asked == id) else {
             return Err(Finding::AnswersUnasked { node, id }.boxed());
         };
-        let (_, is_read) = self.requests.swap_remove(place);
+        let (_, is_read) = self.requests.swap_remove(index);
         Ok(is_read)
     }
 
     /// Called when the node ends an operation.
     ///
     /// # Errors
-    /// Where the node ends more operations than it was asked for since it started.
+    /// If the node ends more operations than it was asked for since it started.
     pub(crate) fn operation_ended(&mut self, node: NodeId) -> Checked {
         let Some(left) = self.operations.checked_sub(1) else {
             return Err(Finding::EndsUnaskedOperation { node }.boxed());
@@ -184,28 +188,30 @@ impl Alarms {
         Self { at_ns: vec![NEVER; nodes.into()], earliest: 0, earliest_ns: NEVER }
     }
 
-    /// Sets when `node` is woken. Returns true if that is another time than before.
+    /// Sets when `node` is woken. Returns true if that time has changed.
     #[inline]
     pub(crate) fn set(&mut self, node: NodeId, at_ns: u64) -> bool {
-        let place = node.index();
-        if self.at_ns[place] == at_ns {
+        let index = node.index();
+        if self.at_ns[index] == at_ns {
             return false;
         }
-        self.at_ns[place] = at_ns;
-        if place != self.earliest && at_ns < self.earliest_ns {
-            (self.earliest, self.earliest_ns) = (place, at_ns);
-        } else if place == self.earliest {
-            // Of several nodes with the same alarm, the first one is woken first.
+        self.at_ns[index] = at_ns;
+        if index != self.earliest && at_ns < self.earliest_ns {
+            self.earliest = index;
+            self.earliest_ns = at_ns;
+        } else if index == self.earliest {
+            // The earliest alarm has moved, so search all of them. Of equal alarms, this finds that of the first node.
             let all = self.at_ns.iter().copied().enumerate();
             (self.earliest, self.earliest_ns) = all.min_by_key(|(_, at_ns)| *at_ns).unwrap_or((0, NEVER));
         }
         true
     }
 
-    /// Like `clone_from`, and keeps the memory.
+    /// Like `clone_from`, without allocating.
     pub(crate) fn copy_from(&mut self, other: &Self) {
         self.at_ns.copy_from_slice(&other.at_ns);
-        (self.earliest, self.earliest_ns) = (other.earliest, other.earliest_ns);
+        self.earliest = other.earliest;
+        self.earliest_ns = other.earliest_ns;
     }
 
     /// The time of the earliest alarm, and its node.

@@ -17,19 +17,20 @@ use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyNode, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
 
-/// A report names at most so many real paths.
+/// The largest number of real paths that a report names.
 const MAX_PATHS: usize = 8;
 
-/// The machines of all nodes.
+/// The [`Machine`] of each node: the clocks and the entropy that the standard library shows to its code.
 #[derive(Clone, Debug)]
 pub(crate) struct Machines {
     /// The seed with which the run began.
     seed: u64,
-    /// That of the thread which makes the run.
+    /// Tells the watchdog what the thread of this run is doing.
     pulse: &'static Pulse,
     /// By node. Empty without the feature `hermetic`.
     of_nodes: Vec<Machine>,
-    /// For the time between the steps of nodes. Its clocks show 0, and the thread gets only copies of it.
+    /// The machine that code sees between the steps of nodes. The thread gets only copies of it, so its own clocks stay
+    /// at 0.
     of_simulator: Machine,
     /// Changes the entropy of nodes that start from now on.
     salt: u64,
@@ -37,7 +38,8 @@ pub(crate) struct Machines {
     has_drawn: bool,
     /// See [`IS_UNREAL`].
     pub(crate) is_unreal: bool,
-    /// The first real paths that the subject has used. They may differ between runs of a seed, so no failure has them in its text.
+    /// The first real paths that the subject has used. They may differ between runs of a seed, so no failure has them
+    /// in its text.
     paths: Vec<String>,
 }
 
@@ -79,7 +81,7 @@ impl Machines {
         self.enter_simulator(now_ns);
     }
 
-    /// Returns the machine that the thread saw before.
+    /// Installs the simulator's machine on this thread. Returns the machine that was installed before.
     #[inline(always)]
     fn enter_simulator(&self, now_ns: u64) -> Option<Machine> {
         let mut machine = self.of_simulator;
@@ -89,12 +91,13 @@ impl Machines {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// Says that this thread makes this run, until the result is dropped. Call it before any call into the subject.
+    /// Marks this thread as the one that executes this run, until the result is dropped. Call it before any call into
+    /// the subject.
     pub(crate) fn enter(&mut self) -> Scope {
         let mut scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
         self.machines.pulse = scope.pulse;
-        scope.names =
-            Some(self.cluster.plan.settings.names()).filter(|names| !names.all().is_empty()).map(|names| names.enter());
+        let names = Some(self.cluster.plan.settings.names()).filter(|names| !names.all().is_empty());
+        scope.names = names.map(|names| names.enter());
         self.show_progress();
         if IS_HERMETIC {
             take_paths(&mut |_| {});
@@ -136,6 +139,7 @@ impl<O: Observer> Simulator<O> {
         let local_ns = self.cluster.local_ns(node);
         if IS_HERMETIC {
             let Machines { seed, salt, .. } = self.machines;
+            // Each start of each node gets its own entropy: the node is in the high 32 bits, its incarnation below.
             let start = u64::from(node.0) << 32 | u64::from(self.hosts[node].incarnation);
             self.machines.of_nodes[node.index()] = Machine::new(seed, [Stream::Node as u64, start, salt], local_ns);
         }
@@ -172,7 +176,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Tells the watchdog how far a run of machines is.
+    /// Tells the watchdog how far a run of real servers has come.
     pub(crate) fn show_progress(&self) {
         let Some(deployment) = &self.cluster.plan.settings.deployment else { return };
         let phase = match (self.origin_ns, self.are_faults_over) {
@@ -193,8 +197,8 @@ impl<O: Observer> Simulator<O> {
     #[inline(always)]
     pub(crate) fn enter_client(&self, client: u16, choice: &Choice) {
         if IS_HERMETIC {
-            let place = [Stream::Command as u64, client.into(), choice.position()];
-            Machine::install(Some(Machine::new(self.machines.seed, place, self.cluster.now_ns)));
+            let stream = [Stream::Command as u64, client.into(), choice.position()];
+            Machine::install(Some(Machine::new(self.machines.seed, stream, self.cluster.now_ns)));
         }
     }
 
@@ -206,12 +210,13 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Ends the run if `node`, or other code of the subject, has tried to use the real machine. That replaces any failure
-    /// which followed from the refusal.
+    /// Ends the run if `node`, or other code of the subject, has tried to use the real machine, and returns true if so.
+    /// The attempt was refused, and this failure replaces any that followed from the refusal.
     #[cold]
     fn fail_if_refused(&mut self, node: Option<NodeId>) -> bool {
         self.machines.is_unreal |= IS_UNREAL.take();
-        let (paths, mut missed) = (&mut self.machines.paths, None);
+        let paths = &mut self.machines.paths;
+        let mut missed = None;
         take_paths(&mut |path| {
             missed = MISSED_FILE.take().or(missed.take());
             let path = String::from_utf8_lossy(path).into_owned();
@@ -221,7 +226,7 @@ impl<O: Observer> Simulator<O> {
         });
         let refused = take_refused().map(|refused| describe(refused).to_owned());
         let Some(what) = refused.or_else(|| missed.as_deref().map(describe_missed)) else { return false };
-        self.crash_with(match node {
+        self.replace_failure(match node {
             Some(node) => Finding::UsesRealMachine { node, what },
             None => Finding::SubjectUsesRealMachine { what },
         });
@@ -236,14 +241,15 @@ impl<O: Observer> Simulator<O> {
         if !self.fail_if_refused(node) {
             // In a `Test`, each host may run other code.
             let message = without_task_ids(message);
-            self.crash_with(match node.filter(|_| self.script.is_some()) {
+            self.replace_failure(match node.filter(|_| self.script.is_some()) {
                 Some(node) => Finding::HostPanics { node, message },
                 None => Finding::Panics { message },
             });
         }
     }
 
-    fn crash_with(&mut self, finding: Finding) {
+    /// Fails the run in the current event. This replaces any earlier failure, and cannot be tolerated.
+    fn replace_failure(&mut self, finding: Finding) {
         self.fail_at(finding, self.trace.events, self.cluster.now_ns);
     }
 
@@ -264,7 +270,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Drops all nodes, one after the other. Called once the run is over.
     pub(crate) fn drop_nodes(&mut self, adapter: &mut dyn AnyAdapter) {
-        let (_scope, _) = (self.enter(), take_refused());
+        let _scope = self.enter();
+        let _ = take_refused();
         // A failure may have interrupted a crash.
         ignore_panic(&mut || adapter.drop_crashed());
         for node in NodeId::all(self.cluster.plan.nodes) {
@@ -275,7 +282,8 @@ impl<O: Observer> Simulator<O> {
     }
 }
 
-/// Keeps the node that is starting from real files and processors. One that runs a real server needs them, and confines the server itself.
+/// Denies the starting node access to real files and processors. A node that runs a real server is exempt: it needs
+/// them, and confines the server itself.
 fn confine(subject: &SubjectInfo) {
     if IS_HERMETIC && subject.platform.is_users_code {
         Machine::with_current(Machine::confine);
@@ -293,14 +301,16 @@ pub(crate) fn drop_copies(adapter: &mut dyn AnyAdapter) {
     }
 }
 
-/// Starts a node outside of any run, to see whether it accepts `settings`. If it panics, or tries to use the real
-/// machine, the result is `Ok`: the run reports that.
-/// It is `Ok(true)` if the node names a size.
+/// Starts a node outside of any run, to see whether it accepts `settings`. Returns `Ok(true)` if it does and [names a
+/// size](AnyNode::names_sizes). If the node panics or tries to use the real machine, the result is `Ok(false)`, since
+/// the run itself reports that.
 pub(crate) fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64) -> Result<bool, String> {
-    let (mut setup, mut result) = (Some(setup), Ok(false));
+    let mut setup = Some(setup);
+    let mut result = Ok(false);
     on_new_thread(seed, &mut || {
         let Some(setup) = setup.take() else { return };
-        let (scope, node) = (Scope::of_run(settings.subject.name, seed, 0), setup.node);
+        let scope = Scope::of_run(settings.subject.name, seed, 0);
+        let node = setup.node;
         let _names = settings.names().enter();
         settings.with_adapter(1, |adapter| {
             scope.pulse.beat(Doing::step(node));

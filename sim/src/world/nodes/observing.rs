@@ -38,7 +38,8 @@ impl<O: Observer> Simulator<O> {
         self.observer.started(&self.cluster, &Start { node, found, disk: adapter.disk(node) })
     }
 
-    /// A node has been stepped, or shows its state in the middle of a step.
+    /// Reports and records what a node shows, and adds any change to the trace hash. Called after a step, and when a
+    /// node shows its state in the middle of one.
     #[inline(always)]
     pub(crate) fn observe(
         &mut self,
@@ -49,12 +50,14 @@ impl<O: Observer> Simulator<O> {
         is_new_alarm: bool,
     ) -> Checked {
         let is_new = self.observe_unhashed(adapter, node, subject, shown, is_new_alarm)?;
-        if is_new | std::mem::take(&mut self.unfinished.has_shown_change) {
+        let has_changed_earlier = std::mem::take(&mut self.unfinished.has_shown_change);
+        if is_new | has_changed_earlier {
             let seen = self.cluster.seen(node);
-            let (terms, indexes) =
-                (seen.term_and_vote.term ^ seen.commit_index << 20, seen.last_index << 2 ^ seen.role as u64);
-            self.trace.fold(terms);
-            self.trace.fold(indexes);
+            // Each word packs two numbers for the hash. A role needs 2 bits, and a term rarely more than 20.
+            let term_and_commit = seen.term_and_vote.term ^ (seen.commit_index << 20);
+            let log_and_role = (seen.last_index << 2) ^ seen.role as u64;
+            self.trace.fold(term_and_commit);
+            self.trace.fold(log_and_role);
         }
         Ok(())
     }
@@ -64,13 +67,14 @@ impl<O: Observer> Simulator<O> {
     /// voter.
     #[inline]
     pub(super) fn observe_between_steps(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
-        let is_few = self.cluster.view.shows_roles && self.cluster.membership_of(node).voters.len() <= 2;
-        if is_few { self.observe_lone_voter(adapter, node) } else { Ok(()) }
+        let has_few_voters = self.cluster.view.shows_roles && self.cluster.membership_of(node).voters.len() <= 2;
+        if has_few_voters { self.observe_lone_voter(adapter, node) } else { Ok(()) }
     }
 
     #[cold]
     fn observe_lone_voter(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
-        let (_aside, mut shown) = (Aside::new(), Shown::default());
+        let _aside = Aside::new();
+        let mut shown = Shown::default();
         adapter.show(node, self.cluster.seen(node), &mut shown);
         if let Some(subject) = adapter.node(node) {
             self.unfinished.has_shown_change |= self.observe_unhashed(adapter, node, subject, &shown, false)?;
@@ -78,7 +82,7 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// Returns whether the node shows something else than before.
+    /// Like [`observe`](Self::observe), without the trace hash. Returns true if the node shows a change.
     #[inline(always)]
     fn observe_unhashed(
         &mut self,
@@ -88,9 +92,10 @@ impl<O: Observer> Simulator<O> {
         shown: &Shown,
         is_new_alarm: bool,
     ) -> Checked<bool> {
-        match self.trace.is_recording() || shown.changed.is_some() && self.ambushes.watch_leaders() {
-            true => self.observe_watched(adapter, node, subject, shown, is_new_alarm),
-            false => self.observe_subject(adapter, node, subject, shown),
+        if self.trace.is_recording() || (shown.changed.is_some() && self.ambushes.watch_leaders()) {
+            self.observe_watched(adapter, node, subject, shown, is_new_alarm)
+        } else {
+            self.observe_subject(adapter, node, subject, shown)
         }
     }
 
@@ -116,7 +121,7 @@ impl<O: Observer> Simulator<O> {
         result
     }
 
-    /// Returns whether the node shows something else than before.
+    /// Reports and records what the node shows. Returns true if that has changed.
     #[inline(always)]
     fn observe_subject(
         &mut self,
@@ -139,7 +144,7 @@ impl<O: Observer> Simulator<O> {
         self.observe_change(adapter, node, now, subject).map(|()| true)
     }
 
-    /// A node shows another state than before: reports and records it stage by stage, as [`Observer`] describes.
+    /// Reports and records the changed state of a node part by part, as [`Observer`] describes.
     // Not inlined, because most steps show nothing new.
     #[inline(never)]
     fn observe_change(
@@ -190,13 +195,14 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// The node shows another role, term or vote than before.
+    /// Reports that the node's role, term or vote has changed, and records a new leader.
     #[cold]
     fn observe_role(&mut self, change: &Change) -> Checked {
         self.note_large_change();
         self.observer.role_changed(&self.cluster, change)?;
         if change.is_elected {
-            let (term, view) = (change.term(), &mut self.cluster.view);
+            let term = change.term();
+            let view = &mut self.cluster.view;
             self.features.evidence.elections_after_commit +=
                 u64::from(view.committed.last_index() > 0 && !view.leaders.contains_key(&term));
             view.leaders.entry(term).or_insert(change.node);
@@ -213,16 +219,12 @@ impl<O: Observer> Simulator<O> {
         let known = self.cluster.view.nodes[*node].log.len() as u64;
         // Nearly always, a log has only grown.
         let has_grown = before.last_index == known && now.last_index > known && now.log_changed_from == Some(known + 1);
-        let first = match has_grown && now.snapshot_index == before.snapshot_index {
-            true => {
-                self.observer.log_changed(
-                    &self.cluster,
-                    change,
-                    &LogChange { from: known + 1, is_truncated: false },
-                )?;
-                known + 1
-            }
-            false => self.observe_other_log(change, subject)?,
+        let first = if has_grown && now.snapshot_index == before.snapshot_index {
+            let log_change = LogChange { from: known + 1, is_truncated: false };
+            self.observer.log_changed(&self.cluster, change, &log_change)?;
+            known + 1
+        } else {
+            self.observe_other_log(change, subject)?
         };
         for index in first..now.last_index + 1 {
             // A checker notices that the log has a hole.
@@ -232,7 +234,8 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// Removes from the recorded log what the node has replaced. Returns the index of the first entry that is not recorded.
+    /// Removes from the recorded log what the node has replaced. Returns the index of the first entry that is not
+    /// recorded.
     #[inline(never)]
     fn observe_other_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Checked<u64> {
         let Change { node, before, now, .. } = change;
@@ -243,16 +246,18 @@ impl<O: Observer> Simulator<O> {
         if now.log_changed_from.is_none() && installed.is_none() && before.last_index == now.last_index {
             return Ok(now.last_index + 1);
         }
-        // A log that is longer or shorter has changed, whatever the subject says of it.
+        // A log that is longer or shorter has changed, even if the subject does not say so.
         let resized_from = before.last_index.min(now.last_index) + 1;
         let replaced_from = installed.map_or(u64::MAX, |index| index + 1);
         let log = &self.cluster.view.nodes[*node].log;
         let known = log.len() as u64;
         // A subject may name an index below that of the first entry that has changed, even one within its snapshot.
         let changed_from = now.log_changed_from.map_or(u64::MAX, |from| {
-            let (first, last) = (from.max(now.snapshot_index + 1), known.min(now.last_index));
-            let is_other = |index: &u64| subject.log_entry(*index) != Some(log[*index as usize - 1]);
-            (first..=last).find(is_other).unwrap_or(last.max(first - 1) + 1)
+            let first = from.max(now.snapshot_index + 1);
+            let last = known.min(now.last_index);
+            let differs = |index: &u64| subject.log_entry(*index) != Some(log[*index as usize - 1]);
+            // If no recorded entry differs, the change begins after the compared range.
+            (first..=last).find(differs).unwrap_or(last.max(first - 1) + 1)
         });
         let from = changed_from.min(replaced_from).min(resized_from);
         let first = from.max(now.snapshot_index + 1).clamp(1, known + 1);
@@ -266,9 +271,11 @@ impl<O: Observer> Simulator<O> {
         Ok(first)
     }
 
+    /// Reports and records that the node's log has gained `entry` at `index`.
     #[inline(always)]
     fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &dyn AnyNode) -> Checked {
-        let (node, view) = (change.node, &self.cluster.view);
+        let node = change.node;
+        let view = &self.cluster.view;
         let previous_term = view.nodes[node].log.last().map_or(0, |previous| previous.term);
         let known = view.links.find(index, entry.term);
         // Most entries hold no configuration, and other logs have shown that they do not.
@@ -295,7 +302,7 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// A snapshot has taken the place of more of the node's log. Returns the snapshot's last index if the snapshot has
+    /// A snapshot has replaced more of the node's log. Returns the snapshot's last index if the snapshot has
     /// entries that the log did not have.
     #[cold]
     fn observe_snapshot(&mut self, change: &Change, subject: &dyn AnyNode) -> Checked<Option<u64>> {
@@ -304,12 +311,14 @@ impl<O: Observer> Simulator<O> {
         if is_first {
             self.cluster.view.commit_first_snapshot(subject.snapshot_term().unwrap_or(0), now.snapshot_index);
         }
-        let (index, view) = (now.snapshot_index, &self.cluster.view);
-        let (log, committed) = (&view.nodes[*node].log, &view.committed);
+        let index = now.snapshot_index;
+        let log = &self.cluster.view.nodes[*node].log;
+        let committed = &self.cluster.view.committed;
         // A leader may compact entries in the step that commits them. They are recorded as committed after this.
         let is_leading = before.role == Role::Leader || now.role == Role::Leader;
         let is_own = is_leading && committed.last_index() < index && index <= log.len() as u64;
-        let has_last = index.checked_sub(1).and_then(|place| log.get(place as usize).copied()) == committed.at(index);
+        let last_in_log = index.checked_sub(1).and_then(|offset| log.get(offset as usize).copied());
+        let has_last = last_in_log == committed.at(index);
         let is_installed = !is_own && !has_last;
         let snapshot = SnapshotChange { last_term: subject.snapshot_term(), is_own, is_installed, is_first };
         self.observer.snapshot_changed(&self.cluster, change, &snapshot)?;
@@ -319,6 +328,7 @@ impl<O: Observer> Simulator<O> {
         self.note_large_change();
         let view = &mut self.cluster.view;
         let log = &mut view.nodes[*node].log;
+        // The committed entries stand in for the contents of the snapshot.
         log.truncate(before.commit_index as usize);
         log.extend(view.committed.log().iter().take(index as usize).skip(log.len()));
         view.configurations.installed(*node, index);
@@ -329,9 +339,11 @@ impl<O: Observer> Simulator<O> {
     #[inline(always)]
     fn observe_commit(&mut self, change: &Change) -> Checked<bool> {
         let Change { node, before, now, .. } = change;
-        let (view, first) = (&self.cluster.view, before.commit_index as usize);
+        let view = &self.cluster.view;
+        let first = before.commit_index as usize;
         let newly_committed = view.nodes[*node].log.get(first..now.commit_index as usize).unwrap_or_default();
         let known = view.committed.known(before.commit_index, newly_committed) as u64;
+        // The statistics count each index once for each node, even if the node commits it again after a restart.
         let furthest = &mut self.furthest[*node].commit_index;
         self.features.evidence.compared_commits += known.min((before.commit_index + known).saturating_sub(*furthest));
         *furthest = now.commit_index.max(*furthest);
@@ -358,6 +370,7 @@ impl<O: Observer> Simulator<O> {
     fn observe_decided(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked<bool> {
         self.observer.decides(&self.cluster, node, subject)?;
         let before = *self.cluster.seen(node);
+        // Read from the last decision that the node has shown before, to see whether it still has it.
         let mut shown = before.commit_index.max(1) - 1;
         for digest in subject.decided(shown + 1) {
             shown += 1;
@@ -372,7 +385,8 @@ impl<O: Observer> Simulator<O> {
             return Ok(false);
         }
         let seen = &mut self.cluster.view.nodes[node].seen;
-        (seen.commit_index, seen.applied_index) = (shown, shown);
+        seen.commit_index = shown;
+        seen.applied_index = shown;
         self.observer.applied(&self.cluster, node, shown, subject)?;
         Ok(true)
     }
@@ -395,7 +409,9 @@ impl<O: Observer> Simulator<O> {
         }
         self.observer.disk_changed(&self.cluster, node, &change)?;
         let view = &mut self.cluster.view.nodes[node];
-        (view.durable, view.durable_snapshot, view.durable_index) = (durable, snapshot, last_index);
+        view.durable = durable;
+        view.durable_snapshot = snapshot;
+        view.durable_index = last_index;
         if self.cluster.view.committed.lone.is_some() { self.advance_lone_commit(node, change.disk) } else { Ok(()) }
     }
 

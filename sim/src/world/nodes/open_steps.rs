@@ -11,7 +11,8 @@ impl<O: Observer> Simulator<O> {
     /// `node` starts a write, and waits for it.
     pub(super) fn keep_step_open(&mut self, node: NodeId) {
         if self.cluster.open_step(node).is_none() && !self.cluster.is_large() {
-            let (began_ns, view) = (self.cluster.now_ns, &mut self.cluster.view);
+            let began_ns = self.cluster.now_ns;
+            let view = &mut self.cluster.view;
             let step = OpenStep { began_ns, vote_request: view.vote_request.take(), is_woken: false };
             view.nodes[node].timers.open_step = Some(Box::new(step));
         }
@@ -28,7 +29,8 @@ impl<O: Observer> Simulator<O> {
     /// `node` has shown its state at the end of a step. It goes on with its oldest input.
     pub(super) fn close_step(&mut self, node: NodeId, deadline_ns: Option<u64>) -> Checked {
         let result = self.report_end_of_step(node, deadline_ns);
-        (self.cluster.view.nodes[node].timers.open_step, self.cluster.view.vote_request) = (None, None);
+        self.cluster.view.nodes[node].timers.open_step = None;
+        self.cluster.view.vote_request = None;
         if let Some(left) = self.hosts[node].queued_in_faults.checked_sub(1) {
             self.hosts[node].queued_in_faults = left;
             self.note_work_from_faults(node);
@@ -36,6 +38,7 @@ impl<O: Observer> Simulator<O> {
         result
     }
 
+    /// Tells the observer that the step has ended, and that its vote request or deadline has been handled.
     fn report_end_of_step(&mut self, node: NodeId, deadline_ns: Option<u64>) -> Checked {
         self.observer.step_ended(&self.cluster, node, deadline_ns)?;
         if let Some(request) = self.cluster.vote_request_of(node) {

@@ -1,4 +1,4 @@
-//! What a node asks for in a step, carried out while it asks.
+//! Carries out the outputs of a node's step (messages, writes and replies) as the node makes them.
 
 use crate::base::logs::OutsideNodes;
 use crate::base::{Interest, MAX_NODES, NodeId};
@@ -16,7 +16,7 @@ use crate::world::{Checked, Observer, ResponseKind, Simulator};
 /// steps. It is empty between two steps.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Unfinished {
-    /// What the messages sent so far bind the node to. Judged before its next write completes.
+    /// The promises in the messages that the node has sent so far. They are checked before its next write completes.
     claims: Vec<Claim>,
     /// Writes that take no time, the oldest first. Hardly ever more than one.
     pub(crate) durable_at_once: Vec<Handle>,
@@ -30,7 +30,7 @@ pub(crate) struct Unfinished {
     complaints: Option<Box<Complaints>>,
 }
 
-/// What goes wrong in a step, or may.
+/// The problems that a step has had, and other rare results that need a check at its end.
 #[derive(Clone, Debug, Default)]
 struct Complaints {
     /// The first rule that the node has broken.
@@ -39,17 +39,17 @@ struct Complaints {
     refused: Option<Box<Finding>>,
     /// Why the node stops.
     stopped: Option<Box<Finding>>,
-    /// The changes of members that the node reports as done. They are judged once the step is observed.
+    /// The number of membership changes that the node reports as done. They are checked once the step is observed.
     done_changes: usize,
 }
 
 impl<O: Observer> Driver for Simulator<O> {
     fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
         if to.0 >= self.cluster.plan.nodes {
-            return self.names_a_stranger(from, to);
+            return self.reject_unknown_node(from, to);
         }
         if usize::from(kind) >= self.cluster.subject.message_kinds.len() {
-            return self.has_no_such_kind(adapter, kind, &message);
+            return self.reject_unknown_kind(adapter, kind, &message);
         }
         self.observer.speaks(&self.cluster, from, to);
         // Most messages are those of leaders, or make a claim, which has its own rules.
@@ -116,7 +116,7 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn check_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> bool {
-        self.judge_claims(adapter, node, subject).map_err(|violation| self.complain(violation)).is_ok()
+        self.report_claims(adapter, node, subject).map_err(|violation| self.complain(violation)).is_ok()
     }
 
     fn show(
@@ -144,7 +144,7 @@ impl<O: Observer> Driver for Simulator<O> {
         if let Response::NotLeader { leader: Some(leader) } = response
             && leader.0 >= self.cluster.plan.nodes
         {
-            return self.names_a_stranger(node, leader);
+            return self.reject_unknown_node(node, leader);
         }
         match self.hosts[node].answered(node, id) {
             Ok(is_read) => self.unfinished.responses.push((id, response, is_read)),
@@ -228,7 +228,8 @@ impl<O: Observer> Driver for Simulator<O> {
             self.history.texts.extend(RunContext::with(|context| std::mem::take(&mut context.foreign_values)));
         }
         self.show_progress();
-        // This never ends the set-up, which later runs need: it has a thread of its own.
+        // A run whose result is no longer needed is abandoned here. The set-up never is, since later runs need it and
+        // it has a thread of its own.
         if let Some(limit) = limit {
             self.complaints().stopped = Some(Finding::MeetsLimit { node, limit }.boxed());
         } else if Interest::is_lost_here() {
@@ -253,7 +254,8 @@ impl<O: Observer> Simulator<O> {
         if self.unfinished.responses.is_empty() { Ok(()) } else { self.send_responses(adapter, node) }
     }
 
-    /// Checks what the messages of a step promise, and completes its writes that take no time. The node is told of each write.
+    /// Checks what the messages of a step promise, and completes its writes that take no time. The node is told of each
+    /// write.
     #[inline(never)]
     fn finish_outputs(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Checked {
         loop {
@@ -264,7 +266,7 @@ impl<O: Observer> Simulator<O> {
             if !self.unfinished.claims.is_empty()
                 && let Some(subject) = adapter.node(node)
             {
-                self.judge_claims(adapter, node, subject).inspect_err(|_| self.abort_step(adapter, node))?;
+                self.report_claims(adapter, node, subject).inspect_err(|_| self.abort_step(adapter, node))?;
             }
             let writes = &mut self.unfinished.durable_at_once;
             let Some(write) = (if writes.len() > 1 { Some(writes.remove(0)) } else { writes.pop() }) else {
@@ -276,27 +278,30 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// A node shows the state of a Raft, in a cluster that is too large for that.
+    /// Fails the run because a node shows Raft state, and the cluster is too large for the checkers of Raft.
     #[cold]
     pub(super) fn fail_with_large_raft(&mut self) {
         self.fail(Finding::LargeRaft { nodes: self.cluster.plan.nodes.into(), most: MAX_NODES as u64 });
     }
 
-    /// `node` names a node that the cluster does not have, to send it a message or a client.
+    /// Stops `node` because it has sent a message, or redirected a client, to a node that does not exist.
     #[cold]
-    fn names_a_stranger(&mut self, node: NodeId, stranger: NodeId) {
+    fn reject_unknown_node(&mut self, node: NodeId, stranger: NodeId) {
         let nodes = self.cluster.plan.nodes.into();
         self.complaints().stopped.get_or_insert_with(|| Finding::UnknownNode { node, stranger, nodes }.boxed());
     }
 
+    /// Stops the run because a node has sent a message of a kind that the subject does not declare.
     #[cold]
-    fn has_no_such_kind(&mut self, adapter: &dyn AnyAdapter, kind: u8, message: &Handle) {
-        let (names, message) = (self.cluster.subject.message_kinds.len(), adapter.describe_message(message));
+    fn reject_unknown_kind(&mut self, adapter: &dyn AnyAdapter, kind: u8, message: &Handle) {
+        let names = self.cluster.subject.message_kinds.len();
+        let message = adapter.describe_message(message);
         self.complaints()
             .stopped
             .get_or_insert_with(|| Finding::UnknownKind { kind: kind.into(), message, names: names as u64 }.boxed());
     }
 
+    /// Keeps the first violation of the step for its end, unless the checker is switched off.
     #[cold]
     fn complain(&mut self, violation: Box<Finding>) {
         if !self.observer.ignores(violation.checker()) {
@@ -304,7 +309,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// A violation leaves the view half updated, and the run ends with it.
+    /// True if the current step has a violation. The view is then only half updated, and the run ends with this step.
     fn has_broken_a_rule(&self) -> bool {
         self.unfinished.complaints.as_ref().is_some_and(|all| all.violation.is_some())
     }
@@ -339,10 +344,10 @@ impl<O: Observer> Simulator<O> {
         self.send_responses(adapter, node)
     }
 
-    /// Reports what the messages of a node bind it to. The disk is as it was when the node sent them. `subject` may
-    /// have changed in the rest of the step.
+    /// Reports and records the promises in the messages of a node. The disk is as it was when the node sent them.
+    /// `subject` may have changed in the rest of the step.
     #[inline(always)]
-    fn judge_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked {
+    fn report_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked {
         for &claim in &self.unfinished.claims {
             if let Claim::Promises(Promise::Log { term, index }) = claim {
                 self.observer.acknowledged(&self.cluster, node, term, index, subject, adapter.disk(node))?;

@@ -20,7 +20,8 @@ pub(crate) struct Before {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// Called before a step of `node` is recorded. `is_new_alarm` is true if the step has changed the node's deadline.
+    /// Returns what `node` showed so far. Called before its step is recorded. `is_new_alarm` is true if the step has
+    /// changed the node's deadline.
     #[inline(never)]
     pub(crate) fn remember(&mut self, node: NodeId, is_new_alarm: bool) -> Before {
         if is_new_alarm {
@@ -42,7 +43,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called when the view has the step. Adds what it changed to the trace. `before` is what
+    /// Called once the view has recorded the step. Adds what the step changed to the trace. `before` is what
     /// [`remember`](Self::remember) returned.
     #[inline(never)]
     pub(crate) fn tell_changes(&mut self, adapter: &dyn AnyAdapter, node: NodeId, before: &Before) {
@@ -64,6 +65,7 @@ impl<O: Observer> Simulator<O> {
     ) {
         let Some(before) = &before.state else { return };
         let now = shown.changed.or(shown.is_raft.then_some(before.0)).map(|now| {
+            // Entries within the snapshot come from the committed log, or else from the node's earlier log.
             let entry = |index| match index <= now.snapshot_index {
                 true => self.cluster.view.committed.at(index).or_else(|| before.1.get(index as usize - 1).copied()),
                 false => subject.log_entry(index),
@@ -101,7 +103,8 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn notice_leader(&mut self, node: NodeId, before: &Before) {
         let seen = self.cluster.seen(node);
         let leads = seen.role == Role::Leader;
-        let (is_new, commits) = (before.role != Role::Leader, seen.commit_index > before.commit_index);
+        let is_new = before.role != Role::Leader;
+        let commits = seen.commit_index > before.commit_index;
         if leads && is_new {
             self.notice(Moment::LeaderElected, node, node);
         }

@@ -9,6 +9,7 @@ use crate::trace::Source;
 use crate::world::script::HAS_TESTS;
 use crate::world::{Arrival, Checked, ClientRequest, Host, NEVER, Observer, Simulator};
 
+/// Calls into a node. The last argument is the time on the node's clock, in ns.
 type Step<'a> = &'a mut dyn FnMut(&mut dyn Driver, &mut dyn AnyAdapter, u64);
 
 impl<O: Observer> Simulator<O> {
@@ -32,10 +33,12 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         step: impl FnOnce(&mut dyn Driver, &mut dyn AnyAdapter, u64),
     ) -> Checked {
-        let (running, local_ns) = (self.cluster.running, self.cluster.local_ns(node));
+        let running = self.cluster.running;
+        let local_ns = self.cluster.local_ns(node);
         if !running.contains(node) {
             return Ok(());
         }
+        // The node does not count as running during its own step, so that nothing reads its state meanwhile.
         self.cluster.running = running.without(node);
         self.trace.enter_node(node);
         if self.stated.is_some() {
@@ -61,6 +64,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Wakes each of `nodes` earlier if its deadline has moved before its alarm.
     #[inline(never)]
     fn advance_alarms(&mut self, adapter: &dyn AnyAdapter, nodes: HostSet) {
         for node in nodes.iter() {
@@ -137,14 +141,18 @@ impl<O: Observer> Simulator<O> {
     /// Called at the end of each step. Records what the node shows now, and when it wants to be woken.
     #[inline(always)]
     pub(crate) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
-        let (_aside, mut shown) = (Aside::new(), Shown::default());
+        let _aside = Aside::new();
+        let mut shown = Shown::default();
         adapter.show(node, self.cluster.seen(node), &mut shown);
-        let (Some(subject), deadline_ns) = (adapter.node(node), shown.deadline_ns) else { return Ok(()) };
+        let Some(subject) = adapter.node(node) else { return Ok(()) };
+        let deadline_ns = shown.deadline_ns;
         let is_new_alarm = self.set_alarm_of(node, deadline_ns);
         let mut has_ended = true;
         if self.cluster.open_step(node).is_some() {
-            // A wrapper around `Synchronous` cannot pass on when its steps end, and so when it handles a message.
-            (has_ended, self.cluster.keeps_time) = (shown.is_visible, self.cluster.keeps_time && !shown.is_visible);
+            // A step that is still open but shows its state comes from a wrapper around `Synchronous`. A wrapper cannot
+            // report when steps end or messages are handled, so the checkers can no longer rely on times.
+            has_ended = shown.is_visible;
+            self.cluster.keeps_time &= !shown.is_visible;
         }
         self.observe(adapter, node, subject, &shown, is_new_alarm)?;
         if has_ended {
@@ -165,13 +173,13 @@ impl<O: Observer> Simulator<O> {
         self.check_invariant(adapter, self.cluster.running.with(node))
     }
 
-    /// Sets when the node is woken next. Returns whether that is another time than before.
+    /// Sets when the node is woken next. Returns true if that time has changed.
     #[inline(always)]
     fn set_alarm_of(&mut self, node: NodeId, deadline_ns: Option<u64>) -> bool {
         self.alarms.set(node, self.alarm_ns(node, deadline_ns))
     }
 
-    /// When `node` notices this deadline.
+    /// Converts a deadline on the clock of `node` to the simulator's time at which the node is woken.
     #[inline(always)]
     fn alarm_ns(&self, node: NodeId, deadline_ns: Option<u64>) -> u64 {
         let alarm_ns = deadline_ns.map_or(NEVER, |deadline| self.cluster.clocks[node].world_ns(deadline));

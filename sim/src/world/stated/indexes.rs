@@ -1,4 +1,5 @@
-//! How far each server has come by its facts, and which ones lag behind the goal of a stage of the recovery.
+//! The log index that each server has reached according to its log lines, and which servers lag behind the goal of a
+//! stage of the recovery phase.
 
 use litemap::LiteMap;
 
@@ -7,12 +8,13 @@ use crate::findings::Finding;
 use crate::raft_facts::{Fact, Kind};
 use crate::world::{Observer, Simulator};
 
+/// The progress of the servers of one Raft group.
 #[derive(Clone, Debug, Default)]
 struct Group {
     /// The highest index that was applied, and by which server. A snapshot does not count, since it may end with an
     /// entry that servers apply silently.
     latest: Option<(u64, NodeId)>,
-    /// What that was when the stage began.
+    /// The value of `latest` when the stage began. Servers must catch up to this index.
     goal: Option<(u64, NodeId)>,
     /// Each server that has stated any fact, with the last index that it has applied or installed.
     reached: LiteMap<NodeId, u64>,
@@ -29,6 +31,7 @@ pub(super) struct Indexes {
     applying: HostSet,
     /// The servers that must reach the goal.
     servers: HostSet,
+    /// True if a server has come closer to the goal since [`take_advance`](Simulator::take_advance) was last called.
     has_advanced: bool,
 }
 
@@ -38,16 +41,19 @@ impl Indexes {
         self.groups.iter_mut().for_each(|(_, group)| group.restarted = group.restarted.with(node));
     }
 
+    /// Records the index that `node` has reached, if `fact` names one.
     pub(super) fn note(&mut self, node: NodeId, fact: &Fact) {
         let group = self.groups.entry(fact.group.clone()).or_default();
         let reached = group.reached.entry(node).or_default();
         if let (Kind::Applied | Kind::Snapshot, Some(index)) = (fact.kind, fact.index) {
-            // A server that restarts may begin anew. A snapshot of its own is behind what it has applied.
-            let is_anew = fact.kind == Kind::Applied || group.restarted.contains(node);
-            *reached = if is_anew { index } else { index.max(*reached) };
+            // After a restart, the index may go back. Otherwise a snapshot never lowers it, since a server's own
+            // snapshot is behind what it has applied.
+            let may_go_back = fact.kind == Kind::Applied || group.restarted.contains(node);
+            *reached = if may_go_back { index } else { index.max(*reached) };
             group.restarted = group.restarted.without(node);
             if fact.kind == Kind::Applied {
-                (group.latest, self.applying) = (group.latest.max(Some((index, node))), self.applying.with(node));
+                group.latest = group.latest.max(Some((index, node)));
+                self.applying = self.applying.with(node);
             }
             if let Some((goal, _)) = group.goal {
                 let highest = group.highest.entry(node).or_default();
@@ -62,15 +68,20 @@ impl<O: Observer> Simulator<O> {
     /// From now on, `servers` lag until they have reached what any server has applied by now.
     pub(in crate::world) fn set_goal_of(&mut self, servers: HostSet) {
         let Some(indexes) = self.stated.as_mut().map(|stated| &mut stated.indexes) else { return };
-        (indexes.servers, indexes.has_advanced) = (servers, false);
-        indexes.groups.iter_mut().for_each(|(_, group)| (group.goal, group.highest) = (group.latest, LiteMap::new()));
+        indexes.servers = servers;
+        indexes.has_advanced = false;
+        for (_, group) in indexes.groups.iter_mut() {
+            group.goal = group.latest;
+            group.highest = LiteMap::new();
+        }
     }
 
     /// Called when the faults have ended, if the `connected` servers must catch up. The `damaged` ones need not.
     pub(in crate::world) fn begin_catch_up(&mut self, connected: HostSet, damaged: HostSet) {
         self.set_goal_of(connected.difference(damaged));
         let Some(stated) = &mut self.stated else { return };
-        let is_tested = |it: &Group| it.goal.is_some() && it.reached.keys().any(|node| connected.contains(*node));
+        let is_tested =
+            |group: &Group| group.goal.is_some() && group.reached.keys().any(|node| connected.contains(*node));
         stated.checker.results.counts.catch_ups = stated.indexes.groups.values().any(is_tested).into();
     }
 
@@ -103,6 +114,7 @@ impl<O: Observer> Simulator<O> {
         self.stated.as_ref().is_some_and(|stated| stated.indexes.groups.values().any(lags))
     }
 
+    /// The finding for the first server that must reach the goal and has not.
     pub(in crate::world) fn find_lagging_server(&self) -> Option<Finding> {
         let Indexes { groups, servers, .. } = &self.stated.as_ref()?.indexes;
         groups.values().find_map(|Group { goal, reached, .. }| {

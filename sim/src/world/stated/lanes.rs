@@ -1,29 +1,32 @@
-//! Turns the facts of a server into the changes that timelines and pages show. No rule reads them.
+//! Turns the facts of a server into the changes that timelines and pages show. No checker reads them.
 
 use crate::base::{NodeId, Role};
 use crate::raft_facts::{Fact, Kind};
 use crate::trace::{Change, LogDetails, StateChange, Trace};
 
-/// A page has a cell for each entry, so later entries are only in the text of their events.
-const LONGEST_LOG: u64 = 100_000;
+/// The largest number of log entries that an HTML page shows, with a cell for each. Later entries appear only in the
+/// text of their events.
+const MAX_SHOWN_ENTRIES: u64 = 100_000;
 /// Stands for the term of an entry that no fact has named.
 const UNKNOWN: u64 = 0;
 
+/// The state of one server, as far as its log lines have stated it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lane {
-    /// What the votes for this server call it.
+    /// The name by which votes refer to this server.
     name: Option<String>,
+    /// Its role and its term.
     role: Option<(Role, Option<u64>)>,
     /// The term of each entry, from index 1. Entries are stated once they are durable, so this outlasts a restart.
     log: Vec<u64>,
-    /// The number of its entries that a page has.
+    /// The number of entries at the start of `log` that the trace has in their current form.
     shown: usize,
     commit_index: u64,
     applied_index: u64,
 }
 
 impl Lane {
-    /// The first vote of a candidate is for itself.
+    /// Learns the server's name from its first vote as a candidate, which is for itself.
     pub(super) fn learn_name(&mut self, fact: &Fact) {
         if self.name.is_none() && self.role == Some((Role::Candidate, fact.term)) {
             self.name.clone_from(&fact.candidate);
@@ -37,16 +40,20 @@ impl Lane {
 
     /// Adds `fact` to the record of the current event. `candidate` is the server that it votes for, if that is known.
     pub(super) fn show(&mut self, node: NodeId, fact: &Fact, candidate: Option<NodeId>, trace: &mut Trace) {
-        let (mut change, index) = (StateChange::none(node), fact.index.unwrap_or(0));
+        debug_assert!(self.shown <= self.log.len(), "the trace has no entry that the log lacks");
+        let mut change = StateChange::none(node);
+        let index = fact.index.unwrap_or(0);
         let length = self.log.len();
         match fact.kind {
             Kind::Role(role) => {
-                if self.role.replace((role, fact.term)) != self.role {
-                    (change.role, change.term) = (Some(role), fact.term);
+                let before = self.role.replace((role, fact.term));
+                if before != self.role {
+                    change.role = Some(role);
+                    change.term = fact.term;
                 }
                 if let Some(last) = fact.last_index {
                     self.put(last, fact.last_term);
-                    self.log.truncate(last.min(LONGEST_LOG) as usize);
+                    self.log.truncate(last.min(MAX_SHOWN_ENTRIES) as usize);
                 }
             }
             Kind::Handover => trace.remark(|| format!("{node}: hands over")),
@@ -57,7 +64,8 @@ impl Lane {
             Kind::Appended => {
                 let dropped = self.put(index, fact.term);
                 if dropped > 0 || index > length as u64 {
-                    (change.log_from, change.last_index) = (Some(index), Some(index));
+                    change.log_from = Some(index);
+                    change.last_index = Some(index);
                     change.dropped = Some(dropped).filter(|count| *count > 0);
                 }
             }
@@ -69,7 +77,8 @@ impl Lane {
                 self.applied_index = if fact.kind == Kind::Committed { self.applied_index } else { index };
             }
         }
-        let from = std::mem::replace(&mut self.shown, self.log.len()).min(self.log.len());
+        let from = self.shown.min(self.log.len());
+        self.shown = self.log.len();
         let changed = (from < self.log.len().max(length)).then(|| (from as u64 + 1, self.log[from..].to_vec()));
         trace.note_log(LogDetails { node, changed, applied: self.applied_index, durable: 0 });
         trace.note_stated(change);
@@ -77,18 +86,20 @@ impl Lane {
 
     /// The log has an entry of `term` at `index`. Returns the number of entries that this replaces.
     fn put(&mut self, index: u64, term: Option<u64>) -> u64 {
-        if !(1..=LONGEST_LOG).contains(&index) {
+        if !(1..=MAX_SHOWN_ENTRIES).contains(&index) {
             return 0;
         }
-        let (place, length) = (index as usize - 1, self.log.len().max(index as usize));
+        let offset = index as usize - 1;
+        let length = self.log.len().max(index as usize);
         self.log.resize(length, UNKNOWN);
-        let Some(term) = term.filter(|term| *term != self.log[place]) else { return 0 };
-        self.shown = self.shown.min(place);
-        if std::mem::replace(&mut self.log[place], term) == UNKNOWN {
+        let Some(term) = term.filter(|term| *term != self.log[offset]) else { return 0 };
+        self.shown = self.shown.min(offset);
+        if std::mem::replace(&mut self.log[offset], term) == UNKNOWN {
             return 0;
         }
-        self.log.truncate(place + 1);
-        (length - place) as u64
+        // The entry conflicts with a known one, so it replaces that one and all after it.
+        self.log.truncate(offset + 1);
+        (length - offset) as u64
     }
 
     /// Called when the process has ended.
@@ -99,7 +110,7 @@ impl Lane {
 }
 
 impl Trace {
-    /// The facts of one step become one change, up to the next change of role.
+    /// Adds `change` to the current event. It is merged into the node's previous change, unless it has a new role.
     fn note_stated(&mut self, change: StateChange) {
         self.note_in_start(&|details| details.has_raft_facts = true);
         if change == StateChange::none(change.node) {

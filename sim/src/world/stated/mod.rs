@@ -21,6 +21,7 @@ use crate::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Quote, Reader, S
 use crate::subject::AnyPlan;
 use crate::world::{Observer, Simulator};
 
+/// What the servers of a run have stated in their log lines so far.
 #[derive(Clone, Debug)]
 pub(super) struct Stated {
     checker: Checker,
@@ -30,7 +31,7 @@ pub(super) struct Stated {
     indexes: Indexes,
     /// The servers that have stated a fact of the first group.
     stating: HostSet,
-    /// The latest term whose leader has stated that it hands over.
+    /// The latest term whose leader has stated a leadership transfer.
     handed_over: Option<u64>,
     /// The latest term that had a leader, and that leader.
     latest_leader: Option<(u64, NodeId)>,
@@ -40,7 +41,7 @@ pub(super) struct Stated {
 struct Server {
     reader: Reader,
     naming: Naming,
-    /// From its oldest blocking sync on. A crash takes these lines back.
+    /// The output since the server's oldest blocking sync that is not durable yet. A crash discards these lines.
     waiting: VecDeque<Heard>,
     /// The process that has stated its latest fact.
     process: Option<u64>,
@@ -51,16 +52,21 @@ struct Server {
 }
 
 impl Server {
-    /// What it has told so far, up to a sync that is not durable.
+    /// Collects the server's new output. Removes and returns all of it that precedes the first unfinished sync.
     fn take_due(&mut self) -> Vec<Heard> {
         let first_sync = |all: &VecDeque<Heard>| all.iter().position(|heard| matches!(heard, Heard::Blocks));
         for heard in Heard::take() {
             match heard {
-                Heard::Unblocks => _ = first_sync(&self.waiting).map(|place| self.waiting.remove(place)),
+                Heard::Unblocks => {
+                    if let Some(index) = first_sync(&self.waiting) {
+                        self.waiting.remove(index);
+                    }
+                }
                 _ => self.waiting.push_back(heard),
             }
         }
-        self.waiting.drain(..first_sync(&self.waiting).unwrap_or(self.waiting.len())).collect()
+        let due = first_sync(&self.waiting).unwrap_or(self.waiting.len());
+        self.waiting.drain(..due).collect()
     }
 }
 
@@ -79,13 +85,12 @@ impl Stated {
                 lane: Lane::default(),
             };
             let servers = PerHost::from_fn(plan.nodes, |_| server.clone());
-            let (indexes, stating) = Default::default();
             Box::new(Self {
                 checker: Checker::new(&patterns, true),
                 servers,
                 first_group: None,
-                indexes,
-                stating,
+                indexes: Indexes::default(),
+                stating: HostSet::NONE,
                 handed_over: None,
                 latest_leader: None,
             })
@@ -109,10 +114,11 @@ impl<O: Observer> Simulator<O> {
         self.stated.is_some() && self.cluster.subject.platform.is_users_code && !self.cluster.is_searched
     }
 
-    /// Ends [`listen_for_facts`](Self::listen_for_facts).
+    /// Reads the facts in the lines that `node` has printed since [`listen_for_facts`](Self::listen_for_facts).
     #[cold]
     pub(super) fn read_facts(&mut self, node: NodeId) {
-        for heard in self.stated.as_mut().map(|stated| stated.servers[node].take_due()).unwrap_or_default() {
+        let due = self.stated.as_mut().map(|stated| stated.servers[node].take_due()).unwrap_or_default();
+        for heard in due {
             let Some(server) = self.stated.as_mut().map(|stated| &mut stated.servers[node]) else { return };
             match heard {
                 Heard::Line { process, text, is_cut } => {
@@ -127,9 +133,12 @@ impl<O: Observer> Simulator<O> {
         self.fail_if_contradicted();
     }
 
+    /// Passes one fact to the checker, updates what is known of the server, and triggers the faults that wait for it.
+    /// `fact` is an error if the line `text` could not be read.
     fn take_fact(&mut self, node: NodeId, process: u64, fact: Result<Fact, String>, text: String) {
         let Some(stated) = &mut self.stated else { return };
-        let (naming, place) = (&mut stated.servers[node].naming, Place::Time(self.cluster.now_ns));
+        let naming = &mut stated.servers[node].naming;
+        let place = Place::Time(self.cluster.now_ns);
         let fact = &mut match fact {
             Ok(fact) => fact,
             Err(problem) => {
@@ -150,7 +159,8 @@ impl<O: Observer> Simulator<O> {
         }
         stated.stating = stated.stating.with(node);
         let server = &mut stated.servers[node];
-        let (led, committed) = (server.leads, server.commit_index);
+        let led = server.leads;
+        let committed = server.commit_index;
         server.process = Some(process);
         match fact.kind {
             Kind::Role(role) => server.leads = fact.term.filter(|_| role == Role::Leader),
@@ -158,7 +168,8 @@ impl<O: Observer> Simulator<O> {
             Kind::Committed | Kind::Applied => server.commit_index = committed.max(fact.index.unwrap_or(0)),
             _ => {}
         }
-        let (leads, commits) = (server.leads, server.commit_index > committed);
+        let leads = server.leads;
+        let commits = server.commit_index > committed;
         stated.latest_leader = stated.latest_leader.max(leads.map(|term| (term, node)));
         if self.trace.is_recording() {
             server.lane.learn_name(fact);
@@ -168,13 +179,17 @@ impl<O: Observer> Simulator<O> {
         }
         if leads != led {
             self.publish_stated_leader();
-            leads.inspect(|term| self.note_win(node, *term));
+            if let Some(term) = leads {
+                self.note_win(node, term);
+            }
         }
         if commits {
             self.growth.work.note_advance();
         }
         if leads.is_some() && (leads != led || commits) {
-            self.taped.iter_mut().for_each(|taped| taped.leads(self.cluster.now_ns, node, leads != led, commits));
+            if let Some(taped) = &mut self.taped {
+                taped.leads(self.cluster.now_ns, node, leads != led, commits);
+            }
             self.notice(if commits { Moment::LeaderCommits } else { Moment::LeaderElected }, node, node);
         }
     }
@@ -189,20 +204,22 @@ impl<O: Observer> Simulator<O> {
         server.naming.note_end_of_process();
         server.waiting.clear();
         if server.process.take().is_some() {
-            (server.leads, server.commit_index) = (None, 0);
+            server.leads = None;
+            server.commit_index = 0;
             server.lane.forget(node, &mut self.trace);
             self.publish_stated_leader();
         }
     }
 
-    /// The server that is not down, and has said that it leads the latest term. That term comes second.
+    /// The leader and its term, by the log lines. Of the servers that are up and say that they lead, it is the one with
+    /// the latest term.
     pub(super) fn stated_leadership(&self) -> Option<(NodeId, u64)> {
         let servers = &self.stated.as_ref()?.servers;
         let up = self.cluster.all().iter().filter(|node| self.hosts[*node].downed_by.is_none());
         up.filter_map(|node| Some((node, servers[node].leads?))).max_by_key(|(_, term)| *term)
     }
 
-    /// The same, or else the last server that has led.
+    /// Like [`stated_leadership`](Self::stated_leadership), but returns the last leader if no server leads now.
     pub(super) fn latest_stated_leadership(&self) -> Option<(NodeId, u64)> {
         self.stated_leadership().or(self.stated.as_ref()?.latest_leader.map(|(term, leader)| (leader, term)))
     }
@@ -215,7 +232,7 @@ impl<O: Observer> Simulator<O> {
         self.stated.as_ref().map_or(HostSet::NONE, |stated| stated.stating)
     }
 
-    /// True if the leader of `term`, or of a later one, has stated that it hands over.
+    /// True if the leader of `term`, or of a later one, has stated a leadership transfer.
     pub(super) fn has_stated_handover(&self, term: u64) -> bool {
         self.stated.as_ref().is_some_and(|stated| stated.handed_over >= Some(term))
     }

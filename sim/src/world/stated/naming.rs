@@ -18,11 +18,12 @@ pub(super) struct Naming {
     cluster: Option<String>,
 }
 
+/// The names that the servers of one group have on one host.
 #[derive(Clone, Debug, Default)]
 struct Names {
-    /// All that its lines have had, each with true if the user has chosen it.
+    /// Every name that has appeared in the host's lines, and whether the user has chosen it rather than a library.
     all: Vec<(String, bool)>,
-    /// The places of those in the lines of its latest process that has had any.
+    /// The indexes in `all` of the names that the latest process with any names has used.
     current: Vec<usize>,
     /// True if that process has ended.
     are_old: bool,
@@ -33,8 +34,9 @@ impl Naming {
         self.names.iter_mut().for_each(|(_, names)| names.are_old = true);
     }
 
-    /// The groups of different clusters are different groups. All hosts of a run are meant to be in one cluster, so
-    /// the ids that libraries print keep none apart.
+    /// Adds the cluster to the group of `fact`, so that the groups of different clusters stay apart. Only a cluster
+    /// that the host states explicitly counts. The cluster ids that libraries print do not, since all hosts of a run
+    /// are meant to be in one cluster.
     pub(super) fn add_cluster_to_group(&mut self, fact: &mut Fact) {
         self.new_clusters += u64::from(fact.kind == Kind::NewCluster);
         self.cluster = fact.stated_cluster().cloned().or(self.cluster.take());
@@ -43,25 +45,34 @@ impl Naming {
         }
     }
 
-    /// Also returns true unless the process has named another server first. Lanes and faults follow only that one.
+    /// Returns the server that has stated `fact`, and whether it is the first server that this process has named. Lanes
+    /// and faults follow only that one.
     pub(super) fn speaker(&mut self, node: NodeId, fact: &Fact) -> (Arc<Speaker>, bool) {
         let Names { all, current, are_old } = self.names.entry(fact.group.clone()).or_default();
         let named = fact.server.as_ref().map(|name| {
-            let place = all.iter().position(|(known, _)| known == name).unwrap_or(all.len());
-            all.extend((place == all.len()).then(|| (name.clone(), !fact.has_library_id)));
-            current.retain(|_| !*are_old);
-            current.extend(Some(place).filter(|place| !current.contains(place)));
-            *are_old = false;
-            place
+            let index = all.iter().position(|(known, _)| known == name).unwrap_or(all.len());
+            if index == all.len() {
+                all.push((name.clone(), !fact.has_library_id));
+            }
+            if *are_old {
+                current.clear();
+                *are_old = false;
+            }
+            if !current.contains(&index) {
+                current.push(index);
+            }
+            index
         });
-        let places = if named.is_some() { named.as_slice() } else { &current[..] };
+        // A line without a name may come from any server of the current process.
+        let indexes = if named.is_some() { named.as_slice() } else { &current[..] };
         let speaker = Speaker {
             source: node.index(),
             sources: None,
-            server: (places.len() < 2).then(|| node.index() + MAX_HOSTS * places.first().unwrap_or(&0)),
-            names: places.iter().map(|place| all[*place].0.clone()).collect(),
-            is_stated: matches!(places, [place] if all[*place].1),
+            // A number that is unique across hosts and names. `None` if several servers could have printed the line.
+            server: (indexes.len() < 2).then(|| node.index() + MAX_HOSTS * indexes.first().unwrap_or(&0)),
+            names: indexes.iter().map(|index| all[*index].0.clone()).collect(),
+            is_stated: matches!(indexes, [index] if all[*index].1),
         };
-        (Arc::new(speaker), places.first() == current.first())
+        (Arc::new(speaker), indexes.first() == current.first())
     }
 }

@@ -14,8 +14,8 @@ impl Acknowledgements {
         match self.last.last_mut() {
             Some((latest, known)) if *latest == term => *known = index.max(*known),
             _ => match self.last.binary_search_by_key(&term, |(term, _)| *term) {
-                Ok(place) => self.last[place].1 = index.max(self.last[place].1),
-                Err(place) => self.last.insert(place, (term, index)),
+                Ok(position) => self.last[position].1 = index.max(self.last[position].1),
+                Err(position) => self.last.insert(position, (term, index)),
             },
         }
     }
@@ -30,7 +30,7 @@ impl Acknowledgements {
     pub(crate) fn in_term(&self, term: u64) -> u64 {
         match self.last.last() {
             Some((latest, index)) if *latest == term => *index,
-            _ => self.last.binary_search_by_key(&term, |(term, _)| *term).map_or(0, |place| self.last[place].1),
+            _ => self.last.binary_search_by_key(&term, |(term, _)| *term).map_or(0, |position| self.last[position].1),
         }
     }
 }

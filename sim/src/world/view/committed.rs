@@ -21,12 +21,12 @@ pub(crate) struct LoneCommit {
     pub(crate) membership: Membership,
     /// The last index whose commit survives a crash.
     pub(crate) durable: u64,
-    /// The same, if its vote for itself were durable.
+    /// The last index whose commit would survive a crash if the node's vote for itself were durable.
     pub(crate) written: u64,
 }
 
 impl LoneCommit {
-    /// What is wrong if others see the commit of `index`, which is after `durable`.
+    /// The finding to report if another node or a client sees the commit of `index`, which is after `durable`.
     #[cold]
     pub(crate) fn exposed(&self, index: u64) -> Finding {
         match index > self.written {
@@ -66,7 +66,8 @@ impl CommittedLog {
         self.entries.len() as u64
     }
 
-    /// How many of `entries`, which follow the first `before` entries of some log, are the committed ones.
+    /// The length of the longest prefix of `entries` that matches the committed log. `entries` begin at the index
+    /// `before + 1`.
     #[must_use]
     #[inline]
     pub(crate) fn known(&self, before: u64, entries: &[LogEntry]) -> usize {

@@ -11,7 +11,7 @@ use crate::base::{Membership, NodeId};
 pub(crate) struct Configurations {
     /// By index and term of an entry: the configuration that it holds.
     known: LiteMap<(u64, u64), Membership>,
-    /// The last index at which any log has held a configuration. Most entries lie behind it.
+    /// The last index at which any log has held a configuration. Most entries come after it, and need no look-up.
     last_known: u64,
     /// By node: the configurations of its log.
     nodes: Vec<NodeConfigurations>,
@@ -53,19 +53,21 @@ impl Configurations {
 
     /// `node` starts, for the first time or again, and shows the configuration `shown`. Its log is read afterwards.
     pub(crate) fn started(&mut self, node: NodeId, shown: Option<Membership>) {
-        let place = &mut self.nodes[node.index()];
+        let own = &mut self.nodes[node.index()];
         self.changes += 1;
-        place.logged.clear();
-        place.first = place.first.or(shown);
-        place.base = place.first;
+        own.logged.clear();
+        own.first = own.first.or(shown);
+        own.base = own.first;
         // A node that joins later may start without any member. The cluster starts with the members that the others
         // show.
         if self.committed.is_empty() {
-            self.committed.extend(place.first.filter(|first| !first.voters.is_empty()).map(|first| (0, first)));
+            let first = own.first.filter(|first| !first.voters.is_empty());
+            self.committed.extend(first.map(|first| (0, first)));
         }
     }
 
-    /// `node` shows another configuration than before. That counts as a change only where its log does not tell.
+    /// Called when a node shows a changed configuration. That counts as a change only if the logs do not [decide the
+    /// quorums](Self::decide_quorums).
     pub(crate) fn shows_another(&mut self) {
         self.changes += u64::from(!self.decide_quorums());
     }
@@ -79,13 +81,13 @@ impl Configurations {
         }
     }
 
-    /// A snapshot has taken the place of `node`'s log up to `index`.
+    /// A snapshot has replaced `node`'s log up to `index`.
     pub(crate) fn installed(&mut self, node: NodeId, index: u64) {
         let committed = self.committed.iter().rfind(|(known, _)| *known <= index);
-        let place = &mut self.nodes[node.index()];
+        let own = &mut self.nodes[node.index()];
         self.changes += 1;
-        place.base = committed.map(|(_, membership)| *membership).or(place.base);
-        place.logged.clear();
+        own.base = committed.map(|(_, membership)| *membership).or(own.base);
+        own.logged.clear();
     }
 
     /// `node` appends an entry of `term` at `index` that holds `membership`.
@@ -143,11 +145,11 @@ impl Configurations {
         if index > self.last_known { None } else { self.known.get(&(index, term)).copied() }
     }
 
-    /// The last configuration in `node`'s log, which is the one in force (§6). Where the log holds none, the one that
+    /// The last configuration in `node`'s log, which is the one in force (§6). If the log holds none, the one that
     /// came before it.
     pub(crate) fn in_force(&self, node: NodeId) -> Option<Membership> {
-        let place = &self.nodes[node.index()];
-        place.logged.last().map(|(_, membership)| *membership).or(place.base)
+        let own = &self.nodes[node.index()];
+        own.logged.last().map(|(_, membership)| *membership).or(own.base)
     }
 
     /// The configurations in `node`'s log, with their indexes.
@@ -170,13 +172,15 @@ impl Configurations {
         self.in_force_since(index).iter().rev().map(|(_, membership)| *membership)
     }
 
-    /// The index of the first of those that is `goal`.
+    /// The index of the first committed configuration that equals `goal` and was in force at `since` or later.
     pub(crate) fn committed_at(&self, goal: Membership, since: u64) -> Option<u64> {
         self.in_force_since(since).iter().find(|(_, membership)| *membership == goal).map(|(index, _)| *index)
     }
 
     fn in_force_since(&self, index: u64) -> &[(u64, Membership)] {
-        &self.committed[self.committed.partition_point(|(known, _)| *known <= index).saturating_sub(1)..]
+        let after = self.committed.partition_point(|(known, _)| *known <= index);
+        // The configuration before `after` is the one in force at `index`.
+        &self.committed[after.saturating_sub(1)..]
     }
 
     /// The last committed configuration, if any log was seen to hold one.
@@ -198,10 +202,10 @@ impl Configurations {
     /// the configuration that leaves it out (dissertation §4.2.2).
     #[must_use]
     pub(crate) fn may_be_needed(&self, node: NodeId, committed: u64) -> bool {
-        let place = &self.nodes[node.index()];
-        let after = place.logged.partition_point(|(index, _)| *index <= committed);
-        let settled = after.checked_sub(1).map(|last| place.logged[last].1).or(place.base);
-        let open = place.logged[after..].iter().map(|(_, membership)| *membership);
+        let own = &self.nodes[node.index()];
+        let after = own.logged.partition_point(|(index, _)| *index <= committed);
+        let settled = after.checked_sub(1).map(|last| own.logged[last].1).or(own.base);
+        let open = own.logged[after..].iter().map(|(_, membership)| *membership);
         settled.into_iter().chain(open).any(|membership| membership.is_voter(node))
     }
 

@@ -11,7 +11,8 @@ impl View {
     /// True if the node of `change` has its new snapshot from its start or on its disk, and the cluster has had neither
     /// a leader nor an entry.
     pub(crate) fn is_first_snapshot(&self, change: &Change) -> bool {
-        let (node, index) = (change.node, change.now.snapshot_index);
+        let node = change.node;
+        let index = change.now.snapshot_index;
         self.links.is_empty()
             && (self.leaders.is_empty() || change.is_elected && index == self.nodes[node].found_snapshot)
             && (1..=MAX_ENTRIES).contains(&index)

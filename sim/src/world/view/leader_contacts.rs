@@ -40,6 +40,7 @@ impl LeaderContacts {
     /// `node` may vote in `term`, however recently it has heard from a leader.
     pub(crate) fn release(&mut self, node: NodeId, term: u64) {
         if let Some(heard) = self.heard.get(node.index()) {
+            // Forget this voter's releases for terms up to that of its last leader. They no longer matter.
             let led = heard.map_or(0, |(led, _)| led);
             self.released.retain(|(voter, earlier)| *voter != node || *earlier > led);
             self.released.push((node, term));

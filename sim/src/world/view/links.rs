@@ -70,12 +70,12 @@ impl LogLinks {
     /// Removes the entry of `term` at `index`: it was in the memory of one node only, and that node has crashed.
     pub(crate) fn forget(&mut self, index: u64, term: u64) {
         let others = self.others.entry(index).or_default();
-        let place = (index - 1) as usize;
-        let is_last = self.first.len() == place + 1;
-        if let Some(first) = self.first.get_mut(place).filter(|first| first.entry.term == term) {
+        let offset = (index - 1) as usize;
+        let is_last = self.first.len() == offset + 1;
+        if let Some(first) = self.first.get_mut(offset).filter(|first| first.entry.term == term) {
             match others.pop() {
                 Some(other) => *first = other,
-                None if is_last => self.first.truncate(place),
+                None if is_last => self.first.truncate(offset),
                 None => *first = Link { entry: LogEntry { term: 0, digest: LogEntry::NO_COMMAND }, previous_term: 0 },
             }
         } else {

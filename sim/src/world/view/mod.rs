@@ -1,8 +1,8 @@
 //! The state of the cluster that the simulator and the checkers share: its clocks, and what nodes have shown.
 //!
 //! Only the simulator changes it. It tells the checkers a fact first and records the fact here afterwards, so that a
-//! checker can compare the fact with the state before. Nothing here judges. A fact that contradicts earlier ones is
-//! recorded as far as it makes sense, since the checker that would end the run may be switched off.
+//! checker can compare the fact with the state before. Nothing here checks a property. A fact that contradicts earlier
+//! ones is recorded as far as it makes sense, since the checker that would end the run may be switched off.
 
 mod acknowledgements;
 mod committed;
@@ -46,14 +46,14 @@ pub(crate) struct Cluster {
     /// The nodes that are up, without the node that is being stepped.
     pub(crate) running: HostSet,
     pub(crate) clocks: PerHost<Clock>,
-    /// By the settings that each node runs with, or will start with.
+    /// The election rules of each node, from the settings that it runs with, or will start with.
     pub(crate) rules: PerNode<ElectionRules>,
     pub(crate) view: View,
-    /// True if checkers may judge by time: no fault sets or stops a clock, and no search changes the order of events.
+    /// True if checkers may rely on times: no fault sets or stops a clock, and no search changes the order of events.
     pub(crate) keeps_time: bool,
     /// Whether an exhaustive search drives the run.
     pub(crate) is_searched: bool,
-    /// How much earlier than its deadline a node may be woken: more than 0 where a tape is played.
+    /// How much earlier than its deadline a node may be woken: more than 0 only if a tape is played.
     pub(crate) early_ns: u64,
 }
 
@@ -126,8 +126,8 @@ impl Cluster {
 
     /// Until when `node` must ignore candidates, by its timers. 0 if it need not.
     ///
-    /// A node that has a later term than the last leader that it heard knows that this one is deposed. It must still
-    /// ignore candidates only if leases rely on that.
+    /// If the node's term is later than that of the last leader it heard from, it knows that the leader is deposed. It
+    /// must then ignore candidates only if leases rely on that.
     pub(crate) fn sticks_until_ns(&self, node: NodeId) -> u64 {
         let (Some(stickiness), Some((led, heard_ns))) =
             (self.rules[node].stickiness, self.view.leader_contacts.last(node))
@@ -173,15 +173,15 @@ pub(crate) struct View {
     pub(crate) shows_followers: bool,
     /// Whether the subject shows the role of its nodes.
     pub(crate) shows_roles: bool,
-    /// Whether the subject shows what is committed. Where it does not, only the answers to clients can be judged.
+    /// Whether the subject shows what is committed. If it does not, only the answers to clients can be checked.
     pub(crate) shows_log: bool,
     pub(crate) leader_contacts: LeaderContacts,
     /// The vote request that the node being stepped was given, if it was given one.
     pub(crate) vote_request: Option<VoteRequest>,
     /// Empty in a search.
     pub(crate) open_votes: OpenVotes,
-    /// Each request to hand over to a voter: the leader's term, the voter, and where the leader's log ended then. Empty
-    /// in a search.
+    /// Each request to transfer leadership to a voter: the leader's term, the voter, and where the leader's log ended
+    /// then. Empty in a search.
     pub(crate) asked_transfers: Vec<(u64, NodeId, u64)>,
     /// The positions that nodes have sent in terms without a leader so far.
     early_positions: Vec<positions::Position>,
@@ -235,13 +235,15 @@ impl View {
         copy(&mut self.leader_contacts, leader_contacts);
         copy(&mut self.early_positions, early_positions);
         self.latest_led = *latest_led;
-        (self.makes_promises, self.shows_followers) = (*makes_promises, *shows_followers);
-        (self.shows_roles, self.shows_log) = (*shows_roles, *shows_log);
+        self.makes_promises = *makes_promises;
+        self.shows_followers = *shows_followers;
+        self.shows_roles = *shows_roles;
+        self.shows_log = *shows_log;
     }
 }
 
-/// A search compares states by this hash. It leaves out the nodes, which the search hashes one by one; times, which a search does
-/// not have; and the vote request, which is `None` between two events.
+/// A search compares states by this hash. It leaves out the nodes, which the search hashes one by one; times, which a
+/// search does not have; and the vote request, which is `None` between two events.
 impl Hash for View {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let Self { committed, links, configurations, leaders, latest_led, makes_promises, shows_log, .. } = self;
@@ -256,7 +258,7 @@ pub(crate) struct NodeView {
     pub(crate) seen: Observation,
     /// Counts the changes of its configuration.
     pub(crate) configuration: u64,
-    /// Its log in memory. Where a snapshot has taken the place of entries, the committed ones stand in for them.
+    /// Its log in memory. If a snapshot has replaced entries, the committed ones stand in for them.
     pub(crate) log: Vec<LogEntry>,
     /// What its disk says of its term and vote.
     pub(crate) durable: TermAndVote,
@@ -308,8 +310,8 @@ impl View {
 
     /// The configuration by which the node of `change` has won its election.
     pub(crate) fn won_by(&self, change: &Change) -> Membership {
-        // Where a change of members is in force once it is applied, a sole voter may win, commit a change and apply it
-        // in one step. It has won by the configuration that it went by before.
+        // If a membership change takes effect when it is applied, a sole voter may win, commit a change and apply it in
+        // one step. It has then won under its previous configuration.
         let shown = if self.configurations.decide_quorums() {
             change.now.membership
         } else {
@@ -321,10 +323,12 @@ impl View {
     /// `node` starts, for the first time or after a crash. `durable_term` is the term on its disk.
     ///
     /// A sole voter may lead a term before its vote for itself is durable. If it crashes before that, the term never
-    /// happened, and the entries that it appended in the term are forgotten: it may fill their places with others.
+    /// happened, and the entries that it appended in the term are forgotten: it may append other entries at their
+    /// indexes.
     pub(crate) fn restarts(&mut self, node: NodeId, durable_term: Option<u64>) {
         let view = &mut self.nodes[node];
-        (view.seen, view.timers.open_step) = (Observation::default(), None);
+        view.seen = Observation::default();
+        view.timers.open_step = None;
         let log = std::mem::take(&mut view.log);
         let Some(durable_term) = durable_term else { return };
         let is_lost = |(term, leader): (&u64, &NodeId)| (*term > durable_term && *leader == node).then_some(*term);
@@ -334,8 +338,8 @@ impl View {
         }
         self.leaders.retain(|term, _| !lost.contains(term));
         self.configurations.forget_terms(&lost);
-        for (place, entry) in log.iter().enumerate().rev().take_while(|(_, entry)| lost.contains(&entry.term)) {
-            self.links.forget(place as u64 + 1, entry.term);
+        for (offset, entry) in log.iter().enumerate().rev().take_while(|(_, entry)| lost.contains(&entry.term)) {
+            self.links.forget(offset as u64 + 1, entry.term);
         }
     }
 }

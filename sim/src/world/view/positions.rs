@@ -19,14 +19,15 @@ impl View {
             self.early_positions.push(Position { from, to, term, last });
             return false;
         };
-        // In a later term, it may have another log than it had as the leader.
+        // `to` must still be in that term. In a later one, its log may differ from the one it had as the leader.
         leader == to && self.nodes[to].seen.term_and_vote.term == term && self.has_entry(to, last)
     }
 
-    /// Called when `leader` wins `term`. Replies to what it has sent in an earlier term may still reach it.
+    /// Called when `leader` wins `term`. Counts the positions that were sent to it in this term before it won as
+    /// acknowledgements. They are replies to messages of an earlier term, and may still reach it.
     pub(crate) fn count_early_positions(&mut self, leader: NodeId, term: u64) {
-        while let Some(place) = self.early_positions.iter().rposition(|position| position.term == term) {
-            let Position { from, to, last, .. } = self.early_positions.swap_remove(place);
+        while let Some(index) = self.early_positions.iter().rposition(|position| position.term == term) {
+            let Position { from, to, last, .. } = self.early_positions.swap_remove(index);
             if to == leader && self.has_entry(leader, last) {
                 self.nodes[from].acknowledged.made(term, last.1);
             }
@@ -34,7 +35,7 @@ impl View {
     }
 
     fn has_entry(&self, node: NodeId, (term, index): (u64, u64)) -> bool {
-        let entry = index.checked_sub(1).and_then(|place| self.nodes[node].log.get(place as usize));
+        let entry = index.checked_sub(1).and_then(|offset| self.nodes[node].log.get(offset as usize));
         entry.is_some_and(|entry| entry.term == term)
     }
 }

@@ -22,7 +22,7 @@ impl Cluster {
     pub(crate) fn holders(&self, adapter: &dyn AnyAdapter) -> NodeSet {
         let last = self.view.committed.last_index();
         let last_entry = self.view.committed.at(last);
-        // Since logs match, the last entry answers for all entries before it.
+        // Since logs match, a disk with the last entry has all entries before it.
         let holds_all = |node: &NodeId| {
             let disk = adapter.disk(*node);
             disk.state().snapshot_index >= last || disk.entry(last) == last_entry
@@ -39,7 +39,8 @@ impl View {
     }
 
     /// The configurations by which decisions may be made from now on: the last committed one, and those in the logs of
-    /// `nodes` that may still follow it. Where the logs do not decide that, those that `nodes` show.
+    /// `nodes` that may still follow it. If the logs do not decide the quorums, these are the configurations that
+    /// `nodes` show.
     pub(crate) fn current_memberships(&self, nodes: NodeSet) -> Vec<Membership> {
         let nodes = NodeId::all(self.servers).filter(|node| nodes.contains(*node));
         match self.configurations.latest_committed() {
@@ -51,9 +52,9 @@ impl View {
         }
     }
 
-    /// The configurations that say who has a vote: the [current](Self::current_memberships) ones. Where the logs do
-    /// not decide that, the one shown by the node that has applied most, and those that its voters among `nodes` show.
-    /// A voter that has not heard of a change may still need the nodes that the change removes.
+    /// The configurations that say who has a vote: the [current](Self::current_memberships) ones. If the logs do not
+    /// decide the quorums, they are the one shown by the node that has applied most, and those that its voters among
+    /// `nodes` show. A voter that has not heard of a change may still need the nodes that the change removes.
     pub(crate) fn latest_memberships(&self, nodes: NodeSet) -> Vec<Membership> {
         if self.configurations.decide_quorums() {
             return self.current_memberships(NodeSet::all(self.servers));

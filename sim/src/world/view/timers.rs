@@ -1,4 +1,4 @@
-//! The time by which the timeouts of a node are judged.
+//! The time that checkers use for the timeouts of a node.
 //!
 //! That is the time on its clock, with two exceptions. A node that [waits for its writes](crate::subject::Synchronous)
 //! knows only the time at which its step began. A node that [reports ticks](crate::Options::reports_ticks) knows only
@@ -17,15 +17,15 @@ pub(crate) struct Timers {
     pub(crate) open_step: Option<Box<OpenStep>>,
 }
 
-/// The hash ignores everything: a search has no times to judge by.
+/// The hash ignores everything: a search has no times.
 impl Hash for Timers {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// What the checkers are told only at the end of a step.
+/// A step that waits for a write. It keeps what the checkers are told only at the end of the step.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenStep {
-    /// In the simulator's time.
+    /// When the step began, in the simulator's time.
     pub(crate) began_ns: u64,
     pub(crate) vote_request: Option<VoteRequest>,
     /// True if the step handles a deadline.
@@ -44,7 +44,7 @@ impl Cluster {
         current.or_else(|| self.open_step(node)?.vote_request.as_ref())
     }
 
-    /// True if the timeouts of nodes can be judged. Ticks do not depend on faults of clocks.
+    /// True if the timeouts of nodes can be checked. Ticks do not depend on faults of clocks.
     pub(crate) fn knows_timers(&self) -> bool {
         self.keeps_time || self.subject.options.tick_ns.is_some() && !self.is_searched
     }
@@ -69,7 +69,8 @@ impl Cluster {
         self.ticks_ns(node).unwrap_or(self.now_ns)
     }
 
-    /// The moment that lies `span_ns` before the current step, by the timers of `node`. `None` if they are not so old.
+    /// The moment that lies `span_ns` before the current step, by the timers of `node`. `None` if less time than that
+    /// has passed on them.
     pub(crate) fn moment_before(&self, node: NodeId, span_ns: u64) -> Option<u64> {
         let timer_ns = self.timer_ns(node).checked_sub(span_ns)?;
         Some(if self.subject.options.tick_ns.is_some() { timer_ns } else { self.clocks[node].world_ns(timer_ns) })

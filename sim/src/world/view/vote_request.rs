@@ -44,7 +44,7 @@ struct Ballot {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asked {
     count: u32,
-    /// From this time on the voter's clock, the leader that it had heard before one of them no longer holds it back.
+    /// The earliest time on the voter's clock at which stickiness lets it grant one of these requests.
     pub(crate) free_from_ns: u64,
     /// True if the candidate's log was at least as up to date as the voter's when one of them arrived.
     pub(crate) was_up_to_date: bool,
@@ -71,16 +71,18 @@ impl OpenVotes {
 
     /// The requests that `voter` may be answering with `claim`.
     pub(crate) fn behind(&self, voter: NodeId, claim: Claim) -> Option<Asked> {
-        self.place_of(voter, claim).map(|place| self.0[place].1)
+        self.index_of(voter, claim).map(|index| self.0[index].1)
     }
 
     /// `voter` has sent `claim`. If that is a grant, one request fewer is open.
     pub(crate) fn answer(&mut self, voter: NodeId, claim: Claim) {
-        let Some(place) = self.place_of(voter, claim) else { return };
-        self.0[place].1.count -= 1;
-        self.0[place].1.is_granted = true;
-        if self.0[place].1.count == 0 {
-            self.0.swap_remove(place);
+        let Some(index) = self.index_of(voter, claim) else { return };
+        let (_, asked) = &mut self.0[index];
+        debug_assert!(asked.count > 0, "a ballot is removed with its last open request");
+        asked.count -= 1;
+        asked.is_granted = true;
+        if asked.count == 0 {
+            self.0.swap_remove(index);
         }
     }
 
@@ -89,7 +91,8 @@ impl OpenVotes {
         self.0.retain(|(ballot, _)| ballot.voter != voter);
     }
 
-    fn place_of(&self, voter: NodeId, claim: Claim) -> Option<usize> {
+    /// The index of the open requests that `claim` grants. `None` if there are none, or if it is no grant.
+    fn index_of(&self, voter: NodeId, claim: Claim) -> Option<usize> {
         let ballot = match claim {
             Claim::Promises(Promise::Vote { term, candidate }) => Ballot { voter, candidate, term, is_pre_vote: false },
             Claim::WouldVote { term, candidate } => Ballot { voter, candidate, term, is_pre_vote: true },
