@@ -1,4 +1,5 @@
-//! The two formulas for the bound: the time that a cluster has for each step of its recovery.
+//! The two formulas for the *bound*: the time that a cluster has for each step of its recovery. The recovery deadline
+//! is one bound after the last progress.
 //!
 //! The bound of a healthy quorum is tight, since the simulator knows what its members lack. Of any other cluster it
 //! knows only the longest timeout.
@@ -19,8 +20,8 @@ pub(super) const SETTLES_WITHIN: u64 = 20;
 /// backed off for as long as they lasted.
 const SERVES_WITHIN: u64 = 100;
 
-/// The largest number of round trips that a node needs for each entry that it lacks: one to go back by an entry where
-/// the logs differ, and one to send the entry.
+/// The largest number of round trips that a node needs for each entry that it lacks: one to go back by an entry if the
+/// logs differ, and one to send the entry.
 const ROUND_TRIPS_PER_ENTRY: u64 = 2;
 
 impl<O: Observer> Simulator<O> {
@@ -29,6 +30,7 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn settles_within_ns(&self, nodes: NodeSet) -> u64 {
         let plan = &self.cluster.plan;
         // The timeouts of a node with a slow clock are longer. No clock in a plan loses more than half of the time.
+        // A clock's speed is in parts per million: 1,000,000 is the true speed.
         let slowest_ppm = plan.clock_drift_ppm.iter().map(|drift_ppm| 1_000_000 + i64::from(*drift_ppm)).min();
         let slowest_ppm = slowest_ppm.unwrap_or(1_000_000).clamp(500_000, 1_000_000) as u64;
         let longest_ns = self.timeout_ns() * 1_000 / (slowest_ppm / 1_000);
@@ -41,7 +43,8 @@ impl<O: Observer> Simulator<O> {
             .saturating_add(2 * self.clock_lag_ns(nodes.into()))
     }
 
-    /// Gives the working hosts the bound of a service. What the faults have left behind does not count against it.
+    /// Sets the bound for a cluster that is checked as a service. The first deadline is later by the time that
+    /// messages, writes and clocks may still need because of the faults.
     pub(super) fn use_bound_of_service(&mut self) {
         let faults_ns = self.cluster.plan.duration_ns.saturating_sub(self.fast_forward.skipped_ns());
         let usual_ns = (SERVES_WITHIN * self.timeout_ns()).saturating_add(faults_ns);
@@ -63,7 +66,8 @@ impl<O: Observer> Simulator<O> {
         tail_ns + plan.network.reordering_ns + self.slowed_by_ns
     }
 
-    /// A node that does not accept a clock that goes back does nothing for this time in ns, until it has caught up.
+    /// The longest time in ns that a clock of `nodes` needs to make up for a jump back. A node that ignores such jumps
+    /// may do nothing meanwhile.
     fn clock_lag_ns(&self, nodes: HostSet) -> u64 {
         self.cluster.members(nodes).map(|node| self.cluster.clocks[node].lag_ns(self.cluster.now_ns)).max().unwrap_or(0)
     }
@@ -72,7 +76,7 @@ impl<O: Observer> Simulator<O> {
     fn missing_entries(&self, nodes: NodeSet) -> u64 {
         let seen = |node| self.cluster.seen(node);
         let last = self.cluster.members(nodes).map(|node| seen(node).last_index).max().unwrap_or(0);
-        let least = self.cluster.members(nodes).map(|node| seen(node).commit_index).min().unwrap_or(0);
-        last.saturating_sub(least)
+        let min_committed = self.cluster.members(nodes).map(|node| seen(node).commit_index).min().unwrap_or(0);
+        last.saturating_sub(min_committed)
     }
 }

@@ -1,5 +1,5 @@
-//! The requests during the faults, as a source of goals. A few fresh draws would miss a rare kind of command, or the
-//! one key in hundreds whose lock a fault has leaked.
+//! Remembers the requests during the faults, and turns them into [goals](Goal) for the stage `serve`. A few fresh draws
+//! would miss a rare kind of command, or the one key in hundreds whose lock a fault has leaked.
 //!
 //! Only the kind and the key are kept, and the probe is drawn anew. A copy could have the id of the old request in it,
 //! and a correct service would take it for a retry. So a kind that `draw_command` returns less than once in some
@@ -16,38 +16,41 @@ use crate::base::sort_by_key;
 use crate::subject::{AnyAdapter, Command, RequestId};
 use crate::world::{Observer, Simulator};
 
-/// At most so many kinds of commands become goals.
+/// At most this many kinds of commands become goals.
 const MAX_KINDS: usize = 16;
-/// At most so many words inside strings become goals, and so many others.
+/// At most this many words inside strings become goals, and this many outside strings.
 const MAX_WORDS: usize = 32;
-/// At most so many keys become goals.
+/// At most this many keys become goals.
 const MAX_KEYS: usize = 4;
 
 /// A key, and the index of a kind of command.
 type Target = (u64, usize);
 
+/// A word from the `Debug` text of commands. If only some commands of a kind have it, it may name a variant.
 #[derive(Clone, Debug)]
 struct SeenWord {
     word: Word,
     /// The index of a kind of command.
     kind: usize,
-    /// How many commands of that kind have had it, and whether one has lacked it.
+    /// How many commands of that kind have had the word.
     count: u32,
+    /// True if a command of that kind has lacked the word.
     varies: bool,
 }
 
 /// The requests that have reached a node during the faults.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EarlierRequests {
-    /// Without their keys.
+    /// The kinds of commands so far, each as a goal for any key.
     kinds: Vec<Goal>,
     words: Vec<SeenWord>,
     /// The requests for a key that were not carried out.
     unserved: BTreeMap<RequestId, Target>,
-    /// Since the last success: 1 for each request that is open, and 2 for each that was refused or given up.
+    /// A score of the failures since the last success: 1 for each open request, and 2 for each that was refused or
+    /// given up.
     failures: LiteMap<Target, u32>,
-    /// The keys that requests may have changed, in order. Only if all are
-    /// [read](crate::subject::Platform::reads_all_keys).
+    /// The keys that requests may have changed, sorted. Empty unless the recovery [reads all
+    /// keys](crate::subject::Platform::reads_all_keys).
     written: Vec<u64>,
 }
 
@@ -56,6 +59,7 @@ impl EarlierRequests {
         let name = Goal::name_of(adapter, command);
         let known = self.kinds.iter().position(|kind| kind.has_kind_of(&name, command));
         let kind = known.unwrap_or(self.kinds.len());
+        debug_assert!(kind <= MAX_KINDS, "no kind is added beyond the limit");
         if kind == MAX_KINDS {
             return;
         }
@@ -71,6 +75,7 @@ impl EarlierRequests {
         }
     }
 
+    /// Counts the known words in `text`, which describes a command of this `kind`, and remembers the new ones.
     fn note_words(&mut self, kind: usize, is_first_of_kind: bool, text: &str) {
         let mut new = Vec::from_iter(Word::all_in(text));
         for seen in self.words.iter_mut().filter(|seen| seen.kind == kind) {
@@ -79,9 +84,9 @@ impl EarlierRequests {
             seen.count += u32::from(new.len() < before);
             seen.varies |= new.len() == before;
         }
-        for (_, &(is_quoted, text)) in (0..MAX_WORDS).zip(&new).filter(|(place, word)| !new[..*place].contains(word)) {
+        for (_, &(is_quoted, text)) in (0..MAX_WORDS).zip(&new).filter(|(index, word)| !new[..*index].contains(word)) {
             let alike = || self.words.iter().enumerate().filter(|(_, seen)| seen.word.is_quoted == is_quoted);
-            // Data rarely repeats, so it makes room.
+            // If the table is full, drop its rarest word. That is probably data, and not the name of a variant.
             if alike().count() == MAX_WORDS
                 && let Some((rarest, _)) = alike().min_by_key(|(_, seen)| seen.count)
             {
@@ -92,6 +97,7 @@ impl EarlierRequests {
         }
     }
 
+    /// Updates the failure score of the key that request `id` is about.
     #[inline(never)]
     pub(super) fn note_response(&mut self, id: RequestId, response: ResponseKind) {
         let Some(&target) = self.unserved.get(&id) else { return };
@@ -105,8 +111,8 @@ impl EarlierRequests {
     }
 
     fn note_write(&mut self, key: u64) {
-        if let Err(place) = self.written.binary_search(&key) {
-            self.written.insert(place, key);
+        if let Err(index) = self.written.binary_search(&key) {
+            self.written.insert(index, key);
         }
     }
 

@@ -10,12 +10,12 @@ use crate::linearizability::Verb;
 use crate::subject::{AnyAdapter, Command, RequestId};
 use crate::world::{Observer, Simulator};
 
-/// How often a command is drawn for a goal from the time of the faults, which may be rare.
+/// The maximum number of draws for a *recalled* goal: one that was seen during the faults, and may be rare.
 pub(super) const DRAWS_FOR_RECALLED: u32 = 4_096;
-/// How often a command is drawn for a plain goal. That finds one key among tens of thousands.
+/// The maximum number of draws for a plain read or write. That is enough to find one key among tens of thousands.
 const DRAWS_FOR_PLAIN: u32 = 1 << 22;
 
-/// A kind of command.
+/// A kind of command that a service must carry out after the faults. It is also used to describe the kind of a probe.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Goal {
     /// `None` if any plain read or write will do.
@@ -29,13 +29,14 @@ pub(crate) struct Goal {
     /// True unless it is a plain read or write, or a call of a workload. A service may refuse other commands because of
     /// its state: a withdrawal from an empty account, for example.
     pub(super) may_be_refused: bool,
-    /// How often a command is drawn to find one of this kind.
-    pub(super) most_draws: u32,
+    /// The maximum number of commands to draw in search of this kind.
+    pub(super) max_draws: u32,
     /// One such command, for the report.
     pub(super) example: String,
 }
 
 impl Goal {
+    /// The kind and the key of `command`.
     pub(super) fn of(adapter: &dyn AnyAdapter, command: &Command) -> Self {
         Self {
             name: Some(Self::name_of(adapter, command)),
@@ -43,15 +44,22 @@ impl Goal {
             is_read: command.access.map(|access| access.is_read()),
             key: command.access.map(|access| access.key),
             may_be_refused: Self::is_opaque(adapter, command),
-            most_draws: MAX_DRAWS,
+            max_draws: MAX_DRAWS,
             example: adapter.describe_command(command),
         }
     }
 
     /// A plain read or write, whatever the subject calls it.
     pub(super) fn plain(is_read: bool, key: Option<u64>) -> Self {
-        let (name, word, example) = (None, None, String::new());
-        Self { name, word, is_read: Some(is_read), key, may_be_refused: false, most_draws: DRAWS_FOR_PLAIN, example }
+        Self {
+            name: None,
+            word: None,
+            is_read: Some(is_read),
+            key,
+            may_be_refused: false,
+            max_draws: DRAWS_FOR_PLAIN,
+            example: String::new(),
+        }
     }
 
     fn is_plain(command: &Command) -> bool {
@@ -63,6 +71,8 @@ impl Goal {
         !Self::is_plain(command) && adapter.call(command).is_none()
     }
 
+    /// The kind that the subject declares for `command`, or else the first word of its `Debug` text. Empty if that word
+    /// is a number.
     pub(crate) fn name_of(adapter: &dyn AnyAdapter, command: &Command) -> String {
         if let Some(kind) = adapter.command_kind(command) {
             return kind.to_owned();
@@ -72,7 +82,7 @@ impl Goal {
 
     /// This kind with another `key`, as a goal from the time of the faults.
     pub(super) fn recalled(self, key: Option<u64>) -> Self {
-        Self { key, most_draws: DRAWS_FOR_RECALLED, ..self }
+        Self { key, max_draws: DRAWS_FOR_RECALLED, ..self }
     }
 
     pub(super) fn with_word(self, word: Word) -> Self {
@@ -85,13 +95,15 @@ impl Goal {
             && self.is_read == command.access.map(|access| access.is_read())
     }
 
-    /// Only a plain read or write is known to have an outcome when it succeeds.
+    /// True if `response` counts as success. An answer without an outcome does only for an opaque command, which need
+    /// not have one.
     pub(super) fn is_carried_out_by(&self, response: ResponseKind) -> bool {
-        response == ResponseKind::Done || response == ResponseKind::Unclear && self.may_be_refused
+        response == ResponseKind::Done || (response == ResponseKind::Unclear && self.may_be_refused)
     }
 
+    /// True if a probe of the kind `other` is an instance of this goal.
     pub(super) fn is_met_by(&self, other: &Self) -> bool {
-        let has_name = self.name == other.name || self.name.is_none() && !other.may_be_refused;
+        let has_name = self.name == other.name || (self.name.is_none() && !other.may_be_refused);
         has_name
             && self.is_read == other.is_read
             && (self.key.is_none() || self.key == other.key)
@@ -111,7 +123,7 @@ pub(super) struct OpenProbe {
 impl<O: Observer> Simulator<O> {
     /// Draws commands until one has the kind and the key of `goal`. `None` if none comes up.
     pub(super) fn draw_like(&mut self, adapter: &mut dyn AnyAdapter, goal: &Goal, id: RequestId) -> Option<Command> {
-        self.draw_probe(adapter, id, goal.most_draws, &|adapter, command| {
+        self.draw_probe(adapter, id, goal.max_draws, &|adapter, command| {
             (goal.key.is_none() || goal.key == command.access.map(|access| access.key))
                 && goal.has_kind_of(&Goal::name_of(adapter, command), command)
                 && goal.word.as_ref().is_none_or(|word| word.is_in(&adapter.describe_command(command)))
@@ -126,9 +138,9 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         drawn: Option<(Command, &Goal)>,
     ) -> OpenProbe {
-        let most_draws = drawn.as_ref().map_or(MAX_DRAWS, |(_, goal)| goal.most_draws);
+        let max_draws = drawn.as_ref().map_or(MAX_DRAWS, |(_, goal)| goal.max_draws);
         let command = drawn.map_or_else(|| self.draw_command(adapter, id), |(command, _)| command);
-        let kind = Goal { most_draws, ..Goal::of(adapter, &command) };
+        let kind = Goal { max_draws, ..Goal::of(adapter, &command) };
         self.send_probe(adapter, (id, command), node, 0);
         OpenProbe { id, node, kind, sent_ns: self.cluster.now_ns }
     }
@@ -145,14 +157,15 @@ pub(super) struct Word {
 impl Word {
     /// The words of `text` in order, each with whether it is quoted. Numbers, ids and names of fields are left out.
     pub(super) fn all_in(text: &str) -> impl Iterator<Item = (bool, &str)> {
+        // Split at the quotes that are not escaped. The parts are then outside and inside a string in turn.
         let mut is_escaped = false;
-        let parts = text.split(move |one| {
+        let parts = text.split(move |ch| {
             let was_escaped = is_escaped;
-            is_escaped = one == '\\' && !was_escaped;
-            one == '"' && !was_escaped
+            is_escaped = ch == '\\' && !was_escaped;
+            ch == '"' && !was_escaped
         });
         parts.zip([false, true].into_iter().cycle()).flat_map(|(part, is_quoted)| {
-            let words = part.split(move |one: char| !one.is_alphanumeric() && one != '_' && (is_quoted || one != ':'));
+            let words = part.split(move |ch: char| !ch.is_alphanumeric() && ch != '_' && (is_quoted || ch != ':'));
             let is_data = move |word: &str| word.ends_with(':') || is_quoted && word.contains(char::is_numeric);
             words.filter(move |word| is_name(word) && !is_data(word)).map(move |word| (is_quoted, word))
         })
@@ -165,6 +178,6 @@ impl Word {
 
 /// False for a number, also for a hexadecimal one such as a part of a UUID.
 fn is_name(word: &str) -> bool {
-    let is_hex = word.len() >= 4 && word.contains(char::is_numeric) && word.chars().all(|one| one.is_ascii_hexdigit());
+    let is_hex = word.len() >= 4 && word.contains(char::is_numeric) && word.chars().all(|ch| ch.is_ascii_hexdigit());
     word.starts_with(char::is_alphabetic) && !is_hex
 }

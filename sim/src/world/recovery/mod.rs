@@ -39,7 +39,7 @@ use crate::base::{Choice, HostSet, Kind, NodeId};
 use crate::plan::RecoveryPhase;
 use crate::world::{Observer, Simulator};
 
-/// What the stages share. It has its defaults until the faults end.
+/// The state that the stages share. It keeps its default value until the faults end.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Recovery {
     plan: RecoveryPhase,
@@ -47,7 +47,7 @@ pub(crate) struct Recovery {
     prober: Prober,
     /// The hosts that work normally. If there is a `quorum`, they are set only for the stages of a service.
     working: HostSet,
-    /// Without members, unless the nodes expose the state of a Raft.
+    /// The healthy quorum. It has no members unless the nodes expose the state of a Raft.
     quorum: Quorum,
     /// True while requests wait until the servers have caught up.
     is_quiet: bool,
@@ -59,7 +59,8 @@ pub(crate) struct Recovery {
     stopped: HostSet,
 }
 
-/// A random decision of the phase. Its number names a stream.
+/// A random decision of the recovery phase. The number of a variant selects its random stream, so the order must not
+/// change.
 #[derive(Clone, Copy)]
 enum Draw {
     /// Whether a Raft begins with reads, and whether a condition is watched until the deadline.
@@ -75,6 +76,8 @@ enum Draw {
 }
 
 impl<O: Observer> Simulator<O> {
+    /// The random stream of `draw`, from its start. Two calls give the same numbers. The `NodeId` is only a stream
+    /// number.
     fn stream_for(&self, draw: Draw) -> Choice {
         self.choices.of_node(Kind::HealIdle, NodeId(draw as u8))
     }
@@ -104,7 +107,7 @@ impl<O: Observer> Simulator<O> {
         self.recovery.condition.as_ref().is_some_and(Condition::holds)
     }
 
-    /// The nodes of a run that has passed that have not responded since the faults, although several others have.
+    /// The nodes that have not responded since the faults, although several others have. Empty if the run has failed.
     pub(crate) fn silent_nodes(&self) -> HostSet {
         self.recovery.served.as_ref().filter(|_| self.failure.is_none()).map(|served| served.silent).unwrap_or_default()
     }

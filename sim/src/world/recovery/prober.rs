@@ -12,7 +12,7 @@ use crate::trace::Source;
 use crate::workload::Progress;
 use crate::world::{AnswerText, Client, Event, Observer, Simulator};
 
-/// How often a command is drawn to find a read or a write. A subject may have no such command.
+/// The maximum number of commands to draw in search of a read or a write. A subject may have no such command.
 pub(super) const MAX_DRAWS: u32 = 100;
 /// An attempt lasts this many longest timeouts.
 pub(super) const TIMEOUTS_OF_AN_ATTEMPT: u64 = 2;
@@ -24,7 +24,7 @@ pub(super) type Filter<'a> = &'a dyn Fn(&dyn AnyAdapter, &Command) -> bool;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Prober {
-    /// The replies that the stage has not got yet.
+    /// The replies that wait to be delivered to the stage.
     pub(super) replies: VecDeque<Reply>,
     writer: Option<Writer>,
 }
@@ -36,8 +36,9 @@ struct Writer {
     state: Writing,
     /// True until one of its confirmed reads is answered. Until then, it only reads.
     reads_first: bool,
-    /// The last node that it has asked without a hint about the leader, and the hints that it has followed since.
+    /// The last node that it has asked without a hint about the leader.
     last_asked: NodeId,
+    /// The number of hints that it has followed since.
     hints_followed: usize,
 }
 
@@ -83,6 +84,7 @@ pub(crate) struct Responders {
 }
 
 impl Responders {
+    /// Classifies `response`, and remembers whether answers to reads, or to writes, have outcomes in this run.
     #[inline]
     pub(crate) fn kind_of(
         &mut self,
@@ -120,19 +122,20 @@ impl<O: Observer> Simulator<O> {
         number
     }
 
+    /// Returns the id of the next request of `client`.
     pub(super) fn begin_probe(&mut self, client: u16) -> RequestId {
         self.clients[usize::from(client)].begin()
     }
 
-    /// Draws commands until one passes `filter`. `None` if none of `most_draws` does.
+    /// Draws commands until one passes `filter`. `None` if none of `max_draws` does.
     pub(super) fn draw_probe(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         id: RequestId,
-        most_draws: u32,
+        max_draws: u32,
         filter: Filter<'_>,
     ) -> Option<Command> {
-        for _ in 0..most_draws {
+        for _ in 0..max_draws {
             let command = self.draw_command(adapter, id);
             if filter(adapter, &command) {
                 return Some(command);
@@ -142,8 +145,8 @@ impl<O: Observer> Simulator<O> {
         None
     }
 
-    /// `command` if it may change something, and otherwise one that does, as far as the subject has any. A cluster that
-    /// can commit nothing may still answer a read.
+    /// Returns `command` if it may change something. Otherwise draws a write instead, or any command if no write comes
+    /// up. A read proves less: a cluster that can commit nothing may still answer it.
     pub(super) fn or_write(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, command: Command) -> Command {
         if !command.changes_nothing {
             return command;
@@ -153,7 +156,7 @@ impl<O: Observer> Simulator<O> {
             .unwrap_or_else(|| self.draw_command(adapter, id))
     }
 
-    /// Sends a request that nobody repeats. It leaves its client after `after_ns`.
+    /// Sends one request after `after_ns`, without retries.
     pub(super) fn send_probe(
         &mut self,
         adapter: &dyn AnyAdapter,
@@ -162,7 +165,8 @@ impl<O: Observer> Simulator<O> {
         after_ns: u64,
     ) {
         assert!(self.are_faults_over, "a probe must not be lost");
-        let (request, network) = (self.make_request(adapter, id, command, false), self.client_network());
+        let request = self.make_request(adapter, id, command, false);
+        let network = self.client_network();
         let delay_ns = self.clients[usize::from(id.client)].delay_ns(&network).unwrap_or_default();
         self.trace_request(adapter, to, &request, false);
         let arrives = Event::Request { to, attempt: 0, request: Box::new(request) };
@@ -175,13 +179,13 @@ impl<O: Observer> Simulator<O> {
         (id, self.draw_command(adapter, id))
     }
 
-    /// The same with a [write](Self::or_write).
+    /// The next request of `client`, with a [write](Self::or_write).
     pub(super) fn write_probe(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> (RequestId, Command) {
         let (id, command) = self.any_probe(adapter, client);
         (id, self.or_write(adapter, id, command))
     }
 
-    /// Lets the stage be called for `client` after `pause_ns`.
+    /// Wakes `client` after `pause_ns`. That calls the stage's `client_wakes`, unless `client` is the writer.
     pub(super) fn wake_client(&mut self, client: u16, pause_ns: u64) {
         self.queue.push(self.cluster.now_ns + pause_ns, Event::ClientWakes { client });
     }
@@ -202,18 +206,18 @@ impl<O: Observer> Simulator<O> {
 
     // ---- The writer ----
 
-    /// Adds a writer that is stopped. It takes the place of any earlier one.
+    /// Adds a stopped writer, which replaces any earlier one.
     pub(super) fn add_writer(&mut self, reads_first: bool) {
-        let (client, state) = (self.add_client(), Writing::Stopped);
+        let client = self.add_client();
         self.recovery.prober.writer =
-            Some(Writer { client, state, reads_first, last_asked: NodeId(0), hints_followed: 0 });
+            Some(Writer { client, state: Writing::Stopped, reads_first, last_asked: NodeId(0), hints_followed: 0 });
     }
 
     fn writer(&mut self) -> &mut Writer {
         self.recovery.prober.writer.as_mut().expect("the stage has added a writer")
     }
 
-    /// The client of the writer. While that is stopped, a stage may send its own requests in this session.
+    /// The client of the writer. While the writer is stopped, a stage may send its own requests from this client.
     pub(super) fn writing_client(&mut self) -> u16 {
         self.writer().client
     }
@@ -242,7 +246,9 @@ impl<O: Observer> Simulator<O> {
     }
 
     pub(super) fn stop_writer(&mut self) {
-        self.recovery.prober.writer.iter_mut().for_each(|writer| writer.state = Writing::Stopped);
+        if let Some(writer) = &mut self.recovery.prober.writer {
+            writer.state = Writing::Stopped;
+        }
     }
 
     /// Sends the writer's next request: to the leader if it was told of one, and otherwise to the next node.
@@ -251,16 +257,20 @@ impl<O: Observer> Simulator<O> {
             return;
         };
         let (id, command) = self.any_probe(adapter, client);
-        let most_reads = if reads_first { MAX_DRAWS } else { 0 };
-        let read = self.draw_probe(adapter, id, most_reads, &|_, command| command.is_confirmed_read);
+        let max_read_draws = if reads_first { MAX_DRAWS } else { 0 };
+        let read = self.draw_probe(adapter, id, max_read_draws, &|_, command| command.is_confirmed_read);
         self.writer().reads_first = read.is_some();
         let command = match read {
-            Some(read) => (adapter.drop_command(command), read).1,
+            Some(read) => {
+                adapter.drop_command(command);
+                read
+            }
             None => self.or_write(adapter, id, command),
         };
         // Two nodes may each name the other one as the leader. So the writer follows only as many hints in a row as
         // there are nodes.
-        let (asked, hung) = (self.asked_hosts(), self.recovery.quorum.hung);
+        let asked = self.asked_hosts();
+        let hung = self.recovery.quorum.hung;
         let is_reachable = |node: &NodeId| asked.union(hung.into()).contains(*node);
         let hint = self.clients[usize::from(client)].leader().filter(is_reachable);
         let hint = hint.filter(|_| hints_followed < asked.len());
@@ -271,7 +281,10 @@ impl<O: Observer> Simulator<O> {
         let writer = self.writer();
         match hint {
             Some(_) => writer.hints_followed += 1,
-            None => (writer.last_asked, writer.hints_followed) = (next, 0),
+            None => {
+                writer.last_asked = next;
+                writer.hints_followed = 0;
+            }
         }
     }
 
@@ -286,7 +299,8 @@ impl<O: Observer> Simulator<O> {
     /// Called when an answer arrives at the writer.
     pub(crate) fn note_answer_to_writer(&mut self, response: &Response<AnswerText>) {
         let Response::Done { index, .. } = response else { return };
-        if !std::mem::take(&mut self.writer().reads_first)
+        let was_read = std::mem::take(&mut self.writer().reads_first);
+        if !was_read
             && self.writer().state != Writing::Stopped
             && let Some(index) = self.index_of_answered_write(*index)
         {

@@ -1,4 +1,4 @@
-//! The further lines that the reports of stalls share. They are no part of a signature, so shrinking can change them.
+//! The details that all reports of a stall share. They are not part of a signature, so shrinking can change them.
 
 use std::fmt::Write;
 
@@ -13,12 +13,14 @@ fn without_ids(tasks: &[String]) -> impl Iterator<Item = &str> {
 }
 
 impl<O: Observer> Simulator<O> {
-    pub(super) fn bound_in_words(&self) -> String {
+    /// The current bound, for a report.
+    pub(super) fn describe_bound(&self) -> String {
         format!("{} ms", self.bound_ns() / 1_000_000)
     }
 
-    /// Which of the `silent` nodes can never go on by themselves, what servers keep printing, and the tasks of all.
-    pub(super) fn stall_in_words(&self, adapter: &dyn AnyAdapter, silent: HostSet) -> String {
+    /// Lines for a report: which `silent` nodes look deadlocked, which lines servers keep printing, and which tasks
+    /// wait.
+    pub(super) fn describe_stall(&self, adapter: &dyn AnyAdapter, silent: HostSet) -> String {
         let mut detail = String::new();
         let is_idle = |node: &NodeId| self.hosts[*node].writes.is_empty() && self.alarms.at_ns[node.index()] == NEVER;
         let idle: HostSet = self.cluster.members(silent).filter(is_idle).collect();
@@ -32,10 +34,10 @@ impl<O: Observer> Simulator<O> {
         detail + &self.most_frequent_lines() + &self.waiting_tasks(adapter, self.recovery.working, silent)
     }
 
-    /// Further lines with the tasks of `nodes`, the `silent` ones first.
+    /// Lines for a report that list the waiting tasks of `nodes`, the `silent` nodes first.
     pub(crate) fn waiting_tasks(&self, adapter: &dyn AnyAdapter, nodes: HostSet, silent: HostSet) -> String {
         let mut detail = String::new();
-        // Nodes with the same tasks share a line, which has the ids of the first.
+        // Nodes with the same tasks share a line, with the thread ids of the first node.
         let mut lines: Vec<(HostSet, Vec<String>)> = Vec::new();
         for node in self.cluster.members(silent).chain(self.cluster.members(nodes.difference(silent))) {
             let tasks = self.cluster.node(adapter, node).map(AnyNode::waiting_tasks).unwrap_or_default();

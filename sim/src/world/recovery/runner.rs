@@ -38,13 +38,13 @@ pub(crate) trait Stage<O>: Copied<O> + Debug + Send + Sync + UnwindSafe + RefUnw
         true
     }
 
-    /// What the cluster still owes. `None` if the stage is done, or does not wait for work.
+    /// What the stage still waits for, as a finding. `None` if the stage is done, or does not wait for work.
     fn waits_for(&self, _: &Simulator<O>) -> Option<Finding> {
         None
     }
 }
 
-/// Runs can be cloned, and so must their stages.
+/// Clones a boxed stage. A run can be cloned, so its stage must be cloneable too.
 pub(crate) trait Copied<O> {
     fn copied(&self) -> Box<dyn Stage<O>>;
 }
@@ -65,9 +65,9 @@ impl<O> Clone for Box<dyn Stage<O>> {
 pub(crate) enum Poll<O> {
     /// Nothing changes.
     Waiting,
-    /// Its time is up then.
+    /// Call [`Stage::time_is_up`] at this time.
     WakeAt(u64),
-    /// This stage runs from now on, and its time is up then.
+    /// This stage runs from now on. Call its [`Stage::time_is_up`] at this time.
     Begins(Box<dyn Stage<O>>, u64),
     /// The next stage of the list begins.
     Done,
@@ -75,9 +75,9 @@ pub(crate) enum Poll<O> {
     Failed(Box<Finding>),
     /// The run fails. If the checker is switched off, the next stage begins.
     Missed(Box<Finding>),
-    /// Instead of beginning: the stage is not meant for this run.
+    /// Only from a `begin` function: the stage is not meant for this run.
     NotDue,
-    /// Instead of beginning: the stage is meant for this run, but cannot run for this reason.
+    /// Only from a `begin` function: the stage is meant for this run, but cannot run for this reason.
     LeftOut(&'static str),
 }
 
@@ -87,10 +87,10 @@ impl<O> Poll<O> {
     }
 }
 
-/// Times are nanoseconds.
+/// The position in the list of stages, and the recovery deadline. Times are nanoseconds.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Runner {
-    /// The position of the next stage in the list.
+    /// The index of the next stage in the list.
     next: usize,
     /// A stage that runs before the list goes on.
     put_back: Option<StageId>,
@@ -143,7 +143,8 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Gives the stage the replies that wait. It gets those that it has caused itself once its own call has returned.
+    /// Delivers the waiting replies to the stage. If a call of the stage causes a reply, the stage gets it after that
+    /// call has returned.
     pub(crate) fn deliver_replies(&mut self, adapter: &mut dyn AnyAdapter) {
         while self.stage.is_some()
             && let Some(reply) = self.recovery.prober.replies.pop_front()
@@ -152,14 +153,15 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called when `node` takes up an input that has waited since the faults. The bound begins after the last of those,
-    /// since new requests queue behind them.
+    /// Called when `node` handles an input that has waited since the faults. New requests queue behind such inputs, so
+    /// the recovery deadline moves to at least one bound from now.
     pub(crate) fn note_work_from_faults(&mut self, node: NodeId) {
         if !self.recovery.working.contains(node) && !self.working_nodes().contains(node) {
             return;
         }
         let runner = &mut self.recovery.runner;
-        let (old_ns, new_ns) = (runner.deadline_ns, self.cluster.now_ns.saturating_add(runner.bound_ns));
+        let old_ns = runner.deadline_ns;
+        let new_ns = self.cluster.now_ns.saturating_add(runner.bound_ns);
         runner.deadline_ns = old_ns.max(new_ns);
         if self.ends_ns == old_ns {
             self.set_wake_up(self.recovery_deadline_ns());
@@ -168,7 +170,8 @@ impl<O: Observer> Simulator<O> {
 
     /// The name that switches off the latest stage of the list. `None` outside the phase, and if there is no such name.
     pub(crate) fn opt_out_of_stage(&self) -> Option<&'static str> {
-        let stage = *StageId::ALL.get(self.recovery.runner.next.checked_sub(1)?)?;
+        let index = self.recovery.runner.next.checked_sub(1)?;
+        let stage = *StageId::ALL.get(index)?;
         // Requests would not have helped a quorum that cannot elect a leader.
         let lacks_leader = stage == StageId::CatchUp && self.exposes_raft() && self.quorum_leader().is_err();
         stage.opt_out().filter(|_| !lacks_leader)
@@ -180,6 +183,7 @@ impl<O: Observer> Simulator<O> {
 
     // ---- From one stage to the next ----
 
+    /// Calls `hook` with the current stage, if there is one, and acts on its result.
     #[inline]
     fn call_stage(
         &mut self,
@@ -194,6 +198,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Acts on `poll`. If the stage is over, tries the next stages until one begins or the recovery phase ends.
     fn follow(&mut self, adapter: &mut dyn AnyAdapter, mut poll: Poll<O>) {
         loop {
             match poll {
@@ -208,7 +213,7 @@ impl<O: Observer> Simulator<O> {
                     return self.note_progress();
                 }
                 Poll::Failed(finding) => {
-                    // The final reads have had their time. If they lack something, that says more.
+                    // Check the final reads first: a failure of the workload says more than a stall.
                     let _doubt = self.check_workload();
                     self.fail(*finding);
                     return self.end_recovery();
@@ -217,6 +222,7 @@ impl<O: Observer> Simulator<O> {
                 Poll::Done | Poll::NotDue | Poll::LeftOut(_) => {}
             }
             let Some(id) = self.next_stage() else { return self.end_recovery() };
+            debug_assert_eq!(self.are_faults_over, id != StageId::Repair, "the first stage ends the faults");
             poll = if self.is_off(id) { Poll::LeftOut("it is switched off") } else { id.begin(self, adapter) };
             match &poll {
                 Poll::NotDue => {}
@@ -228,6 +234,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Ends the current stage, and returns the next one. `None` after a failure, and at the end of the list.
     fn next_stage(&mut self) -> Option<StageId> {
         let runner = &mut self.recovery.runner;
         self.stage = None;
@@ -240,7 +247,7 @@ impl<O: Observer> Simulator<O> {
         })
     }
 
-    /// The run ends before its next event.
+    /// Ends the recovery phase. The run then ends before its next event.
     fn end_recovery(&mut self) {
         self.stage = None;
         self.set_wake_up(self.cluster.now_ns.max(1));
@@ -279,12 +286,14 @@ impl<O: Observer> Simulator<O> {
         self.note_progress();
     }
 
-    /// The cluster has done a step. It has its bound for the next one, and the stage's time is up at that deadline.
+    /// Called when the cluster has made progress. Moves the recovery deadline, and the stage's wake-up, to one bound
+    /// from now.
     pub(super) fn note_progress(&mut self) {
         self.allow_bounds(1);
     }
 
-    /// The same before or after writes that make snapshots larger and disks busier. That doubles the time.
+    /// Like [`note_progress`](Self::note_progress), but allows two bounds. Stages call it before or after a load of
+    /// writes, which makes snapshots larger and disks busier.
     pub(super) fn note_progress_with_load(&mut self) {
         self.allow_bounds(2);
     }
@@ -307,12 +316,13 @@ impl<O: Observer> Simulator<O> {
         self.recovery.runner.put_back = Some(id);
     }
 
-    /// The list goes on with the stage that is beginning now.
+    /// Called from a `begin` function. Makes the same stage the next one of the list again.
     pub(super) fn repeat_stage(&mut self) {
+        debug_assert!(self.recovery.runner.put_back.is_none(), "only a stage of the list can be repeated");
         self.recovery.runner.next -= 1;
     }
 
-    /// Lets a stage act at a time when no event is under way.
+    /// Runs `act` as an event of the trace. A stage needs this to act between two events, as in [`Stage::time_is_up`].
     pub(super) fn in_own_event<T>(&mut self, act: impl FnOnce(&mut Self) -> T) -> T {
         self.trace.events += 1;
         self.trace.fold(self.cluster.now_ns);
@@ -321,7 +331,8 @@ impl<O: Observer> Simulator<O> {
         result
     }
 
-    /// The same for an event that timelines show as a turning point, and in which nodes may be stepped.
+    /// Like [`in_own_event`](Self::in_own_event), but `act` may step nodes, and timelines show the event as a turning
+    /// point with the text `says`.
     pub(super) fn in_turning_point(&mut self, says: &str, act: impl FnOnce(&mut Self) -> Checked) {
         self.trace.events += 1;
         self.trace.fold(self.cluster.now_ns);

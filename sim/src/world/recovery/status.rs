@@ -38,13 +38,15 @@ impl<O: Observer> Simulator<O> {
         if self.exposes_raft() { self.quorum_leader().ok() } else { self.stated_leadership() }
     }
 
-    /// Says that the leadership is no longer `before`. Facts may be missing, so of them only a later leader counts.
+    /// Returns a finding if the leadership is no longer `before`. Log lines may be missing, so with facts only a leader
+    /// of a later term counts as a change.
     #[inline]
     pub(super) fn find_change_of_leader(&self, before: Leadership) -> Option<Finding> {
         let (leader, term) = match self.exposes_raft() {
             true if self.is_led_by(before) => return None,
             true => match self.quorum_leader() {
-                Ok(now) => Some(now).filter(|now| *now != before)?,
+                Ok(now) if now == before => return None,
+                Ok(now) => now,
                 Err(problem) => return Some(problem),
             },
             false => self.stated_leadership().filter(|(_, term)| *term > before.1)?,
@@ -66,7 +68,7 @@ impl<O: Observer> Simulator<O> {
         damages.fold(HostSet::NONE, |hosts, fault| hosts.union(fault.hosts))
     }
 
-    /// Why the facts of this run cannot be taken for those of one group of equal voters. `None` if they can.
+    /// The reason why the servers that state facts cannot be treated as one group of equal voters. `None` if they can.
     pub(super) fn why_voters_are_unknown(&self) -> Option<&'static str> {
         if self.stated_groups() > 1 {
             Some("the servers have several Raft groups")
@@ -78,12 +80,13 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The servers of the Raft, as far as facts show them: all hosts of each role in which one has stated a fact. A
-    /// machine may have several roles, and then the narrowest one counts.
+    /// host may have several roles, and then the narrowest one counts.
     pub(super) fn presumed_voters(&self) -> HostSet {
-        let (plan, stating) = (&self.cluster.plan, self.stating_servers());
+        let plan = &self.cluster.plan;
+        let stating = self.stating_servers();
         let Some(layout) = plan.settings.layout() else {
-            let roles = plan.settings.roles().iter().map(|(_, machines)| machines.iter().copied().collect());
-            let narrowest = roles.filter(|machines| stating.is_within(*machines)).min_by_key(|machines| machines.len());
+            let roles = plan.settings.roles().iter().map(|(_, hosts)| hosts.iter().copied().collect());
+            let narrowest = roles.filter(|hosts| stating.is_within(*hosts)).min_by_key(|hosts| hosts.len());
             return narrowest.unwrap_or(HostSet::all(plan.nodes - self.cluster.subject.client_hosts));
         };
         let roles = layout.roles.iter().filter(|role| !role.hosts.intersection(stating).is_empty());

@@ -1,8 +1,8 @@
-//! The abstract state of the cluster, and when it is taken.
+//! The abstract state of the cluster: a few bits that summarise it, so that the variety of runs can be counted.
 //!
-//! Taking it after every event would cost too much. So it is taken after events that change much: another
-//! role, term, vote or configuration, a truncated log, an installed snapshot, an operation, and the start or end of a
-//! fault. If no such event happens for a while, it is taken too.
+//! Computing it after every event would cost too much. So it is computed after events that change much: another role,
+//! term, vote or configuration, a truncated log, an installed snapshot, an operation, and the start or end of a fault.
+//! It is also computed if no such event happens for a while.
 
 use std::hash::Hasher;
 
@@ -14,13 +14,13 @@ use crate::world::{Observer, Simulator};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct State(pub(crate) u32);
 
-/// The most events between two states.
-const LONGEST_GAP: u64 = 128;
+/// The maximum number of events between two states.
+const MAX_GAP: u64 = 128;
 
 /// What may be true of a cluster. A state has a bit for each. "The front" is the node with the latest term: its leader,
 /// or else the node with the best log. Nodes that are down count only for [`Stopped`](Self::Stopped).
 #[derive(Clone, Copy)]
-enum Fact {
+enum Flag {
     /// The front leads.
     Leader,
     /// A node leads an earlier term.
@@ -59,7 +59,8 @@ enum Fact {
     LeaderLeaves,
 }
 
-impl Fact {
+impl Flag {
+    /// This flag's bit if it `holds`, and 0 otherwise. The bit's number is the position of the variant.
     fn when(self, holds: bool) -> u32 {
         u32::from(holds) << self as u32
     }
@@ -73,68 +74,75 @@ impl<O: Observer> Simulator<O> {
 
     /// Executes events until a state is due, and returns it. `None` if the run has ended.
     pub(crate) fn run_to_next_state(&mut self, adapter: &mut dyn AnyAdapter) -> Option<State> {
-        self.run_until(adapter, self.trace.events + LONGEST_GAP).then(|| self.abstract_state(adapter))
+        self.run_until(adapter, self.trace.events + MAX_GAP).then(|| self.abstract_state(adapter))
     }
 
     /// The state between two events.
     pub(crate) fn abstract_state(&self, adapter: &dyn AnyAdapter) -> State {
-        let (mut facts, up, now_ns) = (0, self.cluster.running, self.cluster.now_ns);
+        let mut flags = 0;
+        let up = self.cluster.running;
+        let now_ns = self.cluster.now_ns;
         let nodes = self.cluster.plan.nodes;
         for node in self.cluster.members(up) {
             let host = &self.hosts[node];
             let is_slow = host.stalled_until_ns > now_ns || host.slow.is_some_and(|(_, until_ns)| until_ns > now_ns);
-            facts |= Fact::WriteUnderWay.when(!host.writes.is_empty())
-                | Fact::OperationUnderWay.when(host.operations > 0)
-                | Fact::DiskFault.when(is_slow || host.failing.is_some() || host.disk_before_lie.is_some())
-                | Fact::LinkClosed.when(!self.links.closed_from(node).is_empty());
+            flags |= Flag::WriteUnderWay.when(!host.writes.is_empty())
+                | Flag::OperationUnderWay.when(host.operations > 0)
+                | Flag::DiskFault.when(is_slow || host.failing.is_some() || host.disk_before_lie.is_some())
+                | Flag::LinkClosed.when(!self.links.closed_from(node).is_empty());
         }
-        facts |= Fact::Stopped.when(up.difference(self.paused) != HostSet::all(nodes));
-        State(
-            facts
-                | if self.cluster.view.shows_roles {
-                    self.facts_of_raft(up.narrow())
-                } else {
-                    self.facts_without_roles(adapter, up)
-                },
-        )
+        flags |= Flag::Stopped.when(up.difference(self.paused) != HostSet::all(nodes));
+        flags |= if self.cluster.view.shows_roles {
+            self.flags_of_raft(up.narrow())
+        } else {
+            self.flags_without_roles(adapter, up)
+        };
+        State(flags)
     }
 
-    fn facts_of_raft(&self, up: NodeSet) -> u32 {
-        let (cluster, view) = (&self.cluster, &self.cluster.view);
+    /// The flags about roles, logs and configurations. `up` are the running nodes.
+    fn flags_of_raft(&self, up: NodeSet) -> u32 {
+        let cluster = &self.cluster;
+        let view = &cluster.view;
         let Some(front) = self.front(up) else { return 0 };
-        let (ahead, log, membership) = (cluster.seen(front), &view.nodes[front].log, cluster.membership_of(front));
+        let ahead = cluster.seen(front);
+        let log = &view.nodes[front].log;
+        let membership = cluster.membership_of(front);
         let term = ahead.term_and_vote.term;
-        let (mut facts, mut in_touch) = (0, up.difference(self.paused.union(self.links.closed_from(front)).narrow()));
+        let mut flags = 0;
+        // The nodes that exchange messages with the front. The loop removes those that cannot send to it.
+        let mut in_touch = up.difference(self.paused.union(self.links.closed_from(front)).narrow());
         for node in cluster.members(up) {
-            let (seen, own_log) = (cluster.seen(node), &view.nodes[node].log);
+            let seen = cluster.seen(node);
+            let own_log = &view.nodes[node].log;
             let is_term_behind = seen.term_and_vote.term < term;
-            facts |= match seen.role {
+            flags |= match seen.role {
                 Role::Follower => 0,
-                Role::PreCandidate => Fact::PreCandidate.when(true),
-                Role::Candidate => Fact::Candidate.when(true),
-                Role::Leader => Fact::Leader.when(!is_term_behind) | Fact::StaleLeader.when(is_term_behind),
+                Role::PreCandidate => Flag::PreCandidate.when(true),
+                Role::Candidate => Flag::Candidate.when(true),
+                Role::Leader => Flag::Leader.when(!is_term_behind) | Flag::StaleLeader.when(is_term_behind),
             };
             if node == front || !membership.members().contains(node) {
                 continue;
             }
             let differs = own_log.last().is_some_and(|last| log.get(own_log.len() - 1) != Some(last));
-            facts |= Fact::TermBehind.when(is_term_behind)
-                | Fact::LogBehind.when(!differs && own_log.len() < log.len())
-                | Fact::LogDiffers.when(differs)
-                | Fact::NeedsSnapshot.when(seen.last_index < ahead.snapshot_index)
-                | Fact::ConfigurationsDiffer.when(seen.membership != ahead.membership);
+            flags |= Flag::TermBehind.when(is_term_behind)
+                | Flag::LogBehind.when(!differs && own_log.len() < log.len())
+                | Flag::LogDiffers.when(differs)
+                | Flag::NeedsSnapshot.when(seen.last_index < ahead.snapshot_index)
+                | Flag::ConfigurationsDiffer.when(seen.membership != ahead.membership);
             if self.links.closed_from(node).contains(front) {
                 in_touch = in_touch.without(node);
             }
         }
         let uncommitted = log.get(view.committed.last_index() as usize);
-        facts
-            | Fact::Uncommitted.when(uncommitted.is_some())
-            | Fact::UncommittedOfEarlierTerm.when(uncommitted.is_some_and(|entry| entry.term < term))
-            | Fact::CommitBehind.when(ahead.commit_index < view.committed.last_index())
-            | Fact::Joint.when(membership.is_joint())
-            | Fact::LeaderLeaves.when(ahead.role == Role::Leader && !membership.voters.contains(front))
-            | Fact::NoQuorum.when(ahead.role == Role::Leader && !membership.is_quorum(in_touch))
+        flags
+            | Flag::Uncommitted.when(uncommitted.is_some())
+            | Flag::UncommittedOfEarlierTerm.when(uncommitted.is_some_and(|entry| entry.term < term))
+            | Flag::CommitBehind.when(ahead.commit_index < view.committed.last_index())
+            | Flag::Joint.when(membership.is_joint())
+            | Flag::LeaderLeaves.when(ahead.role == Role::Leader && !membership.voters.contains(front))
+            | Flag::NoQuorum.when(ahead.role == Role::Leader && !membership.is_quorum(in_touch))
     }
 
     /// The node with the latest term: its leader, or else the node with the best log and the highest commit index.
@@ -148,11 +156,12 @@ impl<O: Observer> Simulator<O> {
         cluster.members(up).filter(|node| office(*node) == highest).max_by_key(|node| progress(*node))
     }
 
-    /// For a protocol that is no Raft, a hash takes the bits of roles, logs and configurations. It covers the kinds of
-    /// messages under way, open requests, and the distinct [statuses](crate::Subject::status) of the nodes without
-    /// their digits.
-    fn facts_without_roles(&self, adapter: &dyn AnyAdapter, up: HostSet) -> u32 {
+    /// For a protocol that is not a Raft, a hash replaces the flags for roles, logs and configurations. It covers the
+    /// kinds of messages under way, open requests, and the distinct [statuses](crate::Subject::status) of the nodes
+    /// without their digits.
+    fn flags_without_roles(&self, adapter: &dyn AnyAdapter, up: HostSet) -> u32 {
         let cluster = &self.cluster;
+        // One bit for each kind of message. Kinds whose numbers are equal modulo 64 share a bit.
         let mut kinds = 0_u64;
         adapter.for_each_message(&mut |kind| kinds |= 1 << (kind % 64));
         let status_of = |node| {
@@ -166,8 +175,9 @@ impl<O: Observer> Simulator<O> {
         statuses.sort_unstable();
         statuses.dedup();
         let has_requests = cluster.members(up).any(|node| !self.hosts[node].requests.is_empty());
-        let hash = Fingerprint::of((kinds, unordered(statuses), has_requests)) as u32 % Fact::CommitBehind.when(true);
+        // The remainder keeps only the bits below that of `CommitBehind`. The flags from there on keep their meaning.
+        let hash = Fingerprint::of((kinds, unordered(statuses), has_requests)) as u32 % Flag::CommitBehind.when(true);
         let is_behind = |node| cluster.seen(node).commit_index < cluster.view.committed.last_index();
-        hash | Fact::CommitBehind.when(cluster.members(up).any(is_behind))
+        hash | Flag::CommitBehind.when(cluster.members(up).any(is_behind))
     }
 }

@@ -7,7 +7,7 @@ use crate::plan::{Engine, Pct};
 use crate::subject::AnyAdapter;
 use crate::world::{Event, NEVER, Observer, Priorities, Simulator};
 
-/// All events that wait. They take the place of the queue.
+/// All events that wait. This replaces the simulator's queue.
 #[derive(Clone, Debug)]
 pub(crate) struct ByPriority {
     pct: Pct,
@@ -33,7 +33,7 @@ impl ByPriority {
     /// Adds an event that the simulator has scheduled for `at_ns`. Most events wait for their turn.
     ///
     /// Faults and operations get no priority: all of them would happen before the first election. Instead their time in
-    /// the run becomes a place among its events. A fault in the middle of the run happens after half of the events.
+    /// the run becomes a position among its events. A fault in the middle of the run happens after half of the events.
     fn add(&mut self, at_ns: u64, event: Event, now_ns: u64, duration_ns: u64) {
         match event {
             Event::FaultStarts { .. }
@@ -52,14 +52,14 @@ impl ByPriority {
 
     /// Removes and returns the next fault or operation, if enough events have happened before it.
     fn take_planned(&mut self) -> Option<Event> {
-        let (place, (after, _)) = self.planned.iter().enumerate().min_by_key(|(_, (after, _))| *after)?;
-        (*after <= self.priorities.chosen()).then(|| self.planned.remove(place).1)
+        let (index, (after, _)) = self.planned.iter().enumerate().min_by_key(|(_, (after, _))| *after)?;
+        (*after <= self.priorities.chosen()).then(|| self.planned.remove(index).1)
     }
 }
 
 impl<O: Observer> Simulator<O> {
-    /// True if the deadline of `node` may come next at `now_ns`, in a run whose events do not happen in the order of time.
-    /// A deadline that stands for "never" may not.
+    /// True if the deadline of `node` may be the next event at `now_ns`, in a run whose events are not ordered by time.
+    /// A deadline so far ahead that it stands for "never" may not.
     pub(super) fn is_armed(&self, node: NodeId, now_ns: u64) -> bool {
         let at_ns = self.alarms.at_ns[node.index()];
         at_ns != NEVER && (at_ns.saturating_sub(now_ns) <= HORIZON_NS || at_ns < self.cluster.plan.duration_ns)
@@ -70,7 +70,8 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn step_by_priority(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         // Taken out of the simulator, so that the closures below can borrow the rest of it.
         let Some(mut order) = self.by_priority.take() else { return false };
-        let (now_ns, duration_ns) = (self.cluster.now_ns, self.cluster.plan.duration_ns);
+        let now_ns = self.cluster.now_ns;
+        let duration_ns = self.cluster.plan.duration_ns;
         self.queue.drain(|at_ns, event| order.add(at_ns, event, now_ns, duration_ns));
         let turn = match order.take_planned() {
             Some(event) => {

@@ -19,7 +19,7 @@ use crate::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject, ch
 use crate::trace::{Record, Source, What};
 use crate::world::{Bounds, Checked, Event, Letter, Move, NEVER, Simulator};
 
-/// Takes the place of a fault's number for crashes that the search makes. No fault of a plan has this number.
+/// The fault number of the crashes that the search makes. No fault of a plan has this number.
 const CRASH: usize = usize::MAX - 1;
 
 /// A state of the cluster, with everything that is under way.
@@ -28,10 +28,9 @@ pub(crate) struct Position<'a, O> {
     adapter: Box<dyn SearchedAdapter + 'a>,
     /// The messages and writes under way, in the order in which they were started.
     pending: Vec<Pending>,
-    /// Those from this index on were started by the last move.
+    /// The entries of `pending` from this index on were started by the last move.
     new_from: usize,
-    /// The time in ns at which each node was last. The simulator's clock is set to it before anything happens to the
-    /// node.
+    /// The time of each node, in ns. The simulator's clock is set to it before anything happens to the node.
     times_ns: [u64; MAX_NODES],
     used: Used,
     fingerprints: Fingerprints,
@@ -39,9 +38,10 @@ pub(crate) struct Position<'a, O> {
     shows_roles: bool,
     /// One for each move that can be taken back, the latest last.
     undos: Vec<Undo>,
-    /// What these moves have removed from `pending`, each with its place there.
+    /// What these moves have removed from `pending`, each with its index there.
     removed: Vec<(usize, Pending)>,
-    /// The state before each of these moves, at the index of its `Undo`. Further copies are kept to be used again.
+    /// The state before each of these moves, at the index of its `Undo`. Copies beyond those are kept so that their
+    /// memory can be reused.
     copies: Vec<StateCopy<O>>,
     /// True if the current state is in `copies` too, because a move from it was taken back.
     has_copy: bool,
@@ -113,7 +113,8 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         if is_recorded {
             simulator.record();
         }
-        (simulator.cluster.is_searched, simulator.cluster.keeps_time) = (true, false);
+        simulator.cluster.is_searched = true;
+        simulator.cluster.keeps_time = false;
         // The search chooses requests, operations and faults by itself.
         simulator.queue.drain(|_, _| {});
         simulator.links.stop_drawing();
@@ -123,6 +124,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         if simulator.failure.is_none() {
             check_invariant_is_asked(&simulator.cluster.subject, || adapter.invariant(simulator.cluster.running))?;
         }
+        // Find out whether nodes show roles, and undo whatever the look at the first node has changed.
         adapter.save(NodeId(0), None, &VecDeque::new());
         let shows_roles = adapter.observe(NodeId(0)).is_some();
         adapter.restore();
@@ -181,15 +183,15 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
 
     /// Adds the messages that may arrive and the writes that may complete.
     fn add_pending_moves(&self, bounds: &Bounds, moves: &mut Vec<Move>) {
-        for (place, pending) in self.pending.iter().enumerate().filter(|(_, pending)| self.is_up(pending.node)) {
+        for (index, pending) in self.pending.iter().enumerate().filter(|(_, pending)| self.is_up(pending.node)) {
             // Of several writes of a node, only the oldest can complete. Of several equal messages, it does not matter
             // which one arrives, so the first one is enough.
-            if self.pending[..place].iter().any(|earlier| earlier.stands_for(pending)) {
+            if self.pending[..index].iter().any(|earlier| earlier.stands_for(pending)) {
                 continue;
             }
-            moves.push(Move::Happen(place as u16));
+            moves.push(Move::Happen(index as u16));
             if !pending.is_write() && self.used.duplications < bounds.duplications {
-                moves.push(Move::HappenTwice(place as u16));
+                moves.push(Move::HappenTwice(index as u16));
             }
         }
     }
@@ -208,8 +210,8 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
             return;
         }
         if self.used.crashes < bounds.crashes {
-            let least = if simulator.cluster.plan.disk.loses { 0 } else { writes };
-            moves.extend((least..=writes).map(|surviving| Move::Crash(node, surviving)));
+            let min_surviving = if simulator.cluster.plan.disk.loses { 0 } else { writes };
+            moves.extend((min_surviving..=writes).map(|surviving| Move::Crash(node, surviving)));
         }
         let may_ask = simulator.cluster.subject.has_clients && self.used.commands < bounds.commands;
         if may_ask && (seen.role == Role::Leader || !self.shows_roles) {
@@ -225,9 +227,9 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
     /// that does not commute with moves on other nodes.
     pub(crate) fn node_of(&self, chosen: Move) -> Option<(NodeId, bool)> {
         match chosen {
-            Move::Happen(place) | Move::HappenTwice(place) => {
-                let place = usize::from(place);
-                Some((self.pending[place].node, place < self.new_from))
+            Move::Happen(index) | Move::HappenTwice(index) => {
+                let index = usize::from(index);
+                Some((self.pending[index].node, index < self.new_from))
             }
             Move::Timer(node) | Move::Crash(node, _) | Move::Restart(node) => Some((node, true)),
             // The order of clients' requests matters, whatever nodes they go to.
@@ -240,7 +242,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
     /// The only node that a move changes.
     fn changed_by(&self, chosen: Move) -> NodeId {
         match chosen {
-            Move::Happen(place) | Move::HappenTwice(place) => self.pending[usize::from(place)].node,
+            Move::Happen(index) | Move::HappenTwice(index) => self.pending[usize::from(index)].node,
             Move::Timer(node) | Move::Crash(node, _) | Move::Restart(node) | Move::Ask(node) => node,
             Move::Operate => self.simulator.current_leader().unwrap_or(NodeId(0)),
         }
@@ -251,20 +253,23 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         if !std::mem::take(&mut self.has_copy) {
             self.copy_state();
         }
-        let (node, removed_from) = (self.changed_by(chosen), self.removed.len());
+        let node = self.changed_by(chosen);
+        let removed_from = self.removed.len();
         self.keep_removed_by(chosen);
         let message = self.removed.get(removed_from).and_then(|(_, pending)| pending.message());
         self.adapter.save(node, message, &self.simulator.hosts[node].writes);
 
         self.make(chosen);
-        let (before, is_request) = (&self.copies[self.undos.len()].simulator, matches!(chosen, Move::Ask(_)));
+        let before = &self.copies[self.undos.len()].simulator;
+        let is_request = matches!(chosen, Move::Ask(_));
         let changes = self.simulator.changes_from(before, NodeSet::default().with(node), is_request);
         self.take_shared_fingerprints(changes.checkers, changes.view);
         self.undos.push(Undo { changes, removed_from });
     }
 
-    /// Called before the first move from a state.
+    /// Saves the current state in `copies`. Called before the first move from a state.
     fn copy_state(&mut self) {
+        debug_assert!(self.undos.len() <= self.copies.len(), "each move that can be taken back has a copy");
         let Self { ref simulator, new_from, times_ns, used, fingerprints, .. } = *self;
         let Some(copy) = self.copies.get_mut(self.undos.len()) else {
             return self.copies.push(StateCopy {
@@ -275,16 +280,19 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
                 fingerprints,
             });
         };
-        // The copy mostly has a near relative of this state, so few checkers differ.
+        // The old copy usually holds a similar state, so few checkers differ.
         let changes = simulator.changes_from(&copy.simulator, NodeSet::all(simulator.cluster.plan.nodes), true);
         copy.simulator.copy_from(simulator, changes);
-        (copy.new_from, copy.times_ns, copy.used, copy.fingerprints) = (new_from, times_ns, used, fingerprints);
+        copy.new_from = new_from;
+        copy.times_ns = times_ns;
+        copy.used = used;
+        copy.fingerprints = fingerprints;
     }
 
     /// Adds to `removed` what the move will take from `pending`, in the order that it has there.
     fn keep_removed_by(&mut self, chosen: Move) {
         match chosen {
-            Move::Happen(place) => self.removed.push((place.into(), self.pending[usize::from(place)].clone())),
+            Move::Happen(index) => self.removed.push((index.into(), self.pending[usize::from(index)].clone())),
             Move::Crash(node, _) => {
                 let pending = self.pending.iter().cloned().enumerate();
                 self.removed.extend(pending.filter(|(_, pending)| pending.is_write_of(node)));
@@ -298,13 +306,15 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         let Some(Undo { changes, removed_from }) = self.undos.pop() else { return };
         self.adapter.restore();
         self.pending.truncate(self.new_from);
-        for (place, pending) in self.removed.drain(removed_from..) {
-            self.pending.insert(place, pending);
+        for (index, pending) in self.removed.drain(removed_from..) {
+            self.pending.insert(index, pending);
         }
 
         let copy = &self.copies[self.undos.len()];
         self.simulator.copy_from(&copy.simulator, changes);
-        (self.new_from, self.times_ns, self.used) = (copy.new_from, copy.times_ns, copy.used);
+        self.new_from = copy.new_from;
+        self.times_ns = copy.times_ns;
+        self.used = copy.used;
         self.fingerprints = copy.fingerprints;
         self.has_copy = true;
     }
@@ -332,13 +342,13 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
 
     fn execute(&mut self, chosen: Move) -> Checked {
         match chosen {
-            Move::Happen(place) => {
-                let Pending { node, event, .. } = self.pending.remove(usize::from(place));
+            Move::Happen(index) => {
+                let Pending { node, event, .. } = self.pending.remove(usize::from(index));
                 self.new_from -= 1;
                 self.set_time_of(node);
                 self.simulator.execute_rare(&mut *self.adapter, event)
             }
-            Move::HappenTwice(place) => self.deliver_copy(place.into()),
+            Move::HappenTwice(index) => self.deliver_copy(index.into()),
             Move::Timer(node) => {
                 let time_ns = &mut self.times_ns[node.index()];
                 *time_ns = self.simulator.alarms.at_ns[node.index()].max(*time_ns);
@@ -347,7 +357,8 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
             Move::Crash(node, surviving) => self.crash(node, surviving.into()),
             Move::Restart(node) => {
                 self.set_time_of(node);
-                let (number, now_ns) = (self.used.crashes as usize, self.simulator.cluster.now_ns);
+                let number = self.used.crashes as usize;
+                let now_ns = self.simulator.cluster.now_ns;
                 let ends = || What::FaultEnds { number, says: format!("{node} starts again") };
                 self.simulator.trace.note(now_ns, None, Source::Fault(CRASH), ends);
                 self.simulator.restart(&mut *self.adapter, node, CRASH)
@@ -370,12 +381,12 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         }
     }
 
-    /// Lets a copy of the pending message at `place` arrive. The message itself stays under way.
-    fn deliver_copy(&mut self, place: usize) -> Checked {
+    /// Lets a copy of the pending message at `index` arrive. The message itself stays under way.
+    fn deliver_copy(&mut self, index: usize) -> Checked {
         self.used.duplications += 1;
         self.simulator.counts[FaultClass::Duplication] += 1;
-        self.set_time_of(self.pending[place].node);
-        let Event::Deliver { from, to, kind, letter } = &self.pending[place].event else { return Ok(()) };
+        self.set_time_of(self.pending[index].node);
+        let Event::Deliver { from, to, kind, letter } = &self.pending[index].event else { return Ok(()) };
 
         let (from, to, kind) = (*from, *to, *kind);
         let letter = Letter { message: self.adapter.copy_message(&letter.message), ..*letter };
@@ -410,8 +421,8 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         self.simulator.cluster.now_ns = self.times_ns[node.index()];
     }
 
-    /// Empties the simulator's queue after a move. Messages between nodes and unfinished writes go to `pending`. All other
-    /// events are dropped.
+    /// Empties the simulator's queue after a move. Messages between nodes and unfinished writes go to `pending`. All
+    /// other events are dropped.
     fn collect_pending(&mut self) {
         let Self { simulator, adapter, pending, .. } = self;
         simulator.queue.drain(|_, event| {
@@ -434,17 +445,17 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
     /// Called when `node` has changed.
     fn take_fingerprint(&mut self, node: NodeId) {
         let mut fingerprint = Fingerprint::default();
-        let place = node.index();
+        let index = node.index();
         self.adapter.fingerprint_node(node, &mut fingerprint);
         if self.is_up(node) {
-            (self.simulator.alarms.at_ns[place] != NEVER).hash(&mut fingerprint);
+            (self.simulator.alarms.at_ns[index] != NEVER).hash(&mut fingerprint);
         }
 
         let host = &self.simulator.hosts[node];
         host.writes.len().hash(&mut fingerprint);
         host.writes.iter().for_each(|write| self.adapter.fingerprint_write(write, &mut fingerprint));
         (&host.requests, host.operations, &self.simulator.cluster.view.nodes[node]).hash(&mut fingerprint);
-        self.fingerprints.nodes[place] = fingerprint.finish();
+        self.fingerprints.nodes[index] = fingerprint.finish();
     }
 
     /// Called when `checkers` have changed, and perhaps the view.
@@ -461,7 +472,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         let messages = self.pending.iter().map(|pending| pending.digest).fold(0, u64::wrapping_add);
         let Fingerprints { nodes, checkers, view } = &self.fingerprints;
         let checkers = checkers.iter().copied().fold(0, u64::wrapping_add);
-        // The history of the clients is left out. It is judged at the end of a run, which a search does not have, and
+        // The history of the clients is left out. It is checked at the end of a run, which a search does not have, and
         // in a search no client repeats a request.
         Fingerprint::of((nodes, messages, view, checkers, self.used))
     }

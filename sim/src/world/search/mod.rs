@@ -1,4 +1,4 @@
-//! What searches need of a run: other orders of events than by time, and abstract states.
+//! Support for searches: orders of events other than by time, and abstract states.
 
 pub(crate) mod abstraction;
 pub(crate) mod by_priority;

@@ -1,4 +1,5 @@
-//! Chains of events and their random priorities, for [`Pct`].
+//! Chains of events and their random priorities, for [`Pct`]. In a chain, each event has caused the next one. At a
+//! *change point*, the chain that is next drops behind all others.
 //!
 //! Timers fire again and again, and clients never stop sending requests. With fixed priorities, the first of these
 //! chains would keep everything below it from happening. So a run consists of rounds. An event that is many steps away
@@ -12,10 +13,10 @@ use crate::plan::Pct;
 
 /// An event that is more steps than this away from the beginning of the round waits for the next one. An election with
 /// pre-votes and durable votes, and a first commit, take a dozen steps.
-const STEPS_A_ROUND: u32 = 16;
+const STEPS_PER_ROUND: u32 = 16;
 /// A timer that fires counts as this many steps, so it fires up to three times a round. So the second election of a
 /// candidate may overtake messages of its first one.
-const STEPS_A_FIRING: u32 = 6;
+const STEPS_PER_FIRING: u32 = 6;
 
 /// The priority of a chain. The highest one is next. Events with equal priorities happen in the order in which they
 /// were caused.
@@ -48,8 +49,9 @@ pub(crate) enum Turn<T> {
 /// The events that wait, and the order in which they happen.
 #[derive(Clone, Debug)]
 pub(crate) struct Priorities<T> {
-    /// By priority and age. The events of a chain happen one after the other.
+    /// By priority and age: each event, with its steps since the beginning of the round. The last entry is next.
     waiting: BTreeMap<(Priority, u64), (u32, T)>,
+    /// By node.
     timers: Vec<Standing>,
     choice: Choice,
     /// The number of events after which the current chain falls behind, for each change point. `None` for one that is
@@ -87,10 +89,10 @@ impl<T> Priorities<T> {
     /// Adds an event that was caused by the one chosen last.
     pub(crate) fn caused(&mut self, item: T) {
         let steps = self.last.map_or(0, |last| last.steps + 1);
-        // The first event that it causes continues the chain.
+        // Only the first event that the last one causes continues its chain. `Late` marks the priority as used.
         let continued = self.last.as_mut().map(|last| std::mem::replace(&mut last.priority, Priority::Late));
         let priority = match continued {
-            _ if steps > STEPS_A_ROUND => Priority::Late,
+            _ if steps > STEPS_PER_ROUND => Priority::Late,
             Some(priority) if priority != Priority::Late => priority,
             _ => self.draw(),
         };
@@ -102,6 +104,7 @@ impl<T> Priorities<T> {
         self.last = None;
     }
 
+    /// Begins a new chain, and returns its priority.
     fn draw(&mut self) -> Priority {
         self.chains += 1;
         Priority::Drawn(self.choice.below(u64::MAX))
@@ -155,12 +158,13 @@ impl<T> Priorities<T> {
         }
     }
 
+    /// Fires the `timer`, or removes the event with the highest priority if there is none.
     fn take(&mut self, timer: Option<NodeId>) -> Option<Turn<T>> {
         if let Some(node) = timer {
             let standing = self.timers[node.index()];
             self.last = Some(standing);
-            let steps = standing.steps + STEPS_A_FIRING;
-            let priority = if steps > STEPS_A_ROUND { Priority::Late } else { self.draw() };
+            let steps = standing.steps + STEPS_PER_FIRING;
+            let priority = if steps > STEPS_PER_ROUND { Priority::Late } else { self.draw() };
             self.timers[node.index()] = Standing { priority, steps };
             return Some(Turn::Timer(node));
         }
@@ -169,13 +173,13 @@ impl<T> Priorities<T> {
         Some(Turn::Event(item))
     }
 
-    /// Everything that is left has waited for this round. It gets new random priorities.
+    /// Begins the next round. All chains that have waited for it get new random priorities.
     fn next_round(&mut self) {
-        for place in 0..self.timers.len() {
-            let is_late = self.timers[place].priority == Priority::Late && self.timers[place].steps > 0;
-            self.timers[place].steps = 0;
+        for index in 0..self.timers.len() {
+            let is_late = self.timers[index].priority == Priority::Late && self.timers[index].steps > 0;
+            self.timers[index].steps = 0;
             if is_late {
-                self.timers[place].priority = self.draw();
+                self.timers[index].priority = self.draw();
             }
         }
         for (_, (_, item)) in std::mem::take(&mut self.waiting).into_iter().rev() {

@@ -1,8 +1,8 @@
 //! How a search takes a move back.
 //!
-//! One simulator serves for all states. The search keeps one copy of it for all moves from a state, and copies back only
-//! what a move has changed. That is one node, and a few checkers. To find those, it compares them with the copy, which
-//! costs much less than to copy or hash them.
+//! The search uses one simulator for all states. It keeps one copy of it for all moves from a state, and copies back
+//! only what a move has changed: one node, and a few checkers. It finds those checkers by comparing them with the copy,
+//! which costs much less than copying or hashing them.
 
 use super::parts::{Parts, SearchedObserver};
 use crate::base::{NodeId, NodeSet};
@@ -124,7 +124,9 @@ impl<O: SearchedObserver> Simulator<O> {
             member_changes: _,
             shows_heard_terms: _,
         } = other;
-        (self.cluster.now_ns, self.cluster.running, self.responders) = (*now_ns, *running, *responders);
+        self.cluster.now_ns = *now_ns;
+        self.cluster.running = *running;
+        self.responders = *responders;
         self.alarms.copy_from(alarms);
         self.machines.clone_from(machines);
         self.connections.clone_from(connections);

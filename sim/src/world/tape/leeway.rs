@@ -1,21 +1,22 @@
-//! Lets a run go beyond its tape, for the search among [nearby runs](crate::report::nearby).
+//! Lets a run go beyond its tape, for the search among [variations](crate::report::nearby).
 
 use super::TapedRun;
 use crate::base::Choices;
 use crate::world::{Arrivals, Client, Observer, Simulator};
 
-/// What happens although a tape says that nothing else happens.
+/// The events that may happen although the tape says that only the events it names do.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Leeway {
     /// Nodes notice the deadlines that the tape does not name, when they are due.
     pub(crate) deadlines: bool,
     /// Messages that the tape does not name arrive, if their type has its [bit](Self::bit) here.
     pub(crate) kinds: u64,
-    /// When the recovery phase begins, in ns. The largest number if there is none.
+    /// When the recovery phase begins, in ns. `u64::MAX` if there is none.
     pub(crate) heals_ns: u64,
 }
 
 impl Leeway {
+    /// The bit of a message type in [`kinds`](Self::kinds). Types whose numbers are equal modulo 64 share a bit.
     pub(crate) fn bit(kind: u8) -> u64 {
         1 << (kind % 64)
     }
@@ -25,7 +26,7 @@ impl TapedRun {
     /// In a run with leeway, shortens `delay_ns` so that it ends at most `usual_ns` after the faults. The tape's delays
     /// may have moved to other messages and writes, and must not reach into the recovery phase.
     pub(super) fn in_time(&mut self, delay_ns: u64, usual_ns: u64) -> u64 {
-        let Some(Leeway { heals_ns, .. }) = self.player.leeway.filter(|_| !self.player.is_healed) else {
+        let Some(Leeway { heals_ns, .. }) = self.player.leeway.filter(|_| !self.player.are_faults_over) else {
             return delay_ns;
         };
         let now_ns = self.recorder.step().map_or(heals_ns, |step| step.at_ns);

@@ -1,4 +1,4 @@
-//! Runs that play a tape, and are recorded to make a tape.
+//! Plays a tape, and records the run so that it can become a new tape.
 //!
 //! The simulator asks [`TapedRun`] about every decision that it takes, and tells it of every step. A run without a tape
 //! has no `TapedRun`, which costs it one check at each of these places.
@@ -31,23 +31,24 @@ pub(crate) struct TapedRun {
     recorder: Recorder,
     /// Decides about messages and writes in place of the tape, until the faults end.
     timetable: Option<Timetable>,
-    /// True while a story decides. Each message is sent once, each write waits, and a crash loses all that do.
+    /// True while a story decides. Each message is then sent exactly once, each write waits, and a crash loses all
+    /// waiting writes.
     pub(super) is_by_hand: bool,
 }
 
-/// Each method is called where the simulator takes that decision, or executes that event. `drawn` is what the seed
-/// decides. It counts where the tape does not name the decision and leaves it to the seed.
+/// The simulator calls each method when it takes that decision, or executes that event. `drawn` is what the seed
+/// decides. It is used if the tape does not name the decision and leaves it to the seed.
 impl TapedRun {
     fn new(decisions: Arc<Decisions>, timetable: Option<Timetable>) -> Self {
         Self { recorder: Recorder::new(decisions.jitter), player: Player::new(decisions), timetable, is_by_hand: false }
     }
 
-    /// True if the tape names decisions, and the run has come to none of them.
+    /// True if the tape names decisions, and the run has reached none of them.
     pub(super) fn is_ignored(&self) -> bool {
         self.player.is_ignored()
     }
 
-    /// The decisions of the tape that the run has not come to.
+    /// The decisions of the tape that the run has not reached.
     pub(super) fn unused(&self) -> Vec<Decision> {
         self.player.decisions.values.keys().copied().filter(|decision| !self.player.has_taken(*decision)).collect()
     }
@@ -66,12 +67,14 @@ impl TapedRun {
 
     // ---- Deadlines ----
 
+    /// When `node` notices its deadline, which is due at `due_ns`.
     #[cold]
     pub(super) fn alarm_ns(&self, node: NodeId, now_ns: u64, due_ns: u64) -> u64 {
         let is_lenient = self.timetable.as_ref().is_some_and(|timetable| timetable.is_lenient);
         if is_lenient { due_ns } else { self.player.alarm_ns(node, now_ns, due_ns) }
     }
 
+    /// Called when `node` notices its deadline.
     #[cold]
     pub(super) fn noticed(&mut self, at_ns: u64, node: NodeId) {
         self.player.noticed(node);
@@ -80,6 +83,7 @@ impl TapedRun {
 
     // ---- Messages ----
 
+    /// Called when a node sends a message, given by its sender, receiver and type. Returns the latencies of its copies.
     #[cold]
     pub(super) fn sent(&mut self, message: (NodeId, NodeId, u8), drawn: Arrivals, median_ns: u64) -> Arrivals {
         if let Some(step) = self.recorder.step() {
@@ -98,22 +102,24 @@ impl TapedRun {
         self.all_in_time(arrivals, median_ns)
     }
 
+    /// Called when a copy of the last message is stored in `slot` of the messages under way.
     #[cold]
-    pub(super) fn posted(&mut self, place: u32) {
-        self.recorder.posted(place);
+    pub(super) fn posted(&mut self, slot: u32) {
+        self.recorder.posted(slot);
     }
 
-    pub(super) fn copied(&mut self, from_place: u32, to_place: u32) {
-        self.recorder.copied(from_place, to_place);
+    pub(super) fn copied(&mut self, from_slot: u32, to_slot: u32) {
+        self.recorder.copied(from_slot, to_slot);
     }
 
     #[cold]
-    pub(super) fn delivered(&mut self, at_ns: u64, node: NodeId, place: u32) {
-        self.recorder.delivered(at_ns, node, place);
+    pub(super) fn delivered(&mut self, at_ns: u64, node: NodeId, slot: u32) {
+        self.recorder.delivered(at_ns, node, slot);
     }
 
     // ---- Disks ----
 
+    /// Called when `node` starts a write. Returns how long it takes.
     #[cold]
     pub(super) fn write_ns(&mut self, node: NodeId, drawn_ns: u64, disk: DiskPlan) -> u64 {
         let write_ns = self.player.write_ns(node, if self.is_by_hand { LONGEST_NS } else { drawn_ns }, disk);
@@ -138,15 +144,15 @@ impl TapedRun {
     }
 
     #[cold]
-    pub(super) fn written(&mut self, at_ns: u64, node: NodeId, place: usize) {
-        self.recorder.written(at_ns, node, place);
+    pub(super) fn written(&mut self, at_ns: u64, node: NodeId, index: usize) {
+        self.recorder.written(at_ns, node, index);
     }
 
-    /// The number of unfinished writes that survive a crash, or the last log index that does. `most` means that all
+    /// The number of unfinished writes that survive a crash, or the last log index that does. `max` means that all
     /// survive.
     #[cold]
-    pub(super) fn left(&mut self, node: NodeId, drawn: u64, most: u64) -> u64 {
-        let left = self.player.left(node, if self.is_by_hand { 0 } else { drawn }, most);
+    pub(super) fn left(&mut self, node: NodeId, drawn: u64, max: u64) -> u64 {
+        let left = self.player.left(node, if self.is_by_hand { 0 } else { drawn }, max);
         if let Some(step) = self.recorder.step() {
             step.crashes.push((node, left));
         }
@@ -203,7 +209,9 @@ impl TapedRun {
     /// The latency of the answer that `node` gives, in ns. `None` if the answer is lost.
     #[cold]
     pub(super) fn answer_ns(&mut self, node: NodeId, id: RequestId, drawn: Option<u64>, median_ns: u64) -> Option<u64> {
-        let (answered, drawn) = (self.recorder.answers(node, id), drawn.or(self.is_by_hand.then_some(median_ns)));
+        let answered = self.recorder.answers(node, id);
+        // In a story, no answer is lost.
+        let drawn = drawn.or(self.is_by_hand.then_some(median_ns));
         let travels_ns = self.player.answer_ns(answered.map(|(_, request)| request), drawn, median_ns);
         if let Some((step, _)) = answered {
             self.recorder.answer_travels(step, travels_ns);
@@ -211,6 +219,7 @@ impl TapedRun {
         travels_ns
     }
 
+    /// Called when a request reaches `node`.
     #[cold]
     pub(super) fn arrived(&mut self, at_ns: u64, node: NodeId, id: RequestId, attempt: u16) {
         self.recorder.arrived(at_ns, node, id, attempt);
@@ -222,6 +231,7 @@ impl TapedRun {
         self.recorder.begin(at_ns, node, Cause::Operation(operation));
     }
 
+    /// Called when the fault with this `number` is injected.
     pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Fault) {
         self.recorder.fault(at_ns, number, fault);
     }
@@ -248,7 +258,7 @@ impl TapedRun {
         self.recorder.awaited_call_is_made(wait, kind);
     }
 
-    /// The faults are over. From here on the seed decides, except for what is on its way already.
+    /// Called when the recovery phase begins. From here on the seed decides, except for what is under way already.
     pub(super) fn heals(&mut self) {
         self.timetable = None;
         self.player.heals();

@@ -30,7 +30,7 @@ pub(super) struct Player {
     /// By client: the last request of the tape that it has made.
     asked: LiteMap<u16, Request>,
     /// Whether the faults are over. From then on the seed decides.
-    pub(super) is_healed: bool,
+    pub(super) are_faults_over: bool,
     pub(super) leeway: Option<Leeway>,
 }
 
@@ -49,21 +49,22 @@ impl Player {
             damages: [0; MAX_HOSTS],
             messages: LiteMap::new(),
             asked: LiteMap::new(),
-            is_healed: false,
+            are_faults_over: false,
             leeway: None,
         }
     }
 
     pub(super) fn heals(&mut self) {
-        self.is_healed = true;
+        self.are_faults_over = true;
     }
 
-    /// True if the tape names decisions, and the run has come to none of them.
+    /// True if the tape names decisions, and the run has reached none of them.
     pub(super) fn is_ignored(&self) -> bool {
         let mut decisions = self.decisions.values.keys();
         decisions.len() > 0 && !decisions.any(|decision| self.has_taken(*decision))
     }
 
+    /// True if the run has reached `decision`.
     pub(super) fn has_taken(&self, decision: Decision) -> bool {
         let has_sent = |Message { from, to, kind, number }: Message| {
             self.messages.get(&(from, to, kind)).is_some_and(|sent| number < *sent)
@@ -79,7 +80,7 @@ impl Player {
             | Decision::Command(request)
             | Decision::Request(request)
             | Decision::Answer(request) => {
-                // Where the seed decides when clients ask, their requests are not counted here.
+                // If the seed decides when clients ask, their requests are not counted here.
                 !self.is_nothing_else() || self.asked.get(&request.client).is_some_and(|asked| request <= *asked)
             }
             Decision::Disk { node, number } => number < self.writes[node.index()],
@@ -88,11 +89,12 @@ impl Player {
         }
     }
 
+    /// The value that the tape has for `decision`. A run with leeway ignores the tape once the faults are over.
     fn value(&self, decision: Decision) -> Option<u64> {
-        self.decisions.values.get(&decision).copied().filter(|_| !self.is_healed || self.leeway.is_none())
+        self.decisions.values.get(&decision).copied().filter(|_| !self.are_faults_over || self.leeway.is_none())
     }
 
-    /// Whether nothing happens but what the tape names.
+    /// True if only the events happen that the tape names.
     pub(super) fn is_nothing_else(&self) -> bool {
         self.decisions.otherwise == Otherwise::Nothing
     }
@@ -104,7 +106,7 @@ impl Player {
     pub(super) fn alarm_ns(&self, node: NodeId, now_ns: u64, due_ns: u64) -> u64 {
         let decision = Decision::Timer { node, number: self.timers[node.index()] };
         match self.value(decision) {
-            _ if self.is_healed => due_ns,
+            _ if self.are_faults_over => due_ns,
             Some(not_before_ns) if due_ns <= not_before_ns.saturating_add(ROUNDING_NS) => not_before_ns.max(now_ns),
             Some(_) => due_ns,
             None if self.is_nothing_else() && !self.leeway.is_some_and(|leeway| leeway.deadlines) => NEVER,
@@ -115,10 +117,11 @@ impl Player {
     /// Whether the tape has `node` notice its next deadline after `soon_ns`, or never.
     pub(super) fn notices_later(&self, node: NodeId, soon_ns: u64) -> bool {
         let decision = Decision::Timer { node, number: self.timers[node.index()] };
-        !self.is_healed && self.value(decision).map_or(self.is_nothing_else(), |not_before_ns| not_before_ns > soon_ns)
+        !self.are_faults_over
+            && self.value(decision).map_or(self.is_nothing_else(), |not_before_ns| not_before_ns > soon_ns)
     }
 
-    /// `node` notices its deadline.
+    /// Called when `node` notices its deadline.
     pub(super) fn noticed(&mut self, node: NodeId) {
         self.timers[node.index()] += 1;
     }
@@ -135,14 +138,16 @@ impl Player {
         let number = next(self.messages.entry((from, to, kind)).or_default());
         let message = Message { from, to, kind, number };
         let otherwise = match self.decisions.otherwise {
-            _ if self.is_healed => drawn,
+            _ if self.are_faults_over => drawn,
             Otherwise::Nothing if self.leeway.is_none_or(|leeway| leeway.kinds & Leeway::bit(kind) == 0) => {
                 Arrivals::default()
             }
             Otherwise::Nothing | Otherwise::Benign => Arrivals { first_ns: Some(median_ns), ..Arrivals::default() },
             Otherwise::Seed => drawn,
         };
-        let (again_ns, stale_ns) = (self.value(Decision::Again(message)), self.value(Decision::Stale(message)));
+        let again_ns = self.value(Decision::Again(message));
+        let stale_ns = self.value(Decision::Stale(message));
+        // A `Loss` of 1 drops the message. Any other value delivers it, even if it would otherwise be lost.
         match (self.value(Decision::Latency(message)), self.value(Decision::Loss(message))) {
             (Some(latency_ns), _) => Arrivals { first_ns: Some(latency_ns), again_ns, stale_ns },
             (None, Some(1)) => Arrivals::default(),
@@ -160,7 +165,7 @@ impl Player {
     pub(super) fn write_ns(&mut self, node: NodeId, drawn_ns: u64, disk: DiskPlan) -> u64 {
         let number = next(&mut self.writes[node.index()]);
         let otherwise = match self.decisions.otherwise {
-            _ if self.is_healed => drawn_ns,
+            _ if self.are_faults_over => drawn_ns,
             Otherwise::Seed => drawn_ns,
             Otherwise::Benign | Otherwise::Nothing => disk.write_ns.0.midpoint(disk.write_ns.1),
         };
@@ -168,12 +173,12 @@ impl Player {
     }
 
     /// Returns the number of unfinished writes that survive a crash, or the last log index that does. `drawn` is what
-    /// the seed gives. `most` means that all survive.
-    pub(super) fn left(&mut self, node: NodeId, drawn: u64, most: u64) -> u64 {
+    /// the seed gives. `max` means that all survive.
+    pub(super) fn left(&mut self, node: NodeId, drawn: u64, max: u64) -> u64 {
         let number = next(&mut self.crashes[node.index()]);
-        let is_drawn = self.is_healed || self.decisions.otherwise == Otherwise::Seed;
-        let otherwise = if is_drawn { drawn } else { most };
-        self.value(Decision::Crash { node, number }).unwrap_or(otherwise).min(most)
+        let is_drawn = self.are_faults_over || self.decisions.otherwise == Otherwise::Seed;
+        let otherwise = if is_drawn { drawn } else { max };
+        self.value(Decision::Crash { node, number }).unwrap_or(otherwise).min(max)
     }
 
     /// Returns the position in the stream of random numbers from which the damage to the disk of `node` is drawn.
@@ -207,13 +212,15 @@ impl Player {
     /// Returns the position in the client's stream of random numbers from which the command of request `id` is drawn.
     /// `drawn` is the stream at the position that the seed gives.
     pub(super) fn command(&self, id: RequestId, drawn: &Choice) -> u64 {
-        self.value(Decision::Command(request(id, 0))).filter(|_| !self.is_healed).unwrap_or(drawn.position())
+        self.value(Decision::Command(request(id, 0))).filter(|_| !self.are_faults_over).unwrap_or(drawn.position())
     }
 
     /// Returns the node that a client sends `request` to. `drawn` is what the seed gives.
     pub(super) fn target(&self, request: Request, drawn: NodeId, nodes: u8) -> NodeId {
         let target = self.value(Decision::Target(request));
-        target.and_then(|number| u8::try_from(number).ok()?.checked_sub(1)).map_or(drawn, NodeId).min(NodeId(nodes - 1))
+        // A tape numbers nodes from 1.
+        let index = target.and_then(|number| u8::try_from(number).ok()?.checked_sub(1));
+        index.map_or(drawn, NodeId).min(NodeId(nodes - 1))
     }
 
     /// Returns the latency of a request, in ns. `None` if the request is lost. `drawn` is what the seed gives.
@@ -231,7 +238,7 @@ impl Player {
     /// The latency of a request or an answer that the tape does not name.
     fn otherwise_ns(&self, drawn: Option<u64>, median_ns: u64) -> Option<u64> {
         match self.decisions.otherwise {
-            _ if self.is_healed => drawn,
+            _ if self.are_faults_over => drawn,
             Otherwise::Nothing => None,
             Otherwise::Benign => Some(median_ns),
             Otherwise::Seed => drawn,
@@ -239,6 +246,7 @@ impl Player {
     }
 }
 
+/// One attempt at a request, as a tape names it.
 pub(super) fn request(RequestId { client, number }: RequestId, attempt: u16) -> Request {
     Request { client, number, attempt }
 }

@@ -16,15 +16,15 @@ use crate::world::{Checked, Event, Observer, Simulator};
 /// this.
 const MAX_POSTPONED: usize = 8;
 
-/// Events that a tape names for less than this time in ns after the end of the faults happened at the moment of that
-/// end. A tape keeps the order of events at one instant by moving them apart.
+/// If a tape names an event less than this many ns after the end of the faults, the event really happened at that end.
+/// A tape keeps the order of simultaneous events by moving them apart.
 const MOMENT_NS: u64 = 1_000;
 
 impl<O: Observer> Simulator<O> {
     /// The run of `seed` with `plan`, except for what `decisions` and `timetable` say.
     ///
     /// # Errors
-    /// Where the plan makes no sense.
+    /// If the plan is invalid.
     pub(crate) fn taped(
         plan: AnyPlan,
         seed: u64,
@@ -42,7 +42,8 @@ impl<O: Observer> Simulator<O> {
     /// What the run did, if it was taped.
     pub(crate) fn take_recording(&mut self) -> Recording {
         let recording = self.taped.as_mut().map(|taped| taped.recorder.take()).unwrap_or_default();
-        let (skips, has_lost_failed_sync) = (self.fast_forward.skips.clone(), self.context.has_lost_failed_sync);
+        let skips = self.fast_forward.skips.clone();
+        let has_lost_failed_sync = self.context.has_lost_failed_sync;
         Recording { origin_ns: self.origin_ns.unwrap_or(self.cluster.now_ns), skips, has_lost_failed_sync, ..recording }
     }
 
@@ -60,25 +61,26 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// It is time for a client to make its next request of the tape. If the client still waits for the answer to that
-    /// request, this repeats it and returns `None`. If it is a new request, the caller must send it. Then this returns
-    /// the number of earlier attempts, which the tape leaves out because they reached no node.
+    /// Called when `client` wakes to make its next request of the tape. If that is a retry, this sends it and returns
+    /// `None`. If it is a new request, the caller must send it. This then returns the number of earlier attempts, which
+    /// the tape leaves out because they reached no node.
     ///
-    /// Requests that the seed has before this one are drawn and not sent.
+    /// Earlier requests that the tape leaves out are drawn but not sent, so that the client's random stream stays in
+    /// step.
     pub(crate) fn taped_client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Option<u16> {
-        let place = usize::from(client);
+        let index = usize::from(client);
         let Request { number, attempt, .. } = self.taped.as_mut()?.player.take_request(client)?;
         self.schedule_taped_request(client);
-        let asked = self.clients[place].requests();
+        let asked = self.clients[index].requests();
         if number < asked {
             let id = RequestId { client, number };
-            if let Some(command) = self.clients[place].retry_as_taped(adapter, id, u32::from(attempt) + 1) {
+            if let Some(command) = self.clients[index].retry_as_taped(adapter, id, u32::from(attempt) + 1) {
                 self.repeat_request(adapter, id, command);
             }
             return None;
         }
         for _ in asked..number {
-            let id = self.clients[place].begin();
+            let id = self.clients[index].begin();
             let unsent = self.draw_command(adapter, id);
             adapter.drop_command(unsent);
             self.draw_thought(client);
@@ -86,8 +88,8 @@ impl<O: Observer> Simulator<O> {
         Some(attempt)
     }
 
-    /// Draws how long a client thinks, and ignores it, because the tape says when the client goes on. Without this, all
-    /// later random numbers of the client would be others.
+    /// Draws a client's think time and ignores it, because the tape says when the client goes on. Without this draw,
+    /// all later random numbers of the client would differ.
     pub(crate) fn draw_thought(&mut self, client: u16) {
         if let Clients::Closed { think_ns, .. } = self.cluster.plan.clients {
             let _ = self.clients[usize::from(client)].choice.within(think_ns);
@@ -108,8 +110,8 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// True if the node's next deadline is due now, apart from rounding, and the tape has no time for it of its own:
-    /// the next time that the tape names for this node is later, or there is none.
+    /// True if the node's next deadline is due now, apart from rounding, and the tape has no separate time for it: the
+    /// next time that the tape names for this node is later, or there is none.
     fn is_next_postponed(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
         let Some(deadline_ns) = self.deadline_ns(adapter, node) else { return false };
         let soon_ns = self.cluster.now_ns.saturating_add(ROUNDING_NS);

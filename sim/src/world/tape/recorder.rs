@@ -17,18 +17,18 @@ pub(super) struct Recorder {
     recording: Recording,
     /// Whether a step is under way. What a node sends and writes belongs to it.
     is_in_step: bool,
-    /// By the place of a message in the mail: the step that sent it, and its index among the messages of that step.
+    /// By the slot of a message under way: the step that sent it, and its index among the messages of that step.
     letters: LiteMap<u32, (usize, usize)>,
     /// By node, for each write under way: the step that started it, and its index among the writes of that step.
     writing: [VecDeque<(usize, usize)>; MAX_HOSTS],
-    /// By the number of the fault: the step in which it struck. If nodes crash together and restart one by one, each
-    /// node has a step of its own.
+    /// By the number of the fault: the step in which it was injected. If nodes crash together and restart one by one,
+    /// each node has a step of its own.
     struck: LiteMap<(usize, Option<NodeId>), usize>,
     /// When each request was made, in ns.
     asked_ns: BTreeMap<Request, u64>,
     /// By request: the position in the client's stream of random numbers from which the command was drawn.
     commands: BTreeMap<RequestId, u64>,
-    /// The steps in which a request came to a node that has not answered it.
+    /// By node and request: the steps in which attempts arrived that the node has not answered.
     arrived: LiteMap<(NodeId, RequestId), VecDeque<usize>>,
 }
 
@@ -51,6 +51,7 @@ impl Recorder {
         std::mem::take(&mut self.recording)
     }
 
+    /// Begins a new step. It lasts until the event ends, or until the next step begins.
     pub(super) fn begin(&mut self, at_ns: u64, node: NodeId, cause: Cause) {
         self.recording.steps.push(Step::new(at_ns, node, cause));
         self.is_in_step = true;
@@ -70,12 +71,14 @@ impl Recorder {
         if self.is_in_step { self.recording.steps.last_mut() } else { None }
     }
 
-    /// Called when an event is over. So is its step.
+    /// Called when an event is over, which also ends its step.
     pub(super) fn end_event(&mut self) {
         self.is_in_step = false;
     }
 
+    /// Called when the recovery phase begins.
     pub(super) fn heals(&mut self) {
+        debug_assert!(self.recording.until_healed.is_none(), "a run has one recovery phase");
         self.is_in_step = false;
         self.recording.until_healed = Some(self.recording.steps.len());
     }
@@ -92,7 +95,7 @@ impl Recorder {
         self.begin(at_ns, node, Cause::Start { restarted_by });
     }
 
-    /// Called when the node has started. If it has sent and written nothing, as most nodes, its start is not recorded
+    /// Called when the node has started. If it has sent and written nothing, like most nodes, its start is not recorded
     /// as a step.
     pub(super) fn has_started(&mut self) {
         if let Some(Step { cause: Cause::Start { restarted_by }, sent, writes_ns, .. }) = self.recording.steps.last()
@@ -106,27 +109,27 @@ impl Recorder {
 
     // ---- Messages ----
 
-    /// Called when a copy of the message that the current step sent last is put into the mail, at `place`.
-    pub(super) fn posted(&mut self, place: u32) {
+    /// Called when a copy of the message that the current step sent last is stored in `slot` of the messages under way.
+    pub(super) fn posted(&mut self, slot: u32) {
         match self.recording.steps.last() {
             Some(step) if self.is_in_step => {
-                self.letters.insert(place, (self.recording.steps.len() - 1, step.sent.len() - 1));
+                self.letters.insert(slot, (self.recording.steps.len() - 1, step.sent.len() - 1));
             }
-            // The message that lay there before was never delivered.
-            _ => drop(self.letters.remove(&place)),
+            // The slot may still have the entry of an earlier message that was never delivered.
+            _ => drop(self.letters.remove(&slot)),
         }
     }
 
-    /// Called when the message at one place in the mail gets a copy at another.
-    pub(super) fn copied(&mut self, from_place: u32, to_place: u32) {
-        if let Some(&sent) = self.letters.get(&from_place) {
-            self.letters.insert(to_place, sent);
+    /// Called when the message in one slot gets a copy in another.
+    pub(super) fn copied(&mut self, from_slot: u32, to_slot: u32) {
+        if let Some(&sent) = self.letters.get(&from_slot) {
+            self.letters.insert(to_slot, sent);
         }
     }
 
-    /// Called when the message at `place` in the mail arrives.
-    pub(super) fn delivered(&mut self, at_ns: u64, node: NodeId, place: u32) {
-        if let Some((step, sent)) = self.letters.remove(&place) {
+    /// Called when the message in `slot` arrives.
+    pub(super) fn delivered(&mut self, at_ns: u64, node: NodeId, slot: u32) {
+        if let Some((step, sent)) = self.letters.remove(&slot) {
             self.begin(at_ns, node, Cause::Message { step, sent });
         }
     }
@@ -135,14 +138,14 @@ impl Recorder {
 
     /// Called when the write that `node` started last takes time.
     pub(super) fn write_starts(&mut self, node: NodeId) {
-        let place = self.last();
+        let last = self.last();
         let write = self.step().map_or(0, |step| step.writes_ns.len().saturating_sub(1));
-        self.writing[node.index()].push_back((place, write));
+        self.writing[node.index()].push_back((last, write));
     }
 
-    /// Called when the write at `place` among the unfinished ones is durable, or has failed.
-    pub(super) fn written(&mut self, at_ns: u64, node: NodeId, place: usize) {
-        if let Some((step, write)) = self.writing[node.index()].remove(place) {
+    /// Called when the write at `index` among the unfinished ones is durable, or has failed.
+    pub(super) fn written(&mut self, at_ns: u64, node: NodeId, index: usize) {
+        if let Some((step, write)) = self.writing[node.index()].remove(index) {
             self.begin(at_ns, node, Cause::Written { step, write });
         }
     }
@@ -155,14 +158,17 @@ impl Recorder {
 
     // ---- Clients ----
 
+    /// Called when a client sends `request`.
     pub(super) fn asked(&mut self, at_ns: u64, request: Request) {
         self.asked_ns.insert(request, at_ns);
     }
 
-    pub(super) fn command(&mut self, id: RequestId, place: u64) {
-        self.commands.insert(id, place);
+    /// Called when the command of request `id` is drawn from `position` in the client's random stream.
+    pub(super) fn command(&mut self, id: RequestId, position: u64) {
+        self.commands.insert(id, position);
     }
 
+    /// Called when a request reaches `node`.
     pub(super) fn arrived(&mut self, at_ns: u64, node: NodeId, id: RequestId, attempt: u16) {
         let asked_ns = self.asked_ns.get(&request(id, attempt)).copied().unwrap_or(at_ns);
         let place = self.commands.get(&id).copied().unwrap_or(0);
@@ -190,9 +196,12 @@ impl Recorder {
 
     // ---- Faults ----
 
+    /// Called when `leader` has stated its election or a commit. Only its first commit is recorded.
     pub(super) fn leads(&mut self, at_ns: u64, leader: NodeId, is_elected: bool, commits: bool) {
         let reigns = &mut self.recording.reigns;
-        reigns.extend(is_elected.then_some(Reign { leader, elected_ns: at_ns, commits_ns: None }));
+        if is_elected {
+            reigns.push(Reign { leader, elected_ns: at_ns, commits_ns: None });
+        }
         if let Some(reign) = reigns.last_mut().filter(|reign| commits && reign.leader == leader) {
             reign.commits_ns.get_or_insert(at_ns);
         }
@@ -204,7 +213,7 @@ impl Recorder {
         self.recording.struck.push((number, at_ns));
     }
 
-    /// For a fault whose length was not known when it struck.
+    /// Records the length of a fault, if it was not known when the fault was injected.
     pub(super) fn set_length(&mut self, number: usize, lasts_ns: u64) {
         let struck = self.struck.get(&(number, None)).map(|step| &mut self.recording.steps[*step].cause);
         if let Some(Cause::Fault(fault)) = struck {
@@ -220,7 +229,7 @@ impl Recorder {
         self.struck.insert((number, Some(node)), self.last());
     }
 
-    /// Called when the fault is over. With `node`, only this node restarts, which went down together with others.
+    /// Called when the fault is over. With a `node`, only that node restarts, of several that crashed together.
     pub(super) fn fault_ends(&mut self, at_ns: u64, number: usize, node: Option<NodeId>) {
         if let Some(step) = self.struck.get(&(number, node)) {
             self.begin(at_ns, NodeId(0), Cause::End { step: *step });

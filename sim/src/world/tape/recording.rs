@@ -16,18 +16,19 @@ pub(crate) struct Recording {
     pub(crate) jitter: Jitter,
     /// The times of the plan count from here, and those of the steps from the start of the run.
     pub(crate) origin_ns: u64,
-    /// When the plan has skipped ahead, and how far in all until then.
+    /// For each time that the plan has skipped ahead: when it did, and the total time skipped until then, in ns.
     pub(crate) skips: Vec<(u64, u64)>,
-    /// The number of each entry of the plan whose fault has struck, and the time, in that order.
+    /// For each injected fault, in order: the number of its entry in the plan, and the time.
     pub(crate) struck: Vec<(usize, u64)>,
-    /// Of the steps that wait for a call, the place of the last whose call has come. Also the kind of that call.
+    /// Of the plan's steps that wait for a call, the index of the last whose call has come, and the kind of that call.
     pub(crate) last_call: Option<(usize, u32)>,
     /// The leaders that the facts of Raft have named, in the order of their elections.
     pub(crate) reigns: Vec<Reign>,
-    /// True if a power failure of a machine has lost a write whose sync had failed.
+    /// True if a power failure of a host has lost a write whose sync had failed.
     pub(crate) has_lost_failed_sync: bool,
 }
 
+/// The time of one leader in office.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Reign {
     pub(crate) leader: NodeId,
@@ -36,11 +37,11 @@ pub(crate) struct Reign {
     pub(crate) commits_ns: Option<u64>,
 }
 
-/// One thing that happened, in most cases to a node.
+/// One thing that happened, in most cases to a node. This is not a step of a plan.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Step {
     pub(crate) at_ns: u64,
-    /// The node that it happened to. Without a meaning for a fault.
+    /// The node that it happened to. For a fault, it has no meaning.
     pub(crate) node: NodeId,
     pub(crate) cause: Cause,
     /// The messages that were sent in this step: sender, receiver and type. A fault can make several nodes send.
@@ -63,15 +64,15 @@ pub(crate) enum Cause {
     Written { step: usize, write: usize },
     /// The node's deadline was reached.
     Timer,
-    /// The node started, and did something at once. A restart belongs to the step in which a fault ended. The first start of a
-    /// node, at the beginning of the run, belongs to none.
+    /// The node started, and did something at once. A restart belongs to the step in which a fault ended. The first
+    /// start of a node, at the beginning of the run, belongs to none.
     Start { restarted_by: Option<usize> },
     /// A client's request arrived. The client had sent it `attempt` times before. `place` is the position in the
     /// client's random numbers from which the command was drawn.
     Request { id: RequestId, attempt: u16, place: u64, asked_ns: u64, answer_ns: Option<u64> },
     /// An operator asked for something.
     Operation(Operation),
-    /// A fault struck.
+    /// A fault was injected.
     Fault(Box<Fault>),
     /// The fault of that step ended, or a node that it took down started again.
     End { step: usize },
@@ -108,7 +109,7 @@ impl Step {
 }
 
 impl Recording {
-    /// Each fault that has struck, with its time.
+    /// Each fault that was injected, with its time.
     pub(crate) fn faults(&self) -> impl Iterator<Item = (u64, &Fault)> {
         self.steps
             .iter()
@@ -118,7 +119,7 @@ impl Recording {
     /// The time of the plan at the end of this millisecond of the run.
     pub(crate) fn plan_ns_after(&self, virtual_ms: u64) -> u64 {
         let at_ns = (virtual_ms + 1) * 1_000_000;
-        let skipped_ns = self.skips.iter().rfind(|skip| skip.0 < at_ns).map_or(0, |skip| skip.1);
+        let skipped_ns = self.skips.iter().rfind(|(skip_ns, _)| *skip_ns < at_ns).map_or(0, |(_, total_ns)| *total_ns);
         (at_ns + skipped_ns).saturating_sub(self.origin_ns).max(1)
     }
 

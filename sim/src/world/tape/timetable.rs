@@ -23,6 +23,7 @@ pub(crate) struct Timetable {
     messages: LiteMap<Link, Vec<Journey>>,
     /// By node, in the order in which they began.
     writes: LiteMap<NodeId, Vec<Write>>,
+    /// True for a [lenient](Self::lenient) timetable.
     pub(super) is_lenient: bool,
 }
 
@@ -58,7 +59,10 @@ impl Timetable {
             recording.steps.iter().map(|step| vec![None; step.sent.len()]).collect();
         for (number, delivery) in recording.steps.iter().enumerate() {
             if let Cause::Message { step, sent } = delivery.cause {
-                arrivals[step][sent].get_or_insert_default().extend(is_kept(number).then_some(delivery.at_ns));
+                let arrivals_ns = arrivals[step][sent].get_or_insert_default();
+                if is_kept(number) {
+                    arrivals_ns.push(delivery.at_ns);
+                }
             }
         }
         let done = recording.done_writes();
@@ -80,8 +84,8 @@ impl Timetable {
         timetable
     }
 
-    /// A timetable for a run in which nodes notice all deadlines when they are due. A message or a write that begins at the same
-    /// time as one of `recording` ends like that one. All others take the usual time.
+    /// A timetable for a run in which nodes notice all deadlines when they are due. A message or a write that begins at
+    /// the same time as one of `recording` ends like that one. All others take the usual time.
     pub(crate) fn lenient(recording: &Recording) -> Self {
         Self { is_lenient: true, ..Self::of(recording, Undelivered::IsLost, |_| true) }
     }
@@ -89,17 +93,17 @@ impl Timetable {
     /// The latencies of the message of the recording that was sent on this link at this time, if there is one.
     pub(super) fn recorded_arrivals(&mut self, link: Link, now_ns: u64) -> Option<Arrivals> {
         let journeys = self.messages.get_mut(&link)?;
-        let place = journeys.iter().position(|journey| journey.sent_ns.abs_diff(now_ns) <= SAME_TIME_NS)?;
-        let Journey { sent_ns, arrivals_ns } = journeys.remove(place);
+        let index = journeys.iter().position(|journey| journey.sent_ns.abs_diff(now_ns) <= SAME_TIME_NS)?;
+        let Journey { sent_ns, arrivals_ns } = journeys.remove(index);
         let mut latencies_ns = arrivals_ns.into_iter().map(|at_ns| at_ns - sent_ns);
         Some(Arrivals { first_ns: latencies_ns.next(), again_ns: latencies_ns.next(), stale_ns: latencies_ns.next() })
     }
 
-    /// The same for the duration of a write.
+    /// The duration of the write of the recording that `node` began at this time, if there is one.
     pub(super) fn recorded_write_ns(&mut self, node: NodeId, now_ns: u64) -> Option<u64> {
         let writes = self.writes.get_mut(&node)?;
-        let place = writes.iter().position(|write| write.began_ns.abs_diff(now_ns) <= SAME_TIME_NS)?;
-        Some(writes.remove(place).takes_ns)
+        let index = writes.iter().position(|write| write.began_ns.abs_diff(now_ns) <= SAME_TIME_NS)?;
+        Some(writes.remove(index).takes_ns)
     }
 
     /// Returns the latencies of a message that is sent at `now_ns`, one for each copy.
@@ -112,8 +116,8 @@ impl Timetable {
         let past = journeys.iter().take_while(|journey| journey.sent_ns < now_ns && !ends_later(journey)).count();
         journeys.drain(..past);
         let same = journeys.iter().position(|journey| journey.sent_ns == now_ns);
-        let Some(place) = same.or_else(|| journeys.iter().position(ends_later)) else { return Arrivals::default() };
-        let mut latencies_ns = journeys.remove(place).arrivals_ns.into_iter().filter_map(|at| at.checked_sub(now_ns));
+        let Some(index) = same.or_else(|| journeys.iter().position(ends_later)) else { return Arrivals::default() };
+        let mut latencies_ns = journeys.remove(index).arrivals_ns.into_iter().filter_map(|at| at.checked_sub(now_ns));
         Arrivals { first_ns: latencies_ns.next(), again_ns: latencies_ns.next(), stale_ns: latencies_ns.next() }
     }
 

@@ -9,13 +9,13 @@ use crate::world::{Observer, Simulator};
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs
 /// [`log_membership`](crate::Subject::log_membership).
 ///
-/// A change of members is accepted if a configuration is committed that the leader has appended before it [ended the
+/// A membership change is accepted if a configuration is committed that the leader has appended before it [ended the
 /// operation](crate::Outputs::end_operation). After the faults, the cluster must have the voters and learners of the
 /// last accepted change, or of one that was asked for later.
 ///
 /// If a node [reports a change as done](crate::Outputs::end_change), its configuration must be committed.
 ///
-/// A change may wait for ever if one of its new voters is broken, or half of all its voters. It is not judged if its
+/// A change may wait for ever if one of its new voters is broken, or half of all its voters. It is not checked if its
 /// leader has [given it up](crate::Outputs::give_up_operation), had another operation open, or failed before it ended
 /// the operation.
 pub const CHANGES_END: About = About {
@@ -24,7 +24,7 @@ pub const CHANGES_END: About = About {
                reported as done is committed",
 };
 
-/// The changes of members that operators have asked for. Empty unless the subject has the checker.
+/// The membership changes that operators have asked for. Empty unless the subject has the checker.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MemberChanges {
     /// By node: the goal of its open operation, if it has only one, and that is a change.
@@ -34,19 +34,21 @@ pub(crate) struct MemberChanges {
     open: PerNode<Vec<(Membership, u64)>>,
     /// The configurations that nodes have appended while they had operations open, the latest last.
     appended: Vec<Begun>,
-    /// The goals of all changes so far. A protocol may queue or forward one, and then its entries cannot be told from
-    /// others.
+    /// The goals of all changes so far. A protocol may queue or forward a change, and then its log entries cannot be
+    /// told from those of other changes.
     asked: Vec<Membership>,
 }
 
+/// A configuration entry that a node has appended for an operation.
 #[derive(Clone, Copy, Debug)]
 struct Begun {
     /// The node, and its incarnation.
     by: (NodeId, u32),
     index: u64,
     term: u64,
-    /// `None` if it is not known, or was given up.
+    /// The goal of the operation. `None` if it is not known, or if the operation was given up.
     goal: Option<Membership>,
+    /// True once the node has no operation open any more.
     has_ended: bool,
     /// How many changes had been asked for by then.
     asked: usize,
@@ -66,45 +68,57 @@ impl<O: Observer> Simulator<O> {
             _ => None,
         };
         self.member_changes.asked.extend(goal);
-        let (open, commit_index) = (&mut self.member_changes.open[node], self.cluster.seen(node).commit_index);
-        open.retain(|_| self.hosts[node].operations > 0);
+        let commit_index = self.cluster.seen(node).commit_index;
+        let open = &mut self.member_changes.open[node];
+        if self.hosts[node].operations == 0 {
+            open.clear();
+        }
         open.extend(goal.map(|goal| (goal, commit_index)));
         self.member_changes.goals[node] = goal.filter(|_| self.hosts[node].operations == 0);
     }
 
-    /// `node` appends a new configuration, and has an operation open or has just ended one.
+    /// Called when `node` appends a new configuration, and has an operation open or has just ended one.
     #[cold]
     pub(crate) fn note_operated_entry(&mut self, node: NodeId, index: u64, term: u64) {
         if self.follows_changes() {
-            let (host, goal) = (&self.hosts[node], self.member_changes.goals[node]);
-            let (has_ended, asked) = (host.operations == 0, self.member_changes.asked.len());
+            let host = &self.hosts[node];
+            let goal = self.member_changes.goals[node];
+            let has_ended = host.operations == 0;
+            let asked = self.member_changes.asked.len();
             let begun = Begun { by: (node, host.incarnation), index, term, goal, has_ended, asked };
             self.member_changes.appended.push(begun);
         }
     }
 
-    /// `node` has ended an operation.
+    /// Called when `node` has ended an operation.
     pub(crate) fn note_end_of_operation(&mut self, node: NodeId, is_given_up: bool) {
-        let (host, MemberChanges { goals, appended, .. }) = (&self.hosts[node], &mut self.member_changes);
-        goals[node].take_if(|_| is_given_up);
+        let host = &self.hosts[node];
+        let MemberChanges { goals, appended, .. } = &mut self.member_changes;
+        if is_given_up {
+            goals[node] = None;
+        }
         for begun in appended.iter_mut().filter(|begun| begun.by == (node, host.incarnation) && !begun.has_ended) {
-            begun.goal.take_if(|_| is_given_up);
+            if is_given_up {
+                begun.goal = None;
+            }
             begun.has_ended = host.operations == 0;
         }
     }
 
-    /// `node` has reported `count` changes as done. It does not say which, so any goal that was reached will do.
+    /// Called when `node` has reported `count` changes as done. It does not say which, so any goal that was reached
+    /// will do.
     pub(crate) fn check_done_changes(&mut self, node: NodeId, count: usize) {
         for _ in 0..count {
-            let (configurations, now) = (&self.cluster.view.configurations, self.cluster.membership_of(node));
+            let configurations = &self.cluster.view.configurations;
+            let now = self.cluster.membership_of(node);
             let is_reached = |&(goal, since): &(Membership, u64)| match configurations.is_empty() {
                 true => goal == now,
                 false => configurations.committed_since(since).any(|committed| committed == goal),
             };
             let open = &mut self.member_changes.open[node];
             match (open.iter().position(is_reached), open.last()) {
-                (Some(place), _) => {
-                    let (goal, since) = open.remove(place);
+                (Some(position), _) => {
+                    let (goal, since) = open.remove(position);
                     self.check_change_is_durable(goal, since);
                 }
                 (None, Some(&(goal, _))) => return self.fail(Finding::ChangeNotDone { node, goal, now }),
@@ -123,13 +137,16 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Says how the configuration of `leader` differs from the goal of the last accepted change.
+    /// Returns a finding if the configuration of `leader` is not the goal of the last accepted change, and nothing
+    /// excuses that.
     pub(super) fn find_unfinished_change(&self, leader: NodeId) -> Option<Box<Finding>> {
         let committed = &self.cluster.view.committed;
         let is_committed = |begun: &&Begun| committed.at(begun.index).is_some_and(|entry| entry.term == begun.term);
         let last = self.member_changes.appended.iter().rfind(is_committed)?;
-        let ((node, incarnation), index) = (last.by, last.index);
-        let (now, working) = (self.cluster.membership_of(leader), self.working_nodes());
+        let (node, incarnation) = last.by;
+        let index = last.index;
+        let now = self.cluster.membership_of(leader);
+        let working = self.working_nodes();
         let could_have_ended =
             self.working_members(leader).any(|member| member == node) && self.hosts[node].incarnation == incarnation;
         let goal = last.goal.filter(|_| last.has_ended || could_have_ended)?;

@@ -6,7 +6,7 @@ use crate::findings::Checked;
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 
-/// Besides voters that the healthy quorum needs, this share of the other voters joins it, in parts per million.
+/// The chance that a voter joins the healthy quorum although it is not needed, in parts per million.
 const JOINS_IF_NOT_NEEDED_PPM: u32 = 300_000;
 
 /// A node that may join the healthy quorum. Candidates join in the order of these fields.
@@ -14,7 +14,8 @@ const JOINS_IF_NOT_NEEDED_PPM: u32 = 300_000;
 struct Candidate {
     /// True if no configuration gives the node a vote.
     has_no_vote: bool,
-    /// True if a stale voter asks this node for its vote. Without such nodes, nobody hears of the stale voter's terms.
+    /// True if a stale voter asks this node for its vote. A stale voter is one whose own configuration lacks a current
+    /// voter. If such nodes stay outside, nobody hears of its terms.
     hears_stale_voter: bool,
     /// A random number.
     order: u64,
@@ -28,11 +29,11 @@ impl<O: Observer> Simulator<O> {
     /// until they can make progress together, and a few more of them after that.
     pub(super) fn recover_quorum(&mut self, adapter: &mut dyn AnyAdapter) -> Checked<NodeSet> {
         let candidates = self.draw_candidates(adapter);
-        // In a quiet start, a follower that is stuck must stay with its leader.
+        // If the phase begins with the stage `catch up`, all voters join: a stuck follower must stay with its leader.
         let takes_all = self.recovery.plan.outside.is_empty() || self.draw_quiet() || self.draw_obstacles();
         let mut quorum = NodeSet::default();
-        // A node that restarts may use another configuration than before. So each one recovers before the next one is
-        // judged.
+        // A node that restarts may use another configuration than before. So each node recovers before the next one is
+        // considered.
         for Candidate { has_no_vote, joins_if_not_needed, node, .. } in &candidates {
             let is_extra = !has_no_vote && (*joins_if_not_needed || takes_all);
             if !self.can_progress(adapter, quorum) || is_extra {
@@ -61,7 +62,7 @@ impl<O: Observer> Simulator<O> {
             let own = self.cluster.membership_of(*node);
             has_vote(*node)
                 && own.is_voter(*node)
-                && self.cluster.members(all).any(|it| has_vote(it) && !own.is_voter(it))
+                && self.cluster.members(all).any(|other| has_vote(other) && !own.is_voter(other))
         };
         let stale =
             self.cluster.members(all).find(is_stale).filter(|_| self.cluster.subject.options.outpaces_stale_voters);
@@ -73,7 +74,7 @@ impl<O: Observer> Simulator<O> {
                 Candidate {
                     has_no_vote: !has_vote(node),
                     hears_stale_voter: stale
-                        .is_some_and(|it| it != node && self.cluster.membership_of(it).is_voter(node)),
+                        .is_some_and(|other| other != node && self.cluster.membership_of(other).is_voter(node)),
                     order: choice.below(u64::MAX),
                     joins_if_not_needed: choice.chance_ppm(JOINS_IF_NOT_NEEDED_PPM),
                     node,
@@ -111,8 +112,8 @@ impl<O: Observer> Simulator<O> {
     ///
     /// The votes of rivals do not count. A rival is a voter whose own configuration gives the candidate no vote. So it
     /// never asks the candidate for a vote, and the candidate learns of its term only when the rival refuses it. If the
-    /// rival campaigns without asking first, and its clock runs faster, the candidate may stay one term behind for
-    /// ever. They do count for a subject that [promises more](crate::Options::outpaces_stale_voters).
+    /// rival campaigns without PreVote, and its clock runs faster, the candidate may stay one term behind for
+    /// ever. They do count for a subject that [guarantees more](crate::Options::outpaces_stale_voters).
     pub(in crate::world::recovery) fn can_elect(&self, quorum: NodeSet) -> bool {
         let fears_rivals = !self.cluster.subject.options.outpaces_stale_voters;
         self.cluster.members(quorum).any(|candidate| {
@@ -158,7 +159,7 @@ impl<O: Observer> Simulator<O> {
         memberships
     }
 
-    /// The configurations that `nodes` will use once they have applied their logs, where changes take effect only then.
+    /// The configurations that `nodes` will use once they have applied their logs, if changes take effect only then.
     fn coming_memberships(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut coming = Vec::new();
         for subject in self.cluster.members(nodes).filter_map(|node| self.cluster.node(adapter, node)) {

@@ -15,12 +15,14 @@ pub(in crate::world::recovery) struct Duties {
     /// The index of the write with which the quorum has settled.
     write: u64,
     final_requests: FinalRequests,
-    /// `None` unless members have yet to show that they serve.
+    /// `None` if the subject lacks the checker `members_serve`, and once that checker is done.
     serving: Option<Serving>,
     leftovers: Leftovers,
 }
 
 impl Duties {
+    /// Sends the first requests. Called when the healthy quorum has settled under `leader`, with the write at the index
+    /// `write`.
     pub(in crate::world::recovery) fn begin<O: Observer>(
         sim: &mut Simulator<O>,
         adapter: &mut dyn AnyAdapter,
@@ -41,14 +43,15 @@ impl Duties {
         self.serving.take_if(|serving| !serving.client_wakes(sim, adapter, client));
     }
 
-    /// Returns until when the stage must go on, if a request is tried again.
+    /// If the reply causes a retry, returns the time until which the stage must go on.
     pub(in crate::world::recovery) fn node_replies<O: Observer>(
         &mut self,
         sim: &mut Simulator<O>,
         adapter: &mut dyn AnyAdapter,
         reply: &Reply,
     ) -> Option<u64> {
-        let (id, response) = (reply.id, reply.response.as_ref()?);
+        let id = reply.id;
+        let response = reply.response.as_ref()?;
         let needed_ns = self.final_requests.node_replies(sim, adapter, id, response);
         self.serving.take_if(|serving| !serving.node_replies(sim, adapter, id, response));
         needed_ns
@@ -71,7 +74,7 @@ impl Duties {
         if let Some(problem) = unanswered.or_else(|| sim.find_unended(leader)) {
             return Err(problem.boxed());
         }
-        // If one failed transfer is only advice, the stage `retry` can still ask again.
+        // If one failed transfer is only a warning, the stage `retry` can still ask again.
         if let Some(problem) = sim.find_failed_transfer(leader)
             && !sim.observer.tolerates(&problem)
         {
@@ -91,10 +94,11 @@ impl Duties {
 
 impl<O: Observer> Simulator<O> {
     /// Names a request or an operation that a node got at any time since it started, and has neither answered nor given
-    /// up. `None` if there is none, or if the subject does not [promise](crate::Options::ends_requests) to end them.
+    /// up. `None` if there is none, or if the subject does not [guarantee](crate::Options::ends_requests) to end them.
     ///
-    /// This is about the working voters, which keep up with a leader that commits, and so must know the outcome. It is
-    /// also about connected nodes that know that they were removed: nobody will tell them.
+    /// The check covers the working voters, which keep up with a leader that commits, and so must know the outcome. It
+    /// also covers connected nodes that know that they were removed: nobody will tell them the outcome, so they must
+    /// give up.
     pub(in crate::world::recovery) fn find_unended(&self, leader: NodeId) -> Option<Finding> {
         let is_removed = |node: &NodeId| !self.cluster.membership_of(*node).members().contains(*node);
         let removed = self.recovery.quorum.bystanders.iter().filter(is_removed);
@@ -109,12 +113,14 @@ impl<O: Observer> Simulator<O> {
         )
     }
 
-    /// Says that a transfer of leadership has failed which an operator has asked the settled quorum for.
+    /// Returns a finding if an operator has asked the settled quorum for a transfer of leadership, and the target has
+    /// not led since.
     ///
     /// Nothing excuses that: the target is a working voter, has the whole log, and all nodes hear it. But a bystander
     /// that the leader does not know as a learner may have campaigned meanwhile. Then this is not checked.
     pub(in crate::world::recovery) fn find_failed_transfer(&self, leader: NodeId) -> Option<Finding> {
-        let (to, bystanders) = (self.recovery.quorum.transfer_to?, self.recovery.quorum.bystanders);
+        let to = self.recovery.quorum.transfer_to?;
+        let bystanders = self.recovery.quorum.bystanders;
         let is_undisturbed = bystanders.is_within(self.cluster.membership_of(leader).learners);
         is_undisturbed.then_some(Finding::FailedTransfer { to, leader })
     }

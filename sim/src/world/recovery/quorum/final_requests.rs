@@ -45,9 +45,9 @@ impl FinalRequests {
         )
     }
 
-    /// A leader may refuse a write or a read because it is busy, for example with a change of members that has begun
-    /// since. Then it gets another request, as long as there is time for an answer, and at least [`ATTEMPTS`] in all.
-    /// Returns until when the stage must go on for that.
+    /// A leader may refuse a write or a read because it is busy, for example with a new membership change. It then gets
+    /// another request, as long as there is time for an answer, and at least [`ATTEMPTS`] in all. After such a retry,
+    /// returns the time until which the stage must go on.
     pub(super) fn node_replies<O: Observer>(
         &mut self,
         sim: &mut Simulator<O>,
@@ -55,15 +55,16 @@ impl FinalRequests {
         id: RequestId,
         response: &Response<()>,
     ) -> Option<u64> {
-        let place = self.0.iter().position(|request| request.id == id)?;
-        let FinalRequest { node, demand, attempts, .. } = self.0[place];
-        let (is_done, needed_ns) =
-            (matches!(response, Response::Done { .. }), sim.cluster.now_ns + 3 * sim.timeout_ns() + 1);
-        if is_done || demand == Demand::Answer || needed_ns > sim.ends_ns && attempts >= ATTEMPTS {
-            self.0[place].is_done |= is_done;
+        let index = self.0.iter().position(|request| request.id == id)?;
+        let FinalRequest { node, demand, attempts, .. } = self.0[index];
+        let is_done = matches!(response, Response::Done { .. });
+        // A retry is sent after one timeout, and has two more for its answer.
+        let needed_ns = sim.cluster.now_ns + 3 * sim.timeout_ns() + 1;
+        if is_done || demand == Demand::Answer || (needed_ns > sim.ends_ns && attempts >= ATTEMPTS) {
+            self.0[index].is_done |= is_done;
             return None;
         }
-        self.0.swap_remove(place);
+        self.0.swap_remove(index);
         let again = sim.send_final_request(adapter, node, demand, 1);
         self.0.extend(again.map(|request| FinalRequest { attempts: attempts + 1, ..request }));
         Some(needed_ns.max(sim.ends_ns))
@@ -83,7 +84,7 @@ impl FinalRequests {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// The request leaves its client after so many `timeouts`. `None` if the subject has no such command.
+    /// Sends `node` a request for `demand` after this many `timeouts`. `None` if the subject has no such command.
     fn send_final_request(
         &mut self,
         adapter: &mut dyn AnyAdapter,

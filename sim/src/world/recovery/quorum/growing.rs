@@ -1,7 +1,7 @@
 //! One more voter for the settled healthy quorum, while a client writes all the time.
 //!
-//! Many protocols let a new voter catch up as a learner first. Under load, there is always something that it lacks. It
-//! must get its vote all the same. In some runs, nobody writes at all until it votes.
+//! Many protocols let a new voter catch up as a learner first. Under load, the learner always lacks some entries, but
+//! it must still be promoted. In some runs, nobody writes at all until it is.
 
 use super::Quorum;
 use crate::base::{Kind, NodeId};
@@ -11,8 +11,8 @@ use crate::subject::AnyAdapter;
 use crate::world::recovery::Draw;
 use crate::world::{Observer, Simulator};
 
-/// In this many of a million cases where the healthy quorum can grow at once, it does. In the others, voters are
-/// removed first.
+/// The chance that a healthy quorum that can grow does so at once, in parts per million. Otherwise voters are removed
+/// first.
 const GROWS_PPM: u32 = 500_000;
 
 /// The busy client waits while one of the nodes lacks more entries than this.
@@ -20,7 +20,7 @@ const MAX_LACKING: u64 = 64;
 /// So many short rounds in a row contain a whole round of the leader's own, wherever those begin and end.
 const SHORT_ROUNDS: u64 = 4;
 
-/// A node that an operator has asked a vote for.
+/// A node that an operator wants to make a voter.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::world::recovery) struct Newcomer {
     node: NodeId,
@@ -28,15 +28,16 @@ pub(in crate::world::recovery) struct Newcomer {
     client: u16,
     /// True if nobody writes instead.
     pub(in crate::world::recovery) is_idle: bool,
-    /// What the leader had when the newcomer last had caught up with it, and the time then.
+    /// The leader's last index when the current round began, and the time then. A round ends, and the next one begins,
+    /// when the newcomer has that index.
     target: u64,
     began_ns: u64,
-    /// How many of the targets before this one it has reached quickly, in a row.
+    /// The number of [short](Simulator::is_short_round) rounds in a row before the current one.
     short_rounds: u64,
 }
 
 impl Newcomer {
-    /// Says that it is still a learner.
+    /// The finding that the newcomer is still a learner.
     pub(in crate::world::recovery) fn waits_under(self, leader: NodeId) -> Finding {
         match self.is_idle {
             true => Finding::NoPromotionWhenIdle { node: self.node, leader },
@@ -46,8 +47,8 @@ impl Newcomer {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// The change of members that gives a vote to a bystander which is no member. `None` if there is no such node, or
-    /// if the quorum is not to grow.
+    /// The membership change that gives a vote to a bystander outside the configuration. `None` if there is no such
+    /// node, or if the quorum is not to grow.
     pub(in crate::world::recovery) fn draw_growth(&self, leader: NodeId) -> Option<(NodeId, Operation)> {
         let Quorum { bystanders, members, has_shrunk, .. } = self.recovery.quorum;
         let membership = self.cluster.membership_of(leader);
@@ -61,12 +62,13 @@ impl<O: Observer> Simulator<O> {
         Some((node, Operation::ChangeMembership { voters, learners }))
     }
 
-    /// Called after an operator has asked the leader for a vote for `node`. From now on, a client writes all the time,
+    /// Called after an operator has asked the leader to make `node` a voter. From now on, a client writes all the time,
     /// or none does.
     pub(in crate::world::recovery) fn begin_growing(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Newcomer {
         // Many Rafts promote a learner that has all committed entries. Under load, a lone voter always has more.
         let is_lone = self.current_leader().is_some_and(|leader| self.cluster.membership_of(leader).voters.len() == 1);
-        let (client, is_idle) = (self.add_client(), is_lone || self.draw_other_load(Draw::LoadAtPromotion));
+        let client = self.add_client();
+        let is_idle = is_lone || self.draw_other_load(Draw::LoadAtPromotion);
         let newcomer = Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, short_rounds: 0 };
         if !is_idle {
             self.send_busy_write(adapter, &newcomer, client);
@@ -84,8 +86,8 @@ impl<O: Observer> Simulator<O> {
         let Some(leader) = self.current_leader().filter(|_| client == newcomer.client) else { return };
         self.wake_client(client, self.busy_pause_ns());
         let last = |node| self.cluster.seen(node).last_index;
-        let least = self.working_voters(leader).map(last).fold(last(newcomer.node), u64::min);
-        if last(leader).saturating_sub(least) <= MAX_LACKING {
+        let slowest = self.working_voters(leader).map(last).fold(last(newcomer.node), u64::min);
+        if last(leader).saturating_sub(slowest) <= MAX_LACKING {
             let probe = self.write_probe(adapter, client);
             self.send_probe(adapter, probe, leader, 0);
         }
@@ -95,7 +97,7 @@ impl<O: Observer> Simulator<O> {
     pub(in crate::world::recovery) fn watch_newcomer(&mut self, newcomer: Newcomer) -> Option<Newcomer> {
         let Some(leader) = self.current_leader() else { return Some(newcomer) };
         let last = |node| self.cluster.seen(node).last_index;
-        // It votes. Or the leader did not do what the operator has asked for, as it may.
+        // The newcomer is a voter now, or the leader has ignored the operator, which it may do.
         if !self.cluster.membership_of(leader).learners.contains(newcomer.node) {
             match newcomer.is_idle {
                 true => self.schedule_next_write(),
@@ -111,6 +113,7 @@ impl<O: Observer> Simulator<O> {
         Some(Newcomer { target: last(leader), began_ns: self.cluster.now_ns, short_rounds, ..newcomer })
     }
 
+    /// True if the round that began at `began_ns` has taken at most half of the shortest election timeout so far.
     fn is_short_round(&self, began_ns: u64) -> bool {
         self.cluster.now_ns - began_ns <= self.recovery.plan.election_timeout_ns.0 / 2
     }

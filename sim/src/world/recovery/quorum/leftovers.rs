@@ -13,9 +13,10 @@ pub(crate) const LEFTOVERS: About = About {
                `empty_when_idle` are empty",
 };
 
-/// The sizes that were not 0 at any look so far.
+/// The sizes that have been above 0 at every look so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leftovers {
+    /// Each with its node, its name and its latest value.
     sizes: Vec<(NodeId, &'static str, u64)>,
     looks: u64,
 }
@@ -39,9 +40,11 @@ impl Leftovers {
             let left = all.into_iter().filter(|(name, size)| *size > 0 && names.contains(name));
             sizes.extend(left.map(|(name, size)| (node, name, size)));
         }
-        sizes
-            .retain(|now| self.looks == 0 || self.sizes.iter().any(|earlier| (earlier.0, earlier.1) == (now.0, now.1)));
-        (self.sizes, self.looks) = (sizes, self.looks + 1);
+        if self.looks > 0 {
+            sizes.retain(|&(node, name, _)| self.sizes.iter().any(|earlier| (earlier.0, earlier.1) == (node, name)));
+        }
+        self.sizes = sizes;
+        self.looks += 1;
         let Some(&(node, name, size)) = self.sizes.first() else { return false };
         // Work for a broken member counts too. A leader may give that up only after a long time.
         if self.looks < 2 * STABLE_FOR {

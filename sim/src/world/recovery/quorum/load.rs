@@ -1,5 +1,5 @@
-//! Steady writes while the healthy quorum must get something done. Some protocols catch up or hand over only in a pause
-//! between writes. This is for subjects that set
+//! Steady writes while the healthy quorum must get something done. Some protocols catch up or transfer leadership only
+//! in a pause between writes. This is for subjects that set
 //! [`Options::progresses_under_load`](crate::Options::progresses_under_load). `growing.rs` has the load during a
 //! promotion.
 
@@ -9,11 +9,13 @@ use crate::subject::AnyAdapter;
 use crate::world::recovery::Draw;
 use crate::world::{Observer, Simulator};
 
-/// Promotions and leaders with a hung disk usually have load, and the rest has none. In this many of a million cases,
+/// By default, there is load only during a promotion, and while a leader's disk hangs. In this many of a million cases,
 /// it is the other way round. Both are needed, because a write can also repair what is stuck.
 const OTHER_LOAD_PPM: u32 = 333_333;
-/// The most writes in one longest election timeout, during a recovery, and during a transfer or a promotion.
-const MAX_WRITES: (u64, u64) = (8, 400);
+/// The maximum number of writes in one longest election timeout while the quorum first settles.
+const MAX_RECOVERY_WRITES: u64 = 8;
+/// The same during a transfer or a promotion.
+const MAX_BUSY_WRITES: u64 = 400;
 /// The client waits while a healthy leader has this many uncommitted entries. The last requests of the run must not
 /// queue behind a long backlog.
 pub(in crate::world::recovery) const MAX_UNCOMMITTED: u64 = 12;
@@ -40,15 +42,17 @@ impl<O: Observer> Simulator<O> {
         self.cluster.subject.options.progresses_under_load && self.stream_for(part).chance_ppm(OTHER_LOAD_PPM)
     }
 
-    /// Called when the quorum first has to settle. The writes are so far apart that any settings can keep up with them.
+    /// Called when the quorum first has to settle. Starts a load in some runs, with writes that are far enough apart
+    /// for any settings to keep up.
     pub(in crate::world::recovery) fn load_recovery(&mut self) -> Option<Load> {
         let is_usual = self.cluster.subject.options.progresses_under_load
             && self.current_leader().is_some_and(|leader| self.recovery.quorum.hung.contains(leader));
+        // There is load if it is usual, or if the draw inverts the default, but not both.
         if self.only_reads() || is_usual == self.draw_other_load(Draw::LoadAtStart) {
             return None;
         }
         self.note_progress_with_load();
-        let pause_ns = self.round_trip_ns().max(self.timeout_ns() / MAX_WRITES.0);
+        let pause_ns = self.round_trip_ns().max(self.timeout_ns() / MAX_RECOVERY_WRITES);
         Some(self.begin_load(Goal::Recovery { index: self.cluster.view.committed.last_index() }, pause_ns))
     }
 
@@ -75,7 +79,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The pause in ns of a client that sends each write before the last one can have reached a follower.
     pub(super) fn busy_pause_ns(&self) -> u64 {
-        self.client_network().latency_ns.0.max(self.timeout_ns() / MAX_WRITES.1).max(1)
+        self.client_network().latency_ns.0.max(self.timeout_ns() / MAX_BUSY_WRITES).max(1)
     }
 
     fn begin_load(&mut self, goal: Goal, pause_ns: u64) -> Load {
@@ -109,7 +113,7 @@ impl<O: Observer> Simulator<O> {
         true
     }
 
-    /// Says why `load` goes on. `None` if it may end.
+    /// What `load` still waits for, as a finding. `None` if it may end.
     pub(in crate::world::recovery) fn find_unmet_goal(&self, load: &Load) -> Option<Finding> {
         match (load.goal, self.quorum_leader()) {
             (Goal::Transfer { until_ns }, _) => {

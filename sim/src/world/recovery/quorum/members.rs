@@ -12,26 +12,29 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     pub(super) fn follow_change_of_members(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Quorum { members: before, bystanders, hung, has_earlier_change, .. } = self.recovery.quorum;
-        // A leader may take the steps of a change from the time of the faults in any order, so the quorum could not be
-        // chosen for it. If it gives the votes to broken nodes, no Raft makes progress.
+        // A leader may take the steps of a change from the time of the faults in any order, so the choice of the quorum
+        // could not allow for them. If the change gives the votes to broken nodes, no Raft makes progress.
         if has_earlier_change && !self.can_decide(adapter, before.union(bystanders)) {
             self.trace.turning_point(|| {
                 "the operator's change leaves no working quorum, so recovery is not checked".to_owned()
             });
-            (self.recovery.quorum, self.traffic) = (Quorum::default(), None);
+            self.recovery.quorum = Quorum::default();
+            self.traffic = None;
             return false;
         }
         let quorum = self.members_after_change(adapter, before, bystanders);
         let others = before.union(bystanders).difference(quorum);
-        // Where nodes without a vote can disturb the protocol, they are cut off, except learners that have not been
+        // If nodes without a vote can disturb the protocol, they are cut off, except learners that have not been
         // voters.
         let bystanders = match self.recovery.plan.outside.contains(&Outside::Connected) {
             true => others,
             false => self.learners_among(adapter, bystanders.difference(quorum), quorum),
         };
         let broken = others.difference(bystanders);
-        let (changes, state) = (self.cluster.view.membership_changes(), &mut self.recovery.quorum);
-        (state.membership_changes, state.members, state.bystanders) = (changes, quorum, bystanders);
+        let state = &mut self.recovery.quorum;
+        state.membership_changes = self.cluster.view.membership_changes();
+        state.members = quorum;
+        state.bystanders = bystanders;
         if quorum != before {
             self.trace.remark(|| format!("the healthy quorum is {quorum:?} now"));
             self.links.calm(quorum.union(others).union(hung).into());

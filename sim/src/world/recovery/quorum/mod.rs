@@ -5,7 +5,7 @@
 //! |---|---|
 //! | Which nodes it has | `choice.rs` draws them, `members.rs` follows changes of the configuration |
 //! | The other nodes | `outside.rs` |
-//! | Writes while it must catch up, hand over, or promote a learner | `load.rs`, `growing.rs` |
+//! | Writes while it must catch up, transfer leadership, or promote a learner | `load.rs`, `growing.rs` |
 //! | What its members must do while their leader lasts | `duties.rs`, with `final_requests.rs` |
 //! | Checkers that a subject must ask for | `serving.rs`, `changes.rs`, `leftovers.rs`, `split_votes.rs` |
 //! | The messages of the calm time | `traffic.rs` |
@@ -54,16 +54,16 @@ const READS_FIRST_PPM: u32 = 250_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quorum {
     pub(super) members: NodeSet,
-    /// Nodes without a vote that are no members, and [work normally](Outside::Connected) too.
+    /// Nodes outside the healthy quorum that have no vote, and [work normally](Outside::Connected) too.
     bystanders: NodeSet,
-    /// Other voters that are connected and whose [disk hangs](Outside::HungDisk). One of them may
-    /// lead at first.
+    /// Other voters that are connected and whose [disk hangs](Outside::HungDisk). One of them may lead at first.
     pub(super) hung: NodeSet,
     /// Other nodes that send, but [receive nothing](Outside::Deaf).
     deaf: NodeSet,
     /// The number of [membership changes](crate::world::view::View::membership_changes) that `members` reflects.
     membership_changes: u64,
-    /// True while a change of members that was not chosen for this quorum may go on.
+    /// True while a membership change may be under way that was not chosen for this quorum, such as one from the time
+    /// of the faults.
     pub(super) has_earlier_change: bool,
     /// Its leader when it last settled. `None` while it must settle.
     pub(super) settled_under: Option<Leadership>,
@@ -86,15 +86,17 @@ pub(super) struct Quorum {
 impl<O: Observer> Simulator<O> {
     /// Chooses the quorum, lets it work normally, and puts all other nodes into their states.
     pub(super) fn repair_quorum(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+        debug_assert!(!self.are_faults_over, "the healthy quorum is chosen in the event that ends the faults");
         let members = self.recover_quorum(adapter)?;
-        let Others { words, bystanders, hung, deaf } = self.break_others(adapter, members)?;
+        let Others { description, bystanders, hung, deaf } = self.break_others(adapter, members)?;
         self.links.calm(members.union(bystanders).union(hung).into());
-        self.trace.turning_point(|| format!("RECOVERY PHASE, healthy quorum {members:?}{words}"));
+        self.trace.turning_point(|| format!("RECOVERY PHASE, healthy quorum {members:?}{description}"));
         self.trace.fold(u64::from(members.0));
-        self.use_bound(self.settles_within_ns(members.union(self.learners_among(adapter, bystanders, members))), 0);
-        self.add_writer(
-            self.cluster.subject.options.reads_when_idle && self.stream_for(Draw::Start).chance_ppm(READS_FIRST_PPM),
-        );
+        let learners = self.learners_among(adapter, bystanders, members);
+        self.use_bound(self.settles_within_ns(members.union(learners)), 0);
+        let reads_first =
+            self.cluster.subject.options.reads_when_idle && self.stream_for(Draw::Start).chance_ppm(READS_FIRST_PPM);
+        self.add_writer(reads_first);
         // A leader notices that its disk hangs only when it must write.
         self.recovery.is_quiet = hung.is_empty() && self.draw_quiet();
         // A node that waits for its disk has not shown its step yet, nor handled the messages that have arrived since.
@@ -163,7 +165,8 @@ impl<O: Observer> Simulator<O> {
         self.recovery.quorum.members.iter().filter(move |node| membership.is_voter(*node))
     }
 
-    /// Those voters, and then its learners that work normally. They must keep up with it too.
+    /// The [working voters](Self::working_voters), and then the learners of `leader` that work normally. They must keep
+    /// up with it too.
     pub(super) fn working_members(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
         let membership = self.cluster.membership_of(leader);
         self.working_voters(leader).chain(self.working_nodes().iter().filter(move |node| membership.is_learner(*node)))
@@ -176,8 +179,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Names a member that lacks the log of `leader`, or a request that `leader` has not ended.
     pub(super) fn find_open_work(&self, leader: NodeId) -> Option<Finding> {
-        let (log, (last_term, last)) =
-            (|node| &self.cluster.view.nodes[node].log, self.cluster.view.last_position(leader));
+        let log = |node| &self.cluster.view.nodes[node].log;
+        let (last_term, last) = self.cluster.view.last_position(leader);
         let lacks_last = |node: &NodeId| last > 0 && log(*node).get(last as usize - 1) != log(leader).last();
         if let Some(node) = self.working_members(leader).find(lacks_last) {
             return Some(Finding::FollowerStuck { node, leader, last });
@@ -189,8 +192,8 @@ impl<O: Observer> Simulator<O> {
         Some(Finding::RequestStuck { leader, id: *id })
     }
 
-    /// The log index of a write that has just been answered. If the answer names no `index`, the highest commit index
-    /// of the members takes its place. `None` if there is no quorum, or the answer shows nothing.
+    /// The log index of a write that has just been answered. If the answer names no `index`, this is the highest commit
+    /// index of the members. `None` if there is no quorum, or if the answer does not prove a write.
     pub(super) fn index_of_answered_write(&self, index: Option<u64>) -> Option<u64> {
         let Quorum { members, hung, .. } = self.recovery.quorum;
         // A command without an `access` may be a read. A leader notices that its disk hangs only when it must write.
@@ -215,9 +218,9 @@ impl<O: Observer> Simulator<O> {
         seen.last_index.saturating_sub(seen.commit_index)
     }
 
-    /// The work that new requests would queue behind: the uncommitted entries of the leader, or the open requests of the
-    /// members. A leader may hold those back, and append them one by one. Only a subject that ends all requests shows
-    /// which are open.
+    /// The work that new requests would queue behind: the uncommitted entries of the leader, or the open requests of
+    /// the members. A leader may hold those back, and append them one by one. Only a subject that ends all requests
+    /// shows which are open.
     pub(super) fn backlog(&self) -> u64 {
         let members = self.recovery.quorum.members.iter().filter(|_| self.cluster.subject.options.ends_requests);
         let requests: usize = members.map(|node| self.hosts[node].requests.len()).sum();

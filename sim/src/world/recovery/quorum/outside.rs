@@ -14,8 +14,8 @@ const WORKING_LEARNER_PPM: u32 = 500_000;
 /// The nodes outside the healthy quorum.
 #[derive(Default)]
 pub(super) struct Others {
-    /// The state of each in words.
-    pub(super) words: String,
+    /// The state of each node, as text for the timeline.
+    pub(super) description: String,
     /// Those that work normally.
     pub(super) bystanders: NodeSet,
     /// Those that are connected and whose disk hangs.
@@ -24,7 +24,7 @@ pub(super) struct Others {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// Those of `bystanders` that the healthy quorum sends its log, so that they must keep up with it.
+    /// Those of `bystanders` that are learners of the healthy quorum, and so must keep up with it.
     pub(super) fn learners_among(&self, adapter: &dyn AnyAdapter, bystanders: NodeSet, quorum: NodeSet) -> NodeSet {
         let memberships = self.memberships_used_by(adapter, quorum);
         let is_learner = |node: &NodeId| memberships.iter().any(|membership| membership.is_learner(*node));
@@ -38,7 +38,7 @@ impl<O: Observer> Simulator<O> {
             let state = self.draw_state(adapter, quorum, node);
             self.lose_messages_from(node);
             self.break_for_good(adapter, node, state)?;
-            others.words += &format!("; {node} {state:?}");
+            others.description += &format!("; {node} {state:?}");
             match state {
                 Outside::Connected => others.bystanders = others.bystanders.with(node),
                 Outside::HungDisk => others.hung = others.hung.with(node),
@@ -80,7 +80,7 @@ impl<O: Observer> Simulator<O> {
         }
         let mut choice = self.choices.of_node(Kind::HealOutside, node);
         // Such a learner starts no elections, so it disturbs no protocol.
-        if self.judges_learners()
+        if self.checks_learners()
             && is_harmless(&Outside::Connected)
             && !own_memberships.iter().any(|membership| membership.is_voter(node))
             && !self.learners_among(adapter, NodeSet::default().with(node), quorum).is_empty()
@@ -107,7 +107,8 @@ impl<O: Observer> Simulator<O> {
         self.cluster.subject.options.leads_without_vote && (had_vote || self.cluster.seen(node).role == Role::Leader)
     }
 
-    fn judges_learners(&self) -> bool {
+    /// True if the subject has a checker that also looks at learners.
+    fn checks_learners(&self) -> bool {
         let subject = &self.cluster.subject;
         subject.asks_for(MEMBERS_SERVE) || subject.asks_for(CHANGES_END) || !subject.options.empty_when_idle.is_empty()
     }
@@ -119,6 +120,7 @@ impl<O: Observer> Simulator<O> {
     /// configuration, or a later log, with which the healthy quorum can only go on together with a node outside.
     fn lose_messages_from(&mut self, node: NodeId) {
         let host = &mut self.hosts[node];
+        // After the faults, a message is dropped on arrival if its sender's generation has changed.
         host.generation = host.generation.wrapping_add(1);
     }
 
@@ -128,9 +130,12 @@ impl<O: Observer> Simulator<O> {
         self.links.cut(Fault::lasting(others, Effect::Partition { peers: None }));
         others.iter().for_each(|node| self.lose_messages_from(node));
         let quorum = &mut self.recovery.quorum;
-        (quorum.members, quorum.bystanders, quorum.hung) = (members, NodeSet::default(), NodeSet::default());
+        quorum.members = members;
+        quorum.bystanders = NodeSet::default();
+        quorum.hung = NodeSet::default();
         // The next leader may go on with a change that has waited for a broken node.
-        (quorum.has_earlier_change, quorum.transfer_to) = (true, None);
+        quorum.has_earlier_change = true;
+        quorum.transfer_to = None;
     }
 
     /// Lets no write of `node` complete until it [recovers](Self::recover).
@@ -146,7 +151,8 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         state: Outside,
     ) -> Checked {
-        let (one, all) = (HostSet::only(node), self.cluster.all());
+        let one = HostSet::only(node);
+        let all = self.cluster.all();
         let cut_off = Fault::lasting(one, Effect::Partition { peers: None });
         let cut = match state {
             // The links are cut too, so that messages under way from this node are lost. One of them could still make

@@ -21,7 +21,7 @@ pub const MEMBERS_SERVE: About = About {
                each kind of request",
 };
 
-/// A busy server may refuse a request, so it is asked so often.
+/// A busy server may refuse a request or an operation, so it gets this many attempts.
 pub(in crate::world::recovery) const ATTEMPTS: usize = 5;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,10 +48,11 @@ impl Kind {
 pub(super) struct Serving {
     leader: NodeId,
     client: u16,
-    /// The last one is under way.
+    /// Each member with each kind of request that it has yet to serve. The last pair is being asked.
     open: Vec<(NodeId, Kind)>,
-    /// The attempts at that one, and the time of the last.
+    /// The attempts for that pair.
     attempts: Vec<RequestId>,
+    /// When the latest attempt was sent.
     asked_ns: u64,
 }
 
@@ -67,7 +68,8 @@ impl Serving {
             return None;
         }
         let open = sim.working_members(leader).flat_map(|node| Kind::ALL.map(|kind| (node, kind))).collect();
-        let (client, asked_ns) = (sim.add_client(), sim.cluster.now_ns);
+        let client = sim.add_client();
+        let asked_ns = sim.cluster.now_ns;
         sim.wake_client(client, TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns());
         let mut serving = Self { leader, client, open, attempts: Vec::new(), asked_ns };
         serving.ask(sim, adapter).then_some(serving)
@@ -96,6 +98,7 @@ impl Serving {
         false
     }
 
+    /// Goes on to the next request if `response` serves the current one.
     pub(super) fn node_replies<O: Observer>(
         &mut self,
         sim: &mut Simulator<O>,
@@ -120,7 +123,7 @@ impl Serving {
         self.ask(sim, adapter)
     }
 
-    /// If `client` is this one and its attempt is over, it makes another, or fails the run.
+    /// If `client` is the checker's own and its attempt has timed out, makes another attempt or fails the run.
     pub(super) fn client_wakes<O: Observer>(
         &mut self,
         sim: &mut Simulator<O>,
@@ -128,7 +131,8 @@ impl Serving {
         client: u16,
     ) -> bool {
         let Some(&(node, kind)) = self.open.last().filter(|_| client == self.client) else { return true };
-        let (waited_ns, attempt_ns) = (sim.cluster.now_ns - self.asked_ns, TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns());
+        let waited_ns = sim.cluster.now_ns - self.asked_ns;
+        let attempt_ns = TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns();
         if waited_ns < attempt_ns {
             sim.wake_client(client, attempt_ns - waited_ns);
             return true;
@@ -139,7 +143,9 @@ impl Serving {
         }
         let requests = if kind == Kind::Write { "writes" } else { "reads" }.to_owned();
         let role = if sim.cluster.membership_of(node).is_learner(node) { "learner" } else { "voter" }.to_owned();
-        let (attempts, client) = (ATTEMPTS as u64, u64::from(client) + 1);
+        let attempts = ATTEMPTS as u64;
+        // Reports number clients from 1.
+        let client = u64::from(client) + 1;
         sim.fail(Finding::MemberDoesNotServe { role, node, attempts, requests, client });
         false
     }

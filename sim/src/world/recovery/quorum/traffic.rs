@@ -11,13 +11,14 @@ use crate::world::recovery::stages::Obstacles;
 const MESSAGES_IN_TIMEOUT: u64 = 8;
 /// The possible numbers of bytes that the link carries in that time.
 pub(in crate::world::recovery) const SPEEDS: [u64; 3] = [256, 4_096, 32_768];
-/// A link can easily carry the log if a snapshot has so many times its bytes.
+/// A link can easily carry the log if a snapshot has this many times the bytes of the log.
 const SNAPSHOT_TO_LOG: u64 = 8;
-/// A follower may get so many such snapshots in a row. One may be old, and one may have stalled.
+/// A follower may get this many such snapshots in a row. One may be old, and one may have stalled.
 const MAX_SNAPSHOTS: u64 = 3;
-/// So many messages to or from a removed server may be left from earlier events.
+/// This many messages to or from a removed server may be left from earlier events.
 const STRAY_MESSAGES: u64 = 3;
 
+/// Counts and delays the messages between nodes during the calm time.
 #[derive(Clone, Debug)]
 pub(crate) struct Traffic {
     leader: NodeId,
@@ -26,14 +27,21 @@ pub(crate) struct Traffic {
     working: NodeSet,
     /// A server that works, and whose log has the entry with which this leader has removed it.
     dismissed: Option<NodeId>,
-    /// For the nodes that are no members: the messages that each has sent the leader, with their copies, and those that
-    /// it has got.
-    strays: PerNode<(u64, u64)>,
+    /// For each node outside the configuration, its messages to and from the leader.
+    strays: PerNode<Strays>,
     /// The bytes that the leader has sent each member since the last snapshot crossed the slow link.
     bytes: PerNode<u64>,
     slow: Option<SlowLink>,
-    /// They take the place of that link, and of all rules.
+    /// If there are obstacles, they replace the slow link and all rules of this file.
     pub(in crate::world::recovery) obstacles: Option<Obstacles>,
+}
+
+/// The messages between the leader and a node outside its configuration.
+#[derive(Clone, Copy, Debug, Default)]
+struct Strays {
+    /// Duplicates count too.
+    to_leader: u64,
+    from_leader: u64,
 }
 
 /// The messages that wait for a link with limited bandwidth.
@@ -48,6 +56,7 @@ pub(in crate::world::recovery) struct Queue {
 
 impl Queue {
     pub(in crate::world::recovery) fn new(bytes: u64, longest_ns: u64) -> Self {
+        debug_assert!(bytes > 0, "a link carries something");
         Self { bytes, longest_ns, free_ns: 0 }
     }
 
@@ -55,7 +64,7 @@ impl Queue {
         self.bytes * 1_000_000_000 / self.longest_ns.max(1)
     }
 
-    /// Returns the time until a message of so many `bytes` has left the queue.
+    /// Returns the time until a message of size `bytes` has left the queue.
     pub(in crate::world::recovery) fn push(&mut self, now_ns: u64, bytes: u64) -> u64 {
         self.free_ns = self.free_ns.max(now_ns) + self.longest_ns.saturating_mul(bytes.min(self.bytes)) / self.bytes;
         self.free_ns - now_ns
@@ -92,7 +101,8 @@ impl Traffic {
         })
     }
 
-    /// Limits the link to `to`, whose log ends at `last_index`. Returns its bytes in a second.
+    /// Limits the link to `to`, whose log ends at `last_index`. `shortest_ns` is the shortest election timeout. Returns
+    /// the speed of the link in bytes a second.
     pub(in crate::world::recovery) fn slow_down(
         &mut self,
         to: NodeId,
@@ -109,26 +119,27 @@ impl Traffic {
         self.slow.as_ref().map_or(0, |link| link.queue.longest_ns)
     }
 
+    /// The time until the slow link is idle.
     pub(in crate::world::recovery) fn backlog_ns(&self, now_ns: u64) -> u64 {
         let of_obstacles = self.obstacles.as_ref().map_or(0, |obstacles| obstacles.backlog_ns(now_ns));
         self.slow.as_ref().map_or(of_obstacles, |link| link.queue.free_ns.saturating_sub(now_ns))
     }
 
-    /// Counts a message of so many `bytes`, and delays it if its link is the slow one.
+    /// Counts a message of size `bytes`, and delays it if its link is the slow one.
     #[inline(never)]
     pub(crate) fn carry(&mut self, now_ns: u64, from: NodeId, to: NodeId, bytes: u64, mut all: Arrivals) -> Arrivals {
         if let Some(obstacles) = &mut self.obstacles {
             return obstacles.carry(now_ns, from, to, bytes, all);
         }
         if to == self.leader && !self.members.contains(from) {
-            self.strays[from].0 += 1 + u64::from(all.again_ns.is_some());
+            self.strays[from].to_leader += 1 + u64::from(all.again_ns.is_some());
         }
         if from != self.leader {
             return all;
         }
         match self.members.contains(to) {
             true => self.bytes[to] = self.bytes[to].saturating_add(bytes),
-            false => self.strays[to].1 += 1,
+            false => self.strays[to].from_leader += 1,
         }
         if let Some(link) = self.slow.as_mut().filter(|link| link.to == to) {
             let waits_ns = link.queue.push(now_ns, bytes);
@@ -143,21 +154,26 @@ impl Traffic {
         seen: &dyn Fn(NodeId) -> &'a Observation,
     ) -> Option<Finding> {
         let leader = self.leader;
-        if let Some(node) = self.dismissed.filter(|node| self.strays[*node].0 > STRAY_MESSAGES) {
+        if let Some(node) = self.dismissed.filter(|node| self.strays[*node].to_leader > STRAY_MESSAGES) {
             return Some(Finding::RemovedServerSpeaks { node, leader });
         }
         // A leader may answer what such a server asks.
-        if let Some(node) =
-            NodeId::all(MAX_NODES as u8).find(|node| self.strays[*node].1 > self.strays[*node].0 + STRAY_MESSAGES)
+        if let Some(node) = NodeId::all(MAX_NODES as u8)
+            .find(|node| self.strays[*node].from_leader > self.strays[*node].to_leader + STRAY_MESSAGES)
         {
             return Some(Finding::SpeaksToRemovedServer { leader, node });
         }
         let link = self.slow.as_mut()?;
-        let (node, seen) = (link.to, seen(link.to));
-        if seen.snapshot_index <= std::mem::replace(&mut link.last_index, seen.last_index) {
+        let node = link.to;
+        let seen = seen(node);
+        // A snapshot beyond the former end of the log must have come from the leader.
+        let has_installed = seen.snapshot_index > link.last_index;
+        link.last_index = seen.last_index;
+        if !has_installed {
             return None;
         }
         let bytes = std::mem::take(&mut self.bytes);
+        // The other followers have got only log entries, so their bytes measure the log.
         let of_log = self.working.without(node).iter().map(|other| bytes[other]).max().unwrap_or(0);
         link.snapshots = if of_log > 0 && bytes[node] / SNAPSHOT_TO_LOG >= of_log { link.snapshots + 1 } else { 0 };
         (link.snapshots > MAX_SNAPSHOTS).then_some(Finding::SnapshotAfterSnapshot { node, count: link.snapshots })

@@ -5,7 +5,7 @@ use crate::subject::{AnyAdapter, ConditionKind};
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::{Observer, Simulator};
 
-/// The check is put off at most this often, until no node is in the middle of a step.
+/// The check waits until no node is in the middle of a step, but is postponed at most this many times.
 const MAX_DELAYS: u8 = 100;
 
 #[derive(Clone, Debug)]
@@ -14,6 +14,7 @@ struct AtEnd {
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.recovery.stopped.is_empty(), "the user's checks expect all servers");
     if sim.recovery.condition.is_none() || !sim.cluster.subject.has_at_end {
         return Poll::NotDue;
     }
@@ -33,6 +34,7 @@ impl AtEnd {
     fn check<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &dyn AnyAdapter) -> Poll<O> {
         if self.delays < MAX_DELAYS && !sim.are_visible(adapter) {
             self.delays += 1;
+            // A node in the middle of a step waits for its disk. Look again after a third of the longest write.
             return Poll::WakeAt(sim.cluster.now_ns + sim.cluster.plan.disk.write_ns.1 / 3 + 1);
         }
         match adapter.condition(ConditionKind::AtEnd, sim.recovery.working, sim.cluster.now_ns) {

@@ -23,54 +23,59 @@ pub const CALM: About = About {
                few round trips, a slow follower catches up, and traffic with removed servers stops",
 };
 
-/// So many of a million recovery phases have a calm time.
+/// This many of a million recovery phases have a calm time.
 const CALM_PPM: u32 = 250_000;
-/// Each request of a round adds so many round trips to its time.
+/// Each request of a round adds this many round trips to the time that the round may take.
 const ROUND_TRIPS: u64 = 8;
-/// All rounds together may be late by so many longest election timeouts.
+/// All rounds together may be late by this many longest election timeouts.
 const RESERVE: u64 = 8;
 /// The possible numbers of requests in a round.
 const BURSTS: [u64; 4] = [1, 1, 3, 8];
-/// The requests in a longest election timeout, if answers take no time.
+/// The range of the number of requests in a longest election timeout, if answers take no time.
 const RATE: (u64, u64) = (2, 10);
-/// How long a follower has its fault, in longest election timeouts.
+/// The range of the time for which the straggler is down or hung, in longest election timeouts.
 const AWAY: (u64, u64) = (2, 14);
-/// The load goes on for so many timeouts after that, unless the follower has caught up.
+/// The load goes on for this many timeouts after that, unless the follower has caught up.
 const AFTERWARDS: u64 = 12;
 
-/// Times are nanoseconds.
+/// The stage. Times are nanoseconds.
 #[derive(Clone, Debug)]
 struct Calm {
     leader: NodeId,
     term: u64,
     membership: Membership,
     choice: Choice,
-    /// Each sends one request in a round.
+    /// Each client sends one request in a round.
     clients: Vec<u16>,
+    /// The pause between two rounds.
     pause_ns: u64,
     /// The requests of this round that have no answer, each with its node and whether it is a confirmed read.
     open: Vec<(RequestId, NodeId, bool)>,
-    /// When this round should be answered, and what is left of the [`RESERVE`].
+    /// When this round should be answered.
     due_ns: u64,
+    /// What is left of the [`RESERVE`].
     reserve_ns: u64,
     /// The follower that the quorum can spare.
     straggler: Option<NodeId>,
-    /// `None` once that follower works again.
+    /// When the straggler works again. `None` once it does, and if there is no straggler.
     returns_ns: Option<u64>,
     load_ends_ns: u64,
-    /// What an answer of the current event has shown.
+    /// A problem that a reply has exposed in the current event. It is reported after the event.
     problem: Option<Finding>,
 }
 
-/// It follows the first operation, so that a server may have been removed.
+/// This stage follows the first operation, so a server may have been removed by now.
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.traffic.is_none(), "a run has at most one calm time");
     let is_drawn = sim.exposes_raft() && (sim.stream_for(Draw::Calm).chance_ppm(CALM_PPM) || sim.draw_obstacles());
     let Some((leader, term)) = sim.settled_leader().filter(|_| is_drawn) else { return Poll::NotDue };
     if !sim.has_working_quorum(leader) {
         return Poll::LeftOut("a change of members has left no working quorum");
     }
-    let (mut choice, timeout_ns) = (sim.stream_for(Draw::CalmLoad), sim.timeout_ns());
-    let (membership, working) = (sim.cluster.membership_of(leader), sim.working_nodes());
+    let mut choice = sim.stream_for(Draw::CalmLoad);
+    let timeout_ns = sim.timeout_ns();
+    let membership = sim.cluster.membership_of(leader);
+    let working = sim.working_nodes();
     let can_spare = |node: &NodeId| *node != leader && membership.is_quorum(working.without(*node));
     let spare: Vec<NodeId> = sim.working_members(leader).filter(can_spare).collect();
     let allows = |state| sim.recovery.plan.outside.contains(&state);
@@ -78,7 +83,9 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     let may_crash = allows(Outside::Down) && sim.cluster.subject.has_disk;
     let may_hang = allows(Outside::HungDisk);
     let straggler = (!spare.is_empty()).then(|| *choice.pick(&spare)).filter(|_| may_crash || may_hang);
-    let (burst, is_hung) = (*choice.pick(&BURSTS), choice.chance_ppm(333_333) && may_hang || !may_crash);
+    let burst = *choice.pick(&BURSTS);
+    // If both faults are allowed, the disk hangs in a third of the runs.
+    let is_hung = (choice.chance_ppm(333_333) && may_hang) || !may_crash;
     let returns_ns = sim.cluster.now_ns + choice.within(AWAY) * timeout_ns;
     let mut calm = Calm {
         leader,
@@ -119,14 +126,15 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
 }
 
 impl<O: Observer> Stage<O> for Calm {
-    /// The pause before a round is over, or the time of a round.
+    /// Called when the pause before a round is over, or when a round is late.
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-        let (leader, now_ns) = (self.leader, sim.cluster.now_ns);
+        let leader = self.leader;
+        let now_ns = sim.cluster.now_ns;
         let returns = self.returns_ns.take_if(|at_ns| *at_ns <= now_ns).is_some();
         let late = self.open.first().map(|&(id, node, _)| Finding::LateInCalm { node, id, round_trips: ROUND_TRIPS });
         let straggler = self.straggler.filter(|_| self.returns_ns.is_none());
         let has_caught_up = |node| sim.cluster.seen(node).last_index >= sim.cluster.seen(leader).commit_index;
-        let is_over = self.load_ends_ns <= now_ns || !returns && straggler.is_some_and(has_caught_up);
+        let is_over = self.load_ends_ns <= now_ns || (!returns && straggler.is_some_and(has_caught_up));
         sim.in_own_event(|sim| {
             if late.is_some() || is_over {
                 return sim.end_calm(adapter, self.straggler, late);
@@ -134,7 +142,11 @@ impl<O: Observer> Stage<O> for Calm {
             let Some(node) = straggler.filter(|_| returns) else { return Poll::WakeAt(self.send_round(sim, adapter)) };
             let poll = match sim.draw_obstacles() {
                 true => sim.begin_obstacles(leader, node, self.choice.clone()),
-                false => (Poll::WakeAt(self.send_round(sim, adapter)), self.slow_down(sim, node)).0,
+                false => {
+                    let until_ns = self.send_round(sim, adapter);
+                    self.slow_down(sim, node);
+                    Poll::WakeAt(until_ns)
+                }
             };
             let result = sim.recover(adapter, node);
             sim.judge(result);
@@ -144,8 +156,8 @@ impl<O: Observer> Stage<O> for Calm {
 
     /// A busy leader may refuse a command, but a confirmed read needs no room in its log.
     fn node_replies(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter, reply: &Reply) -> Poll<O> {
-        let Some(place) = self.open.iter().position(|(open, ..)| *open == reply.id) else { return Poll::Waiting };
-        let (id, node, is_confirmed_read) = self.open.remove(place);
+        let Some(index) = self.open.iter().position(|(open, ..)| *open == reply.id) else { return Poll::Waiting };
+        let (id, node, is_confirmed_read) = self.open.remove(index);
         let is_lost = match reply.response {
             Some(Response::Done { .. }) => false,
             Some(Response::NotLeader { .. }) => node == self.leader,
@@ -158,7 +170,8 @@ impl<O: Observer> Stage<O> for Calm {
         if !self.open.is_empty() {
             return Poll::Waiting;
         }
-        self.reserve_ns = self.reserve_ns.saturating_sub(sim.cluster.now_ns.saturating_sub(self.due_ns));
+        let late_by_ns = sim.cluster.now_ns.saturating_sub(self.due_ns);
+        self.reserve_ns = self.reserve_ns.saturating_sub(late_by_ns);
         Poll::WakeAt(sim.cluster.now_ns + self.pause_ns)
     }
 
@@ -177,7 +190,8 @@ impl<O: Observer> Stage<O> for Calm {
 impl Calm {
     /// Limits the link to the straggler, which is about to work again.
     fn slow_down<O: Observer>(&mut self, sim: &mut Simulator<O>, node: NodeId) {
-        let (last_index, shortest_ns) = (sim.cluster.seen(node).last_index, sim.recovery.plan.election_timeout_ns.0);
+        let last_index = sim.cluster.seen(node).last_index;
+        let shortest_ns = sim.recovery.plan.election_timeout_ns.0;
         let speed = sim.traffic().slow_down(node, last_index, shortest_ns, &mut self.choice);
         sim.trace.turning_point(|| format!("{node} works again, and its link carries {speed} bytes a second"));
     }
@@ -222,7 +236,9 @@ impl<O: Observer> Simulator<O> {
         straggler: Option<NodeId>,
         problem: Option<Finding>,
     ) -> Poll<O> {
-        problem.into_iter().for_each(|problem| self.fail(problem));
+        if let Some(problem) = problem {
+            self.fail(problem);
+        }
         let (Some(traffic), None) = (self.traffic.take(), &self.failure) else { return Poll::Done };
         self.unsettle();
         self.send_next_write(adapter);

@@ -20,6 +20,7 @@ const QUIET_PPM: u32 = 400_000;
 struct CatchUp;
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, _: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.answered_write().is_none(), "the servers must catch up before any new write");
     if !sim.recovery.is_quiet {
         // Servers whose facts show no lag have passed already.
         return if sim.has_had_to_catch_up() { Poll::Done } else { Poll::NotDue };
@@ -41,7 +42,8 @@ impl<O: Observer> Stage<O> for CatchUp {
         sim.count_leaderless_terms();
         match sim.find_lag() {
             None if sim.exposes_raft() => return Poll::Done,
-            // Hosts are told in an event of its own.
+            // End the stage from `time_is_up`: the stage `serve` notifies the hosts, and needs an event of its own for
+            // that.
             None => return Poll::WakeAt(sim.cluster.now_ns + 1),
             Some(_) if sim.take_advance() => sim.note_progress(),
             Some(_) => return Poll::Waiting,
@@ -56,7 +58,8 @@ impl<O: Observer> Stage<O> for CatchUp {
             Some(_) if sim.stated_leader().is_some_and(|leader| sim.lags(leader)) => Poll::Done,
             Some(_) if sim.cluster.now_ns < sim.recovery_deadline_ns() => Poll::WakeAt(next_look_ns(sim)),
             Some(problem) => {
-                let (bound, stall) = (sim.bound_in_words(), sim.stall_in_words(adapter, HostSet::NONE));
+                let bound = sim.describe_bound();
+                let stall = sim.describe_stall(adapter, HostSet::NONE);
                 let more = format!("\nThat is still so after {bound} without faults.{stall}");
                 Poll::Missed(Finding::NotConverged { problem: problem.boxed(), more }.boxed())
             }

@@ -16,10 +16,12 @@ const WHOLE_BOUND_PPM: u32 = 125_000;
 pub(in crate::world::recovery) struct Condition {
     /// Why it was false when it was last checked. `None` if it was true.
     pub(super) problem: Option<Finding>,
+    /// True if the condition is watched until the recovery deadline, even if it holds earlier.
     lasts_whole_bound: bool,
-    /// False once it has stayed true, and only the checks of machines are left.
+    /// True if the condition must stay true for a while. False once only the checks of hosts are left.
     pub(super) must_stay_true: bool,
-    /// The nodes that have been busy since the stages of a service began, each with the time on its clock since when.
+    /// The nodes that have been busy since the stages of a service began, each with the local time at which it became
+    /// busy.
     pub(super) restless: Vec<(NodeId, u64)>,
 }
 
@@ -75,10 +77,12 @@ impl<O: Observer> Simulator<O> {
     /// Called after each event. Notes when the condition becomes true, and when it becomes false again.
     pub(super) fn watch_condition(&mut self, adapter: &dyn AnyAdapter) -> Poll<O> {
         let Some(result) = self.evaluate(adapter) else { return Poll::Waiting };
-        let (now_ns, deadline_ns) = (self.cluster.now_ns, self.recovery_deadline_ns());
+        let now_ns = self.cluster.now_ns;
+        let deadline_ns = self.recovery_deadline_ns();
         let condition = self.condition();
         let Condition { lasts_whole_bound, must_stay_true, .. } = *condition;
-        let was_true = std::mem::replace(&mut condition.problem, result.err()).is_none();
+        let was_true = condition.holds();
+        condition.problem = result.err();
         match (was_true, condition.holds()) {
             (false, true) => {
                 let from_ns = if lasts_whole_bound { deadline_ns.max(now_ns) } else { now_ns };
@@ -113,8 +117,7 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// The result of the condition, and of the promise to end all requests. `None` if a node is in the middle of a
-    /// step.
+    /// Evaluates the condition, and the guarantee to end all requests. `None` if a node is in the middle of a step.
     fn evaluate(&self, adapter: &dyn AnyAdapter) -> Option<Result<(), Finding>> {
         if let Some(problem) = self.find_open_request() {
             return Some(Err(problem));
@@ -132,9 +135,10 @@ impl<O: Observer> Simulator<O> {
         self.are_visible(adapter).then(check)
     }
 
-    /// Names a request that a node has not ended, if the subject [promises](crate::Options::ends_requests) to end all.
+    /// Names a request that a node has not ended, if the subject [guarantees](crate::Options::ends_requests) to end
+    /// all.
     fn find_open_request(&self) -> Option<Finding> {
-        // A healthy quorum has had this among its duties.
+        // For a healthy quorum, the stage `stable leader` has checked this already.
         let must_end = self.cluster.subject.options.ends_requests && !self.exposes_raft();
         let mut nodes = self.cluster.members(self.recovery.working).filter(|_| must_end);
         nodes.find_map(|node| Some(Finding::OpenRequest { node, id: self.hosts[node].requests.first()?.0 }))
@@ -146,10 +150,12 @@ impl<O: Observer> Simulator<O> {
         nodes.all(|node| self.cluster.node(adapter, node).is_none_or(AnyNode::shows_state))
     }
 
-    /// The condition is false after the deadline: `"still"`, or `"again"`.
+    /// Fails because the condition is false after the recovery deadline. `state` is a word for the report: `"still"` or
+    /// `"again"`.
     fn fail_to_converge(&mut self, adapter: &dyn AnyAdapter, state: &str) -> Poll<O> {
         let problem = self.condition().problem.clone().expect("the condition is false").boxed();
-        let (bound, stall) = (self.bound_in_words(), self.stall_in_words(adapter, HostSet::NONE));
+        let bound = self.describe_bound();
+        let stall = self.describe_stall(adapter, HostSet::NONE);
         let more = format!("\nThat is {state} so after {bound} without faults.{stall}");
         Poll::Failed(Finding::NotConverged { problem, more }.boxed())
     }

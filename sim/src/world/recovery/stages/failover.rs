@@ -13,16 +13,17 @@ use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 /// In this many of a million runs, the leader is among the servers that stop.
 const LEADER_PPM: u32 = 800_000;
 
-/// The stage if only facts are known. A healthy quorum must [settle](Settle) instead.
+/// The stage for a Raft that is known only by its facts. A healthy quorum must [settle](Settle) instead.
 #[derive(Clone, Debug, Default)]
 struct Failover {
     is_served: bool,
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.recovery.stopped.is_empty(), "a run has at most one failover");
     let asked = sim.recovery.plan.asks_for;
     // With facts, only the runs with a stable leader have a failover.
-    if !asked.failover || sim.states_raft() && !asked.stable_leader {
+    if !asked.failover || (sim.states_raft() && !asked.stable_leader) {
         let why = if asked.stable_leader { "the fault classes have no outage" } else { OTHER_SEEDS };
         return if asked.following && sim.states_raft() { Poll::LeftOut(why) } else { Poll::NotDue };
     }
@@ -36,7 +37,9 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
         Err(why) => return Poll::LeftOut(why),
     };
     sim.check_nodes(adapter, stopped);
-    (sim.recovery.stopped, sim.recovery.working) = (stopped, sim.recovery.working.difference(stopped));
+    debug_assert!(!stopped.is_empty(), "other stages recognise a failover by its stopped servers");
+    sim.recovery.stopped = stopped;
+    sim.recovery.working = sim.recovery.working.difference(stopped);
     sim.in_turning_point(&format!("FAILOVER, which stops {stopped:?} for good"), |sim| {
         sim.stop_for_good(adapter, state)
     });
@@ -67,7 +70,7 @@ impl<O: Observer> Stage<O> for Failover {
             Some((leader, term)) => format!("By its facts, {leader} leads term {term}"),
             None => "By their facts, none of them leads now".to_owned(),
         };
-        sim.fail_to_fail_over(&format!(". {leader}.{}", sim.stall_in_words(adapter, HostSet::NONE)))
+        sim.fail_to_fail_over(&format!(". {leader}.{}", sim.describe_stall(adapter, HostSet::NONE)))
     }
 
     fn waits_for(&self, _: &Simulator<O>) -> Option<Finding> {
@@ -79,7 +82,8 @@ impl<O: Observer> Stage<O> for Failover {
 type Minority = Result<(HostSet, Outside), &'static str>;
 
 impl<O: Observer> Simulator<O> {
-    /// If the healthy quorum cannot spare its leader, another minority is broken already.
+    /// Chooses the leader as the server to stop, if the rest of the healthy quorum can go on without it. If it cannot,
+    /// another minority is broken already.
     fn spare_leader(&self, adapter: &dyn AnyAdapter, leader: NodeId) -> Minority {
         let state = self.recovery.plan.outside.iter().copied().find(|state| state.is_outage());
         let state = state.ok_or("the plan lets no voter stay down")?;
@@ -93,8 +97,10 @@ impl<O: Observer> Simulator<O> {
         Ok((HostSet::only(leader), state))
     }
 
+    /// Draws the servers to stop, for a Raft that is known only by its facts.
     fn draw_minority(&self) -> Minority {
-        let (settings, voters) = (&self.cluster.plan.settings, self.presumed_voters());
+        let settings = &self.cluster.plan.settings;
+        let voters = self.presumed_voters();
         let mut roles = settings.layout().into_iter().flat_map(|layout| &layout.roles);
         let obstacles = [
             (!self.has_clients(), "there are no clients"),
@@ -104,7 +110,9 @@ impl<O: Observer> Simulator<O> {
             (settings.deployment.as_ref().is_some_and(|it| it.has_unasked_servers), "clients ask only some servers"),
         ];
         let obstacle = obstacles.iter().find_map(|(is_there, why)| is_there.then_some(*why));
-        self.why_voters_are_unknown().or(obstacle).map_or(Ok(()), Err)?;
+        if let Some(why) = self.why_voters_are_unknown().or(obstacle) {
+            return Err(why);
+        }
         let (leader, _) = self.latest_stated_leadership().ok_or(NO_LEADER)?;
         // A host without facts may be no server of the Raft.
         let mut followers: Vec<NodeId> = self.stating_servers().without(leader).iter().collect();
@@ -113,16 +121,20 @@ impl<O: Observer> Simulator<O> {
         let has_leader = choice.chance_ppm(LEADER_PPM) || followers.is_empty();
         let mut stopped = if has_leader { HostSet::only(leader) } else { HostSet::NONE };
         while stopped.len() < size {
-            stopped = stopped.with(followers.swap_remove(choice.below(followers.len() as u64) as usize));
+            let index = choice.below(followers.len() as u64) as usize;
+            stopped = stopped.with(followers.swap_remove(index));
         }
         Ok((stopped, Outside::Down))
     }
 
+    /// Puts the servers of `recovery.stopped` into `state` until the run ends.
     fn stop_for_good(&mut self, adapter: &mut dyn AnyAdapter, state: Outside) -> Checked {
-        // Summaries count this as a stage. Its class of faults may not be among those of the run.
-        let (counts, stopped) = (self.counts, self.recovery.stopped);
+        // Summaries count this as a stage, not as a fault, since its class may be disabled. So the counts are restored
+        // below.
+        let counts = self.counts;
+        let stopped = self.recovery.stopped;
         self.trace.note_details(|details| details.stopped = stopped);
-        // The user's conditions have passed, and may expect all servers.
+        // Pause the hosts that run the user's conditions. Those have passed, and may expect all servers.
         let conditions = self.cluster.plan.settings.layout().map_or(HostSet::NONE, |layout| layout.conditions);
         conditions.iter().for_each(|node| self.pause(node, FOR_GOOD));
         let result = stopped.iter().try_for_each(|node| self.break_for_good(adapter, node, state));
@@ -133,9 +145,10 @@ impl<O: Observer> Simulator<O> {
         result
     }
 
-    /// The time of the stage is over. `detail` ends the sentence that says so.
+    /// Fails because the other servers have not recovered in time. `detail` ends the sentence that says so.
     pub(super) fn fail_to_fail_over(&self, detail: &str) -> Poll<O> {
-        let (stopped, bound) = (self.recovery.stopped, self.bound_in_words());
+        let stopped = self.recovery.stopped;
+        let bound = self.describe_bound();
         let more = format!("\nThe others are a quorum, and have had {bound} since {stopped:?} stopped{detail}");
         Poll::Failed(Finding::NoFailover { more }.boxed())
     }

@@ -12,6 +12,7 @@ use crate::world::{Observer, Simulator};
 struct Follow;
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, _: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.recovery.stopped.is_empty(), "the failover comes later");
     if !sim.recovery.plan.asks_for.following || !sim.states_raft() {
         return Poll::NotDue;
     }
@@ -50,7 +51,8 @@ impl<O: Observer> Stage<O> for Follow {
 
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         let Some(problem) = self.waits_for(sim) else { return Poll::Done };
-        let (bound, stall) = (sim.bound_in_words(), sim.stall_in_words(adapter, HostSet::NONE));
+        let bound = sim.describe_bound();
+        let stall = sim.describe_stall(adapter, HostSet::NONE);
         let more = format!("\nThat is still so after {bound} with further writes.{stall}");
         Poll::Failed(Finding::NotConverged { problem: problem.boxed(), more }.boxed())
     }

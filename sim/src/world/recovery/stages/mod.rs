@@ -60,7 +60,8 @@ macro_rules! stages {
     };
 }
 
-// The user's checks expect all servers, and a cluster that has had no further requests. So the last three come last.
+// `Follow`, `StableLeader` and `Failover` come last, because the user's checks expect all servers and a cluster that
+// has had no further requests.
 stages! {
     Repair "repair" repair::begin,
     CatchUp "catch up" catch_up::begin,
@@ -103,6 +104,7 @@ const OPTIONAL: &[(&[StageId], About)] = {
     ]
 };
 
+/// The names and properties of the stages that a test can opt out of.
 pub(crate) fn optional_stages() -> impl Iterator<Item = &'static About> {
     OPTIONAL.iter().map(|(_, about)| about)
 }

@@ -1,4 +1,5 @@
-//! Another end of the [calm time](super::calm), for subjects with [obstacles](crate::__private::ask_for_obstacles).
+//! An alternative second half of the [calm time](super::calm), for subjects with
+//! [obstacles](crate::__private::ask_for_obstacles).
 //!
 //! The follower that was away returns behind a slow link, and the quorum may need it. For a while, clients write, and
 //! it meets one more [`Obstacle`]. Leaders may change and requests may fail, so there is only one rule: afterwards, the
@@ -15,21 +16,25 @@ use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Draw, Traffic};
 use crate::world::{Arrivals, Observer, Simulator};
 
-/// How long the obstacle lasts, and one outage, in longest election timeouts. The last outage is not cut short.
+/// The range of the time that the obstacle lasts, in longest election timeouts. The last outage is not cut short.
 const LENGTH: (u64, u64) = (4, 16);
+/// The possible lengths of one outage, in longest election timeouts.
 const OUTAGES: [u64; 4] = [1, 3, 13, 16];
-/// The follower sends so many messages between two outages. So they hit transfers at any speed.
+/// The range of the number of messages that the follower sends between two outages. Counting messages, not time, lets
+/// outages hit a snapshot transfer at any speed.
 const BETWEEN_OUTAGES: (u64, u64) = (3, 8);
-/// So many bytes of each message take no time. The link is slow for bulk data, and not for a new leader's first entry.
+/// This many bytes of each message take no time. The link is slow for bulk data, and not for a new leader's first
+/// entry.
 const HEADER_BYTES: u64 = 32;
-/// The link drops heartbeats and other empty messages while so many wait. They would otherwise look like a runaway.
+/// The link drops heartbeats and other empty messages while this many wait. They would otherwise look like a runaway.
 const MAX_WAITING: usize = 2_000;
-/// The follower must catch up with this much bulk data. Our subjects have snapshots of at most 34 KiB.
+/// The follower must catch up with at most this much bulk data. Our subjects have snapshots of at most 34 KiB.
 const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Obstacle {
-    /// The link loses all messages, again and again: once the follower has sent `messages`, for `timeouts`.
+    /// The link fails repeatedly. It works until the follower has sent `messages` more, and then loses all messages for
+    /// `timeouts`. Both count down.
     Outages { messages: u64, timeouts: u64 },
     /// No check of a received snapshot ends.
     SlowCheck,
@@ -43,7 +48,7 @@ impl Obstacle {
     }
 }
 
-/// Times are nanoseconds.
+/// The state of the follower's slow link and of its obstacle. Times are nanoseconds.
 #[derive(Clone, Debug)]
 pub(in crate::world::recovery) struct Obstacles {
     follower: NodeId,
@@ -52,14 +57,15 @@ pub(in crate::world::recovery) struct Obstacles {
     connected: NodeSet,
     /// All messages to the follower. They keep their order, as in TCP.
     queue: Queue,
+    /// When the messages in the queue arrive, the earliest first.
     arrivals_ns: VecDeque<u64>,
     client: u16,
     choice: Choice,
-    step: Step,
+    phase: Phase,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum Phase {
     /// The follower's log ended at `last_index` after the last event.
     Obstructed { obstacle: Obstacle, until_ns: u64, last_index: u64 },
     /// The follower must commit `index`. It has `bound_ns` for that from the arrival of its last bulk data.
@@ -67,7 +73,7 @@ enum Step {
 }
 
 impl Obstacles {
-    /// Loses or delays a message of so many `bytes`.
+    /// Loses or delays a message of size `bytes`. `all` has its latencies on a normal link.
     pub(in crate::world::recovery) fn carry(
         &mut self,
         now_ns: u64,
@@ -79,7 +85,7 @@ impl Obstacles {
         if !self.connected.contains(from) || !self.connected.contains(to) {
             return Arrivals::default();
         }
-        if let Step::Obstructed { obstacle: Obstacle::Outages { messages, .. }, .. } = &mut self.step {
+        if let Phase::Obstructed { obstacle: Obstacle::Outages { messages, .. }, .. } = &mut self.phase {
             *messages = messages.saturating_sub(u64::from(from == self.follower));
         }
         let Some(latency_ns) = all.first_ns.filter(|_| to == self.follower) else { return all };
@@ -90,19 +96,21 @@ impl Obstacles {
         }
         let delay_ns = (self.backlog_ns(now_ns) + 1).max(self.queue.push(now_ns, bulk) + latency_ns);
         self.arrivals_ns.push_back(now_ns + delay_ns);
-        if let (Step::CatchingUp { bytes, idle_since_ns, .. }, 1..) = (&mut self.step, bulk) {
-            (*bytes, *idle_since_ns) = (*bytes + bulk, now_ns + delay_ns);
+        if let (Phase::CatchingUp { bytes, idle_since_ns, .. }, 1..) = (&mut self.phase, bulk) {
+            *bytes += bulk;
+            *idle_since_ns = now_ns + delay_ns;
         }
         Arrivals { first_ns: Some(delay_ns), ..Arrivals::default() }
     }
 
+    /// The time until the last message in the queue arrives.
     pub(in crate::world::recovery) fn backlog_ns(&self, now_ns: u64) -> u64 {
         self.arrivals_ns.back().map_or(0, |at_ns| at_ns.saturating_sub(now_ns))
     }
 
     /// Why the follower, which has not caught up, gets no more time.
     fn find_problem(&self, now_ns: u64) -> Option<Finding> {
-        let Step::CatchingUp { index, bytes, idle_since_ns, bound_ns } = self.step else { return None };
+        let Phase::CatchingUp { index, bytes, idle_since_ns, bound_ns } = self.phase else { return None };
         let is_over = bytes > MAX_BYTES || now_ns > idle_since_ns.saturating_add(bound_ns);
         is_over.then_some(Finding::BehindOnSlowLink { node: self.follower, index, bytes })
     }
@@ -117,8 +125,12 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when `follower` is about to work again.
     pub(super) fn begin_obstacles(&mut self, leader: NodeId, follower: NodeId, mut choice: Choice) -> Poll<O> {
-        let ((shortest_ns, timeout_ns), now_ns) = (self.recovery.plan.election_timeout_ns, self.cluster.now_ns);
-        let (membership, mut connected) = (self.cluster.membership_of(leader), self.working_nodes());
+        debug_assert_ne!(leader, follower, "the straggler is a follower");
+        let (shortest_ns, timeout_ns) = self.recovery.plan.election_timeout_ns;
+        let now_ns = self.cluster.now_ns;
+        let membership = self.cluster.membership_of(leader);
+        let mut connected = self.working_nodes();
+        // In half of the runs, cut off all nodes that the quorum can spare, so that it may need the follower.
         if choice.chance_ppm(500_000) {
             for node in connected.without(leader).without(follower).iter() {
                 if membership.is_quorum(connected.without(node)) {
@@ -130,8 +142,9 @@ impl<O: Observer> Simulator<O> {
         // term, and no server with another snapshot takes over.
         let has_pre_vote = |node| self.cluster.rules[node].has_pre_vote;
         let may_outlast = has_pre_vote(follower)
-            && (connected.len() == 2 && has_pre_vote(leader) || membership.is_quorum(connected.without(follower)));
+            && ((connected.len() == 2 && has_pre_vote(leader)) || membership.is_quorum(connected.without(follower)));
         let longest_ns = if may_outlast { 2 * timeout_ns } else { shortest_ns / 4 };
+        // Only the two lower speeds are used here.
         let queue = Queue::new(*choice.pick(&SPEEDS[..2]), longest_ns);
         let outages = Obstacle::draw_outage(&mut choice);
         let obstacle = *choice.pick(&[outages, outages, Obstacle::SlowCheck, Obstacle::SlowInstall]);
@@ -145,14 +158,16 @@ impl<O: Observer> Simulator<O> {
             format!("{follower} works again, with {speed} bytes a second and {what}. Only {connected:?} are connected")
         });
         RunContext::with(|context| {
-            (context.has_slow_link, context.holds_snapshot_checks) = (true, obstacle == Obstacle::SlowCheck);
+            context.has_slow_link = true;
+            context.holds_snapshot_checks = obstacle == Obstacle::SlowCheck;
         });
         let until_ns = now_ns + choice.within(LENGTH) * timeout_ns;
         let last_index = self.cluster.seen(follower).last_index;
-        let (step, client) = (Step::Obstructed { obstacle, until_ns, last_index }, self.add_client());
+        let phase = Phase::Obstructed { obstacle, until_ns, last_index };
+        let client = self.add_client();
         let arrivals_ns = VecDeque::new();
         self.traffic().obstacles =
-            Some(Obstacles { follower, membership, connected, queue, arrivals_ns, client, choice, step });
+            Some(Obstacles { follower, membership, connected, queue, arrivals_ns, client, choice, phase });
         Poll::begins(Obstructed, now_ns + timeout_ns)
     }
 }
@@ -162,27 +177,30 @@ impl<O: Observer> Simulator<O> {
 struct Obstructed;
 
 impl<O: Observer> Stage<O> for Obstructed {
-    /// Once in each longest election timeout.
+    /// Called once in each longest election timeout.
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         sim.in_own_event(|sim| sim.continue_obstacles(adapter))
     }
 
     fn after_event(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         let membership = sim.current_leader().map(|leader| sim.cluster.membership_of(leader));
-        let it = obstacles_of(&mut sim.traffic);
-        let (follower, seen) = (it.follower, sim.cluster.seen(it.follower));
+        let state = obstacles_of(&mut sim.traffic);
+        let follower = state.follower;
+        let seen = sim.cluster.seen(follower);
         // After a promotion, the connected nodes may be no quorum.
-        let mut is_over = membership.is_some_and(|membership| membership != it.membership);
-        match &mut it.step {
-            Step::CatchingUp { index, .. } => is_over |= seen.commit_index >= *index,
-            Step::Obstructed { obstacle: Obstacle::Outages { messages: 0, .. }, .. }
-                if it.connected.contains(follower) =>
+        let mut is_over = membership.is_some_and(|membership| membership != state.membership);
+        match &mut state.phase {
+            Phase::CatchingUp { index, .. } => is_over |= seen.commit_index >= *index,
+            Phase::Obstructed { obstacle: Obstacle::Outages { messages: 0, .. }, .. }
+                if state.connected.contains(follower) =>
             {
-                it.connected = it.connected.without(follower);
+                state.connected = state.connected.without(follower);
                 sim.trace.turning_point(|| format!("the link of {follower} fails"));
             }
-            Step::Obstructed { obstacle, last_index, .. } => {
-                let installs = seen.snapshot_index > std::mem::replace(last_index, seen.last_index);
+            Phase::Obstructed { obstacle, last_index, .. } => {
+                // A snapshot beyond the former end of the log must have come from the leader.
+                let installs = seen.snapshot_index > *last_index;
+                *last_index = seen.last_index;
                 if installs && *obstacle == Obstacle::SlowInstall {
                     sim.hang_disk(follower);
                 }
@@ -191,7 +209,10 @@ impl<O: Observer> Stage<O> for Obstructed {
         if !is_over {
             return Poll::Waiting;
         }
-        RunContext::with(|context| (context.has_slow_link, context.holds_snapshot_checks) = (false, false));
+        RunContext::with(|context| {
+            context.has_slow_link = false;
+            context.holds_snapshot_checks = false;
+        });
         sim.end_calm(adapter, Some(follower), None)
     }
 }
@@ -201,26 +222,32 @@ fn obstacles_of(traffic: &mut Option<Box<Traffic>>) -> &mut Obstacles {
 }
 
 impl<O: Observer> Simulator<O> {
+    /// Lets one timeout pass: counts down an outage, and then sends a request or ends the obstacle. After the obstacle,
+    /// it checks that the follower still has time.
     fn continue_obstacles(&mut self, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-        let (now_ns, next) = (self.cluster.now_ns, Poll::WakeAt(self.cluster.now_ns + self.timeout_ns()));
-        // As after the load of a recovery: snapshots have grown.
+        let now_ns = self.cluster.now_ns;
+        let next = Poll::WakeAt(now_ns + self.timeout_ns());
+        // Twice the usual bound, as after any load of writes: snapshots have grown.
         let bound_ns = self.settles_within_ns(self.working_nodes()).saturating_mul(2);
-        let (index, leader) = (self.cluster.view.committed.last_index(), self.current_leader());
-        let it = obstacles_of(&mut self.traffic);
-        let (follower, client) = (it.follower, it.client);
-        let Step::Obstructed { obstacle, until_ns, .. } = &mut it.step else {
-            let problem = it.find_problem(now_ns);
+        let index = self.cluster.view.committed.last_index();
+        let leader = self.current_leader();
+        let state = obstacles_of(&mut self.traffic);
+        let (follower, client) = (state.follower, state.client);
+        let Phase::Obstructed { obstacle, until_ns, .. } = &mut state.phase else {
+            let problem = state.find_problem(now_ns);
             return if problem.is_some() { self.end_calm(adapter, Some(follower), problem) } else { next };
         };
         if let Obstacle::Outages { messages: 0, timeouts } = obstacle {
             *timeouts -= 1;
             if *timeouts == 0 {
-                (it.connected, *obstacle) = (it.connected.with(follower), Obstacle::draw_outage(&mut it.choice));
+                state.connected = state.connected.with(follower);
+                *obstacle = Obstacle::draw_outage(&mut state.choice);
                 self.trace.turning_point(|| format!("the link of {follower} works again"));
             }
         }
-        if *until_ns <= now_ns && it.connected.contains(follower) {
-            it.step = Step::CatchingUp { index, bytes: 0, idle_since_ns: now_ns + it.backlog_ns(now_ns), bound_ns };
+        if *until_ns <= now_ns && state.connected.contains(follower) {
+            state.phase =
+                Phase::CatchingUp { index, bytes: 0, idle_since_ns: now_ns + state.backlog_ns(now_ns), bound_ns };
             RunContext::with(|context| context.holds_snapshot_checks = false);
             self.trace.turning_point(|| format!("the writes end, and {follower} has only its slow link left"));
             let result = self.recover(adapter, follower);
@@ -248,28 +275,28 @@ mod tests {
             arrivals_ns: VecDeque::new(),
             client: 0,
             choice: Choices::new(0).plan(),
-            step: Step::CatchingUp { index: 9, bytes: 0, idle_since_ns: 0, bound_ns: 1_000 },
+            phase: Phase::CatchingUp { index: 9, bytes: 0, idle_since_ns: 0, bound_ns: 1_000 },
         }
     }
 
-    fn send(it: &mut Obstacles, to: u8, bulk: u64, latency_ns: u64) -> Option<u64> {
+    fn send(state: &mut Obstacles, to: u8, bulk: u64, latency_ns: u64) -> Option<u64> {
         let arrivals = Arrivals { first_ns: Some(latency_ns), ..Arrivals::default() };
-        it.carry(0, NodeId(0), NodeId(to), HEADER_BYTES + bulk, arrivals).first_ns
+        state.carry(0, NodeId(0), NodeId(to), HEADER_BYTES + bulk, arrivals).first_ns
     }
 
     #[test]
     fn heartbeats_wait_behind_bulk_data_and_nodes_that_are_cut_off_get_nothing() {
-        let it = &mut catching_up();
-        assert_eq!([send(it, 1, 50, 9), send(it, 1, 0, 1), send(it, 2, 0, 1)], [Some(59), Some(60), None]);
+        let state = &mut catching_up();
+        assert_eq!([send(state, 1, 50, 9), send(state, 1, 0, 1), send(state, 2, 0, 1)], [Some(59), Some(60), None]);
     }
 
     #[test]
     fn only_bulk_data_gives_the_follower_more_time_and_only_up_to_a_limit() {
-        let it = &mut catching_up();
-        send(it, 1, MAX_BYTES, 0);
-        send(it, 1, 0, 500);
-        assert_eq!([1_100, 1_101].map(|now_ns| it.find_problem(now_ns).is_some()), [false, true]);
-        send(it, 1, 1, 0);
-        assert!(it.find_problem(0).is_some());
+        let state = &mut catching_up();
+        send(state, 1, MAX_BYTES, 0);
+        send(state, 1, 0, 500);
+        assert_eq!([1_100, 1_101].map(|now_ns| state.find_problem(now_ns).is_some()), [false, true]);
+        send(state, 1, 1, 0);
+        assert!(state.find_problem(0).is_some());
     }
 }

@@ -13,7 +13,8 @@ use crate::world::recovery::runner::Poll;
 use crate::world::{Observer, Simulator};
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-    let (Some((leader, term)), Some(class)) = (sim.settled_leader(), sim.recovery.plan.then.take()) else {
+    let class = sim.recovery.plan.then.take();
+    let (Some((leader, term)), Some(class)) = (sim.settled_leader(), class) else {
         return Poll::NotDue;
     };
     let growth = if class == OperationClass::ChangeMembership { sim.draw_growth(leader) } else { None };
@@ -25,14 +26,18 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
             None => return Poll::LeftOut("the leader is the only voter that works"),
         },
     };
-    let (voters_before, quorum) = (sim.cluster.membership_of(leader).voters, &mut sim.recovery.quorum);
-    (quorum.has_earlier_change, quorum.transfer_to) = (false, None);
+    let voters_before = sim.cluster.membership_of(leader).voters;
+    let quorum = &mut sim.recovery.quorum;
+    quorum.has_earlier_change = false;
+    quorum.transfer_to = None;
     match operation {
         Operation::TransferLeadership { to } => quorum.transfer_to = Some(to),
         Operation::ChangeMembership { .. } if newcomer.is_some() => {}
         Operation::ChangeMembership { voters, .. } => {
             let removed = quorum.members.intersection(voters_before).difference(voters);
-            (quorum.has_shrunk, quorum.dismissed) = (true, removed.iter().next().map(|node| (node, term)));
+            quorum.has_shrunk = true;
+            quorum.dismissed = removed.iter().next().map(|node| (node, term));
+            // Leave a second membership change for the next stage `operate`, which may add a server again.
             sim.recovery.plan.then = Some(class);
         }
     }
@@ -40,6 +45,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
 }
 
 impl<O: Observer> Simulator<O> {
+    /// Makes one attempt at an operation, and begins a [`Settle`] stage.
     pub(super) fn operate(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId, operated: Operated) -> Poll<O> {
         let operation = self.supported_part(leader, operated.operation);
         self.recovery.quorum.operated = Some(Operated { operation, ..operated });
@@ -49,7 +55,8 @@ impl<O: Observer> Simulator<O> {
         Poll::begins(settle, self.recovery_deadline_ns())
     }
 
-    /// Returns what the quorum must do next.
+    /// Gives the operation to `leader`, and starts the writes that go with it. Returns the stage in which the quorum
+    /// settles again.
     fn ask_for(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId, operated: Operated) -> Settle {
         let Operated { operation, newcomer, attempts } = operated;
         let number = self.cluster.plan.operations.len();
@@ -68,7 +75,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// An operation that the settled quorum can carry out: a transfer of leadership to another of its voters, or the
-    /// removal of all voters outside of it. Where there are none, one of its own voters is removed. `None` if the
+    /// removal of all voters outside of it. If there are none, one of its own voters is removed. `None` if the
     /// leader is its only voter.
     fn draw_operation(&self, leader: NodeId, class: OperationClass) -> Option<Operation> {
         let membership = self.cluster.membership_of(leader);

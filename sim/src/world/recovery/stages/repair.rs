@@ -9,6 +9,7 @@ use crate::world::recovery::runner::Poll;
 use crate::world::{Checked, Observer, Simulator};
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.recovery.quorum.members.is_empty(), "this stage chooses the healthy quorum");
     sim.trace.note(sim.cluster.now_ns, None, Source::Plan, || What::Heals);
     let result = sim.end_faults(adapter).and_then(|()| match sim.exposes_raft() {
         true => sim.repair_quorum(adapter),
@@ -37,6 +38,7 @@ impl<O: Observer> Simulator<O> {
         self.settle_damage(adapter)
     }
 
+    /// Recovers every host, except those whose disks are destroyed and those that a script has stopped.
     fn repair_all(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         let nodes = HostSet::all(self.cluster.plan.nodes).difference(self.damage_budget.gone().into());
         self.links.calm(nodes);
@@ -49,7 +51,7 @@ impl<O: Observer> Simulator<O> {
         self.tell_hosts_of_recovery(adapter)
     }
 
-    /// Tells machines and scripts that the faults are over, and whether their own requests must still wait.
+    /// Tells hosts and scripts that the faults are over, and whether their own requests must still wait.
     pub(super) fn tell_hosts_of_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         let (working, is_quiet) = (self.recovery.working, self.recovery.is_quiet);
         if self.cluster.subject.platform.ends_own_faults {

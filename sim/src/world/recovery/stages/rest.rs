@@ -1,6 +1,6 @@
-//! Tasks that spin beside others that wait. They may be polling for a message or a timer, so if a node has been busy
-//! since the faults, the run goes on until that node comes to rest. A node that has had a break is left alone: it may
-//! be polling for the next request, and none comes any more.
+//! Finds tasks that spin for ever. A spinning task may be polling for a message or a timer, so if a node has been busy
+//! since the faults, the run goes on until that node is idle. A node that has been idle once is not checked: it may be
+//! polling for the next request, and no more requests come.
 
 use crate::base::NodeId;
 use crate::findings::Finding;
@@ -8,7 +8,7 @@ use crate::subject::{AnyAdapter, POLLS_TO_REST};
 use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::{Observer, Simulator};
 
-/// A node may stay busy for the bound, and at least for this time in ns and for [`POLLS_TO_REST`].
+/// A node may stay busy for the bound, but at least for this time in ns and for [`POLLS_TO_REST`] polls.
 const SHORTEST_LIMIT_NS: u64 = 60_000_000_000;
 /// The time in ns between two looks at the busy nodes.
 const LOOKS_EVERY_NS: u64 = 100_000_000;
@@ -36,7 +36,8 @@ impl<O: Observer> Stage<O> for Rest {
             return poll;
         }
         let Some(node) = sim.find_restless(adapter) else { return Poll::Done };
-        let (now_ns, limit_ns) = (sim.cluster.now_ns, sim.bound_ns().max(SHORTEST_LIMIT_NS));
+        let now_ns = sim.cluster.now_ns;
+        let limit_ns = sim.bound_ns().max(SHORTEST_LIMIT_NS);
         let (_, polls, tasks) = sim.busy_tasks(adapter, node).unwrap_or_default();
         if now_ns - self.began_ns < limit_ns || polls < POLLS_TO_REST {
             return Poll::WakeAt(now_ns + LOOKS_EVERY_NS);
@@ -53,17 +54,18 @@ impl<O: Observer> Stage<O> for Rest {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// The working nodes that are busy, each with the time on its clock since when.
+    /// The working nodes that are busy, each with the local time at which it became busy.
     pub(super) fn busy_nodes(&self, adapter: &dyn AnyAdapter) -> Vec<(NodeId, u64)> {
         let nodes = self.cluster.members(self.recovery.working);
         nodes.filter_map(|node| Some((node, self.busy_tasks(adapter, node)?.0))).collect()
     }
 
+    /// If `node` is busy: the local time at which it became busy, the number of polls since, and the busy tasks.
     fn busy_tasks(&self, adapter: &dyn AnyAdapter, node: NodeId) -> Option<(u64, u32, Vec<String>)> {
         self.cluster.node(adapter, node)?.busy_tasks(self.cluster.local_ns(node))
     }
 
-    /// A node that has still had no break.
+    /// Forgets the nodes that have been idle meanwhile, and returns one that has not.
     fn find_restless(&mut self, adapter: &dyn AnyAdapter) -> Option<NodeId> {
         let busy = self.busy_nodes(adapter);
         let restless = &mut self.condition().restless;

@@ -13,15 +13,18 @@ use crate::world::{Observer, Simulator};
 #[derive(Clone, Copy, Debug)]
 pub(in crate::world::recovery) struct Operated {
     pub(super) operation: Operation,
-    /// The node that gets a vote by it.
+    /// The node that the operation makes a voter.
     pub(super) newcomer: Option<NodeId>,
+    /// The number of attempts so far, from 1 to [`ATTEMPTS`].
     pub(super) attempts: usize,
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
     let operated = sim.recovery.quorum.operated.take();
     let (Some((leader, _)), Some(operated)) = (sim.settled_leader(), operated) else { return Poll::NotDue };
-    let (attempts, now) = (operated.attempts as u64, sim.cluster.membership_of(leader));
+    debug_assert!((1..=ATTEMPTS).contains(&operated.attempts), "the operator gives up after the last attempt");
+    let attempts = operated.attempts as u64;
+    let now = sim.cluster.membership_of(leader);
     let problem = match operated.operation {
         Operation::TransferLeadership { .. } => match sim.find_failed_transfer(leader) {
             Some(Finding::FailedTransfer { to, .. }) => Finding::TransferNeverSucceeds { to, leader, attempts },

@@ -20,16 +20,17 @@ use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Reply, ResponseKind};
 use crate::world::{Observer, Simulator};
 
-/// So many requests in a row must succeed: before any round has failed, after one has, and after more.
+/// This many requests in a row must succeed: before any round has failed, after one has, and after more.
 const SUCCESSES: [usize; 3] = [16, 64, 512];
-/// So many failed rounds after the bound fail the run.
+/// This many failed rounds after the recovery deadline fail the run.
 const MAX_FAILURES: usize = 4;
-/// So many rounds after the bound do not count. They use up the connections that have become stale in the pause.
+/// This many rounds after the recovery deadline do not count. They use up the connections that have become stale in the
+/// pause.
 const WARM_UP: u32 = 8;
-/// The most requests that client hosts get at once.
+/// The maximum number of requests that client hosts get at once.
 const MAX_AT_ONCE: u16 = 4;
 
-/// Times are nanoseconds.
+/// The stage. Times are nanoseconds.
 #[derive(Clone, Debug)]
 struct Rounds {
     first_client: u16,
@@ -42,13 +43,15 @@ struct Rounds {
     open: Vec<OpenProbe>,
     /// `None` between two rounds.
     current: Option<Round>,
+    /// The number of rounds so far.
     begun: u32,
+    /// The number of failed rounds.
     failures: usize,
-    /// Since the last failure.
+    /// The number of successful requests since the last failed round.
     successes: usize,
-    /// The number of rounds that have begun after the bound.
+    /// The number of rounds that have begun after the recovery deadline.
     begun_late: u32,
-    /// The rounds that have failed after the bound.
+    /// The rounds that have failed after the recovery deadline.
     late: Vec<FailedRound>,
 }
 
@@ -76,6 +79,7 @@ struct FailedRound {
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
     let may_fail = sim.may_fail_requests();
     let Some(served) = sim.recovery.served.as_mut() else { return Poll::NotDue };
+    debug_assert!(sim.recovery.condition.is_some(), "the stages of a service have begun");
     if may_fail {
         return Poll::LeftOut("transactions may abort each other");
     }
@@ -98,8 +102,8 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
 
 impl<O: Observer> Stage<O> for Rounds {
     fn node_replies(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter, reply: &Reply) -> Poll<O> {
-        let Some(place) = self.open.iter().position(|probe| probe.id == reply.id) else { return Poll::Waiting };
-        let probe = self.open.swap_remove(place);
+        let Some(index) = self.open.iter().position(|probe| probe.id == reply.id) else { return Poll::Waiting };
+        let probe = self.open.swap_remove(index);
         let response = if probe.kind.is_carried_out_by(reply.kind) { ResponseKind::Done } else { reply.kind };
         self.longest_response_ns = self.longest_response_ns.max(sim.cluster.now_ns - probe.sent_ns);
         let Some(round) = &mut self.current else { return Poll::Waiting };
@@ -118,15 +122,19 @@ impl<O: Observer> Stage<O> for Rounds {
     }
 }
 
+/// Wakes the stage after `for_ns`, but at least 1 ns: a stage must let time pass.
 fn wait<O: Observer>(sim: &Simulator<O>, for_ns: u64) -> Poll<O> {
     Poll::WakeAt(sim.cluster.now_ns.saturating_add(for_ns.max(1)))
 }
 
 impl Round {
+    /// A node that has carried out a request of this round.
     fn server(&self) -> Option<NodeId> {
         self.requests.iter().find(|(_, response)| *response == Some(ResponseKind::Done)).map(|(probe, _)| probe.node)
     }
 
+    /// True if the result of the round is still open. With `needs_all`, every request must succeed. Otherwise one is
+    /// enough.
     fn is_waiting(&self, needs_all: bool) -> bool {
         self.requests.iter().any(|(_, response)| response.is_none()) && (needs_all || self.server().is_none())
     }
@@ -143,7 +151,7 @@ impl Round {
 }
 
 impl Rounds {
-    /// Returns until when it waits for responses.
+    /// Sends the first requests of a new round. Returns the time at which it stops waiting for responses.
     fn begin_round<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> u64 {
         let nodes = sim.asked_hosts();
         let mut round = Round { began_ns: sim.cluster.now_ns, unasked: HostSet::default(), requests: Vec::new() };
@@ -163,13 +171,16 @@ impl Rounds {
         self.send(sim, adapter, round, goal.as_ref(), &requests)
     }
 
+    /// Called when `round` has its responses or has timed out. Asks the remaining nodes, or counts the round as a
+    /// success or a failure.
     fn continue_round<O: Observer>(
         &mut self,
         sim: &mut Simulator<O>,
         adapter: &mut dyn AnyAdapter,
         mut round: Round,
     ) -> Poll<O> {
-        let (needs_all, now_ns) = (sim.cluster.subject.client_hosts > 0, sim.cluster.now_ns);
+        let needs_all = sim.cluster.subject.client_hosts > 0;
+        let now_ns = sim.cluster.now_ns;
         if round.server().is_none() && !round.unasked.is_empty() {
             let others = std::mem::take(&mut round.unasked).iter();
             let requests: Vec<(u16, NodeId)> = others.map(|node| (node.0.into(), node)).collect();
@@ -183,8 +194,11 @@ impl Rounds {
             let needed = SUCCESSES[self.failures.min(SUCCESSES.len() - 1)];
             return if self.successes < needed || !self.goals.is_empty() { wait(sim, 0) } else { Poll::Done };
         };
-        (self.failures, self.successes) = (self.failures + 1, 0);
-        self.goals.extend((!needs_all).then(|| request.kind.clone()));
+        self.failures += 1;
+        self.successes = 0;
+        if !needs_all {
+            self.goals.push(request.kind.clone());
+        }
         if now_ns - round.began_ns >= sim.recovery.plan.election_timeout_ns.0 / 2 {
             sim.speed_up();
         }
@@ -208,6 +222,7 @@ impl Rounds {
         goal: Option<&Goal>,
         requests: &[(u16, NodeId)],
     ) -> u64 {
+        debug_assert!(self.current.is_none(), "only one round is under way");
         sim.in_own_event(|sim| {
             for &(client, node) in requests {
                 let client = self.first_client + client;
@@ -222,20 +237,22 @@ impl Rounds {
             }
         });
         let attempt_ns = (sim.bound_ns() / 16).max(TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns());
-        let least_ns = match round.unasked.is_empty() {
+        let min_wait_ns = match round.unasked.is_empty() {
             true => attempt_ns.saturating_add(2 * sim.round_trip_ns()),
             false => sim.timeout_ns() / PAUSES_IN_TIMEOUT,
         };
         self.current = Some(round);
-        sim.cluster.now_ns.saturating_add(least_ns.max(self.longest_response_ns.saturating_mul(2)).max(1))
+        sim.cluster.now_ns.saturating_add(min_wait_ns.max(self.longest_response_ns.saturating_mul(2)).max(1))
     }
 
-    /// Describes the rounds that have failed after the bound.
+    /// Describes the rounds that have failed after the recovery deadline.
     fn finding<O: Observer>(&self, sim: &Simulator<O>, adapter: &dyn AnyAdapter) -> Finding {
-        let (rounds, last) = (&self.late, &self.late[MAX_FAILURES - 1]);
+        let rounds = &self.late;
+        let last = &rounds[MAX_FAILURES - 1];
         let span = last.number - rounds[0].number + 1;
         let is_refused = |round: &FailedRound| round.response == Some(ResponseKind::NoEffect);
-        let (bound, failed) = (sim.bound_in_words(), rounds.len());
+        let bound = sim.describe_bound();
+        let failed = rounds.len();
         let mut detail = format!(
             "\nAfter more than {bound} without faults, requests have failed in {failed} of the last {span} rounds:"
         );
@@ -251,7 +268,7 @@ impl Rounds {
                 (None, Some(_)) => write!(detail, "\n- {node} refuses {command}"),
             };
         }
-        let more = detail + &sim.stall_in_words(adapter, HostSet::NONE);
+        let more = detail + &sim.describe_stall(adapter, HostSet::NONE);
         match last.response {
             _ if sim.cluster.subject.client_hosts > 0 => Finding::KeepsFailing { more },
             None | Some(ResponseKind::GivenUp) => Finding::DropsRequests { node: last.request.node, more },

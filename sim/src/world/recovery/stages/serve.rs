@@ -20,18 +20,20 @@ use crate::world::recovery::runner::{Poll, Stage};
 use crate::world::recovery::{Reply, Responders, ResponseKind};
 use crate::world::{Observer, Simulator};
 
-/// So many commands are drawn as goals.
+/// This many commands are drawn as goals.
 const GOALS: u8 = 8;
-/// How often a command is drawn for a recalled goal once one has come up. The goal must not be lost by chance.
+/// The maximum number of draws for a recalled goal that has come up once. It is higher, so that the goal is not lost by
+/// chance.
 const DRAWS_FOR_FOUND: u32 = 16 * DRAWS_FOR_RECALLED;
 /// While there is no progress, every node gets its turn about this often within the bound.
 const TURNS_IN_BOUND: u64 = 16;
 
-/// Times are nanoseconds.
+/// The stage. Times are nanoseconds.
 #[derive(Clone, Debug)]
 struct Serve {
-    /// The nodes that get probes, and the number of the client of the first node.
+    /// The nodes that get probes.
     nodes: HostSet,
+    /// The number of the client of the first node. The clients of the other nodes follow it.
     first_client: u16,
     /// True while the final reads of a workload go on.
     reads_at_end: bool,
@@ -41,21 +43,33 @@ struct Serve {
     /// The goals from the time of the faults that no probe has met yet. They follow the drawn ones.
     recalled: Vec<Goal>,
     open: Vec<OpenProbe>,
-    /// The kinds of commands that were carried out, of those that may be refused, and those that were only refused.
+    /// Of the kinds of commands that may be refused, those that were carried out, and those that were only refused.
     carried_out: Vec<Goal>,
     refused: Vec<Goal>,
     longest_response_ns: u64,
     /// True once some probe was carried out.
     has_served: bool,
-    /// The node whose turn it is, and the number of turns since the last progress.
-    turn: (NodeId, u64),
-    /// How long a client waits for the response to its next probe, and until when it waits for the last one.
-    patience: PerHost<(u64, u64)>,
+    /// The node whose turn it is.
+    next_node: NodeId,
+    /// The number of turns since the last progress.
+    turns: u64,
+    /// For each node, the timeout of its client.
+    timeouts: PerHost<ProbeTimeout>,
     /// The nodes that have responded to a probe.
     responded: HostSet,
     /// The nodes that have responded in the current roll call. `None` before the first one.
     present: Option<HostSet>,
+    /// True once all nodes have got their extra probe at the recovery deadline.
     has_had_last_chance: bool,
+}
+
+/// How long a client waits for a response, in ns.
+#[derive(Clone, Copy, Debug)]
+struct ProbeTimeout {
+    /// It doubles with each probe that follows an unanswered one.
+    length_ns: u64,
+    /// When the latest probe times out. 0 if it was answered, or if none was sent.
+    ends_ns: u64,
 }
 
 /// What the stage leaves for the [rounds](super::rounds) and for reports.
@@ -74,6 +88,7 @@ pub(in crate::world::recovery) struct Served {
 
 /// Begins the stages of a service. A healthy quorum has them only for its conditions, or if a node is busy.
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.recovery.condition.is_none(), "the stages of a service begin once");
     if sim.exposes_raft() {
         sim.recovery.working = sim.recovery.quorum.members.into();
         sim.stop_writer();
@@ -93,14 +108,14 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     sim.recovery.condition = Some(Condition::new(sim, busy));
     sim.use_bound_of_service();
     // A healthy quorum has served requests already, but not the final reads.
-    if !sim.has_clients() || sim.exposes_raft() && sim.history.workload.is_none() {
+    if !sim.has_clients() || (sim.exposes_raft() && sim.history.workload.is_none()) {
         return Poll::NotDue;
     }
     Poll::begins(Serve::new(sim), sim.recovery_deadline_ns())
 }
 
 impl<O: Observer> Stage<O> for Serve {
-    /// The first client sends the next probes of all.
+    /// Only the first client is ever woken. It is the timer for the probes of all clients.
     fn client_wakes(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter, client: u16) -> Poll<O> {
         if client != self.first_client {
             return Poll::Waiting;
@@ -112,8 +127,9 @@ impl<O: Observer> Stage<O> for Serve {
         }
         // The pause doubles with each round without progress.
         let nodes = self.nodes.len().max(1) as u64;
-        let pause_ns = (sim.timeout_ns() / PAUSES_IN_TIMEOUT).saturating_mul(1 << (self.turn.1 / nodes).min(20));
-        self.turn.1 += 1;
+        let doublings = (self.turns / nodes).min(20);
+        let pause_ns = (sim.timeout_ns() / PAUSES_IN_TIMEOUT).saturating_mul(1 << doublings);
+        self.turns += 1;
         sim.wake_client(client, pause_ns.min(sim.bound_ns() / TURNS_IN_BOUND / nodes).max(1));
         Poll::Waiting
     }
@@ -121,11 +137,14 @@ impl<O: Observer> Stage<O> for Serve {
     fn node_replies(&mut self, sim: &mut Simulator<O>, _: &mut dyn AnyAdapter, reply: &Reply) -> Poll<O> {
         match reply.progress {
             Progress::None => {}
-            Progress::Waits => self.turn.0 = reply.node,
-            _ => (self.reads_at_end, self.turn.1) = (sim.reads_at_end(), 0),
+            Progress::Waits => self.next_node = reply.node,
+            _ => {
+                self.reads_at_end = sim.reads_at_end();
+                self.turns = 0;
+            }
         }
         let has_advanced = match self.open.iter().position(|open| open.id == reply.id) {
-            Some(place) => self.take_response(sim, place, reply),
+            Some(index) => self.take_response(sim, index, reply),
             // The service is working off the requests that the faults have left, and probes may be waiting behind them.
             None => reply.kind == ResponseKind::Done && !self.responded.contains(reply.node),
         };
@@ -150,11 +169,12 @@ impl<O: Observer> Stage<O> for Serve {
         } else if self.continue_roll_call(sim, adapter) {
             self.finish(sim)
         } else {
-            let (silent, bound) = (self.missing_responses(sim), sim.bound_in_words());
+            let silent = self.missing_responses(sim);
+            let bound = sim.describe_bound();
             let more = format!(
                 "\nThey were sent requests for {bound}. A node that cannot serve a request may refuse it, or give it \
                  up.{}",
-                sim.stall_in_words(adapter, silent)
+                sim.describe_stall(adapter, silent)
             );
             Poll::Failed(Finding::SilentNodes { silent, more }.boxed())
         }
@@ -167,11 +187,14 @@ impl<O: Observer> Stage<O> for Serve {
 
 impl Serve {
     fn new<O: Observer>(sim: &mut Simulator<O>) -> Self {
-        let (first_client, count) = (sim.clients.len() as u16, sim.cluster.plan.nodes);
-        (0..count).for_each(|_| _ = sim.add_client());
+        let first_client = sim.clients.len() as u16;
+        let count = sim.cluster.plan.nodes;
+        for _ in 0..count {
+            sim.add_client();
+        }
         sim.wake_client(first_client, 0);
         let attempt_ns = TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns();
-        let patience_ns = match sim.cluster.plan.clients {
+        let length_ns = match sim.cluster.plan.clients {
             Clients::Closed { timeout_ns: own_ns, .. } => own_ns.clamp(attempt_ns, 4 * attempt_ns),
             Clients::Stream { .. } | Clients::Open { .. } => attempt_ns,
         };
@@ -188,14 +211,16 @@ impl Serve {
             refused: Vec::new(),
             longest_response_ns: 0,
             has_served: false,
-            turn: (sim.cluster.subject.first_asked(count), 0),
-            patience: PerHost::from_fn(count, |_| (patience_ns, 0)),
+            next_node: sim.cluster.subject.first_asked(count),
+            turns: 0,
+            timeouts: PerHost::from_fn(count, |_| ProbeTimeout { length_ns, ends_ns: 0 }),
             responded: HostSet::default(),
             present: None,
             has_had_last_chance: false,
         }
     }
 
+    /// True once all goals are met and the final reads are over. Only the roll call is left then.
     fn is_served(&self) -> bool {
         self.goals.is_empty()
             && self.goals_to_draw == 0
@@ -218,14 +243,14 @@ impl Serve {
         }
     }
 
-    /// The service has done what the probes demand.
+    /// Ends the stage, and leaves its results for the later ones.
     fn finish<O: Observer>(&mut self, sim: &mut Simulator<O>) -> Poll<O> {
         sim.note_progress();
         sim.recovery.served = Some(Served {
             first_client: self.first_client,
             longest_response_ns: self.longest_response_ns,
             refused: std::mem::take(&mut self.refused),
-            server: self.turn.0,
+            server: self.next_node,
             silent: if self.responded.len() > 1 { self.nodes.difference(self.responded) } else { HostSet::NONE },
         });
         Poll::Done
@@ -233,31 +258,34 @@ impl Serve {
 
     /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
     fn take_turn<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) {
-        let ((node, turns), first) = (self.turn, sim.cluster.subject.first_asked(sim.cluster.plan.nodes).0);
+        let node = self.next_node;
+        let turns = self.turns;
+        // The hosts from `first` on take turns.
+        let first = sim.cluster.subject.first_asked(sim.cluster.plan.nodes).0;
         let size = sim.cluster.plan.nodes - first;
-        self.turn.0 = NodeId(first + (node.0 - first + 1) % size);
+        self.next_node = NodeId(first + (node.0 - first + 1) % size);
         // Every third round has random commands. One of them may be what the goal waits for, as a pop waits for a push.
         let round = turns / u64::from(size);
         // A random write could hide a lost one, if its key is not read yet.
         let is_random = round % 3 == 2 && self.goals.iter().all(|goal| goal.name.is_some());
-        if turns > 0 && turns % u64::from(size) == 0 && !is_random && !self.goals.is_empty() {
+        if turns > 0 && turns.is_multiple_of(u64::from(size)) && !is_random && !self.goals.is_empty() {
             self.goals.rotate_left(1);
         }
-        if self.nodes.contains(node) && self.patience[node].1 <= sim.cluster.now_ns {
+        if self.nodes.contains(node) && self.timeouts[node].ends_ns <= sim.cluster.now_ns {
             self.send_to(sim, adapter, node, is_random);
         }
     }
 
-    /// Begins a roll call, or waits for its end. Returns true once all nodes have responded that must respond.
+    /// Begins a roll call, or waits for its end. Returns true once every node that must respond has done so.
     fn continue_roll_call<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> bool {
-        let is_over = self.nodes.iter().all(|node| self.patience[node].1 <= sim.cluster.now_ns);
+        let is_over = self.nodes.iter().all(|node| self.timeouts[node].ends_ns <= sim.cluster.now_ns);
         let is_late = self.has_had_last_chance && sim.cluster.now_ns >= sim.ends_ns;
         if self.nodes.is_within(self.responded)
-            || self.present.is_some() && (is_over || is_late) && self.missing_responses(sim).is_empty()
+            || (self.present.is_some() && (is_over || is_late) && self.missing_responses(sim).is_empty())
         {
             return true;
         }
-        if self.present.is_none() || is_over && !is_late {
+        if self.present.is_none() || (is_over && !is_late) {
             self.present = Some(HostSet::default());
             self.nodes.iter().for_each(|node| self.send_to(sim, adapter, node, true));
         }
@@ -267,7 +295,7 @@ impl Serve {
     /// The nodes that must respond to a probe, and have not.
     ///
     /// In some protocols only the leader responds, and the others ignore clients. So a node must respond only if the
-    /// subject promises that, if the node has refused requests before, or if it has responded before and two others
+    /// subject guarantees that, if the node has refused requests before, or if it has responded before and two others
     /// respond now.
     fn missing_responses<O: Observer>(&self, sim: &Simulator<O>) -> HostSet {
         let Responders { any, refusing, .. } = sim.responders;
@@ -296,11 +324,11 @@ impl Serve {
             self.goals.push(probe.kind.clone());
         }
         self.open.push(probe);
-        let (patience_ns, waits_until_ns) = &mut self.patience[node];
-        if *waits_until_ns > 0 {
-            *patience_ns = patience_ns.saturating_mul(2);
+        let timeout = &mut self.timeouts[node];
+        if timeout.ends_ns > 0 {
+            timeout.length_ns = timeout.length_ns.saturating_mul(2);
         }
-        *waits_until_ns = sim.cluster.now_ns.saturating_add(*patience_ns);
+        timeout.ends_ns = sim.cluster.now_ns.saturating_add(timeout.length_ns);
     }
 
     /// Draws commands until one is of the first goal. If its key does not come up again, any key will do. If its name
@@ -317,8 +345,8 @@ impl Serve {
             }
             let goal = self.goals.first_mut()?;
             if let Some(command) = sim.draw_like(adapter, goal, id) {
-                if goal.most_draws == DRAWS_FOR_RECALLED {
-                    goal.most_draws = DRAWS_FOR_FOUND;
+                if goal.max_draws == DRAWS_FOR_RECALLED {
+                    goal.max_draws = DRAWS_FOR_FOUND;
                     goal.example.clear();
                 }
                 if goal.example.is_empty() {
@@ -327,30 +355,31 @@ impl Serve {
                 return Some(command);
             }
             if goal.key.take().is_none() {
-                // A word that does not come up again is data, and so are probably the others of its sort.
+                // A word that does not come up again is data. The other quoted, or unquoted, words probably are too, so
+                // keep only those that were found.
                 if let Some(unfound) = self.goals.remove(0).word {
                     self.goals.retain(|goal| {
-                        goal.most_draws == DRAWS_FOR_FOUND
+                        goal.max_draws == DRAWS_FOR_FOUND
                             || goal.word.as_ref().is_none_or(|word| word.is_quoted != unfound.is_quoted)
                     });
                 }
-            } else if goal.most_draws == DRAWS_FOR_RECALLED {
+            } else if goal.max_draws == DRAWS_FOR_RECALLED {
                 // There are too many keys, so the search for the others would be wasted too.
-                let unfound = self.goals.iter_mut().filter(|goal| goal.most_draws == DRAWS_FOR_RECALLED);
+                let unfound = self.goals.iter_mut().filter(|goal| goal.max_draws == DRAWS_FOR_RECALLED);
                 unfound.for_each(|goal| goal.key = None);
             }
         }
     }
 
-    /// Takes the `reply` to the open probe at `place`. Returns true if that is progress.
-    fn take_response<O: Observer>(&mut self, sim: &Simulator<O>, place: usize, reply: &Reply) -> bool {
-        let (&Reply { node, id, kind: response, .. }, OpenProbe { kind, sent_ns, .. }) =
-            (reply, self.open.remove(place));
+    /// Takes the `reply` to the open probe at `index`. Returns true if that is progress.
+    fn take_response<O: Observer>(&mut self, sim: &Simulator<O>, index: usize, reply: &Reply) -> bool {
+        let &Reply { node, id, kind: response, .. } = reply;
+        let OpenProbe { kind, sent_ns, .. } = self.open.remove(index);
         self.longest_response_ns = self.longest_response_ns.max(sim.cluster.now_ns - sent_ns);
         self.responded = self.responded.with(node);
         self.present = self.present.map(|present| present.with(node));
         if id.number + 1 == sim.clients[usize::from(id.client)].requests() {
-            self.patience[node].1 = 0;
+            self.timeouts[node].ends_ns = 0;
         }
         let before = (self.goals.len(), self.recalled.len(), self.has_served);
         let is_done = kind.is_carried_out_by(response);
@@ -359,25 +388,26 @@ impl Serve {
         if kind.may_be_refused && (is_done || is_refused) {
             self.note_kind(&kind, is_done);
         }
-        let is_accepted = is_done || is_refused && kind.may_be_refused;
+        let is_accepted = is_done || (is_refused && kind.may_be_refused);
         let is_allowed_error = response == ResponseKind::GivenUp && sim.may_fail_requests();
-        let is_met = |goal: &Goal| (is_accepted || is_allowed_error && goal.word.is_some()) && goal.is_met_by(&kind);
+        let is_met = |goal: &Goal| (is_accepted || (is_allowed_error && goal.word.is_some())) && goal.is_met_by(&kind);
         self.goals.retain(|goal| !is_met(goal));
         self.recalled.retain(|goal| !is_met(goal));
         // A service that refuses everything makes no progress.
         let has_advanced = before != (self.goals.len(), self.recalled.len(), self.has_served) && self.has_served;
         if has_advanced {
-            self.turn = (node, 0);
+            self.next_node = node;
+            self.turns = 0;
         }
         has_advanced
     }
 
-    /// No node carries out the probes.
+    /// Describes the failure that no node carries out the probes.
     fn no_service<O: Observer>(&self, sim: &Simulator<O>, adapter: &dyn AnyAdapter) -> Finding {
         let like = self.goals.iter().find(|goal| !goal.example.is_empty());
         let like = like.map_or(String::new(), |goal| format!(" like {}", goal.example));
-        let mut detail = format!("\nAll nodes were sent requests{like} for {}.", sim.bound_in_words());
-        let silent: HostSet = self.nodes.iter().filter(|node| self.patience[*node].1 > 0).collect();
+        let mut detail = format!("\nAll nodes were sent requests{like} for {}.", sim.describe_bound());
+        let silent: HostSet = self.nodes.iter().filter(|node| self.timeouts[*node].ends_ns > 0).collect();
         if !silent.is_empty() {
             let _ = write!(detail, " There is no answer from {silent:?}.");
         }
@@ -389,6 +419,6 @@ impl Serve {
         } else if self.responded.is_empty() && sim.cluster.subject.client_hosts == 0 {
             detail += " If the protocol has no clients, write `type Command = sim::NoClients`.";
         }
-        Finding::NoService { more: detail + &sim.stall_in_words(adapter, silent) }
+        Finding::NoService { more: detail + &sim.describe_stall(adapter, silent) }
     }
 }

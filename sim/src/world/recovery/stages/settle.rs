@@ -1,7 +1,7 @@
 //! A healthy quorum must settle within its bound: after the faults, and again after each stage that disturbs it.
 //!
-//! It has settled when one of its members leads, the others agree on the term, a new write is answered, all members have
-//! committed that, and no backlog is left. Its leader must then [last](super::stable_leader).
+//! It has settled when one of its members leads, the others agree on the term, a new write is answered, all members
+//! have committed that write, and no backlog is left. Its leader must then [last](super::stable_leader).
 
 use super::StageId;
 use crate::findings::Finding;
@@ -14,13 +14,14 @@ use crate::world::{Observer, Simulator};
 pub(super) struct Settle {
     /// The steady writes during a recovery or a transfer. The quorum does not settle before they end.
     pub(super) load: Option<Load>,
-    /// The node that an operator has asked a vote for. `None` as soon as it votes.
+    /// The node that an operator wants to make a voter. `None` as soon as it is one.
     pub(super) newcomer: Option<Newcomer>,
     /// The backlog when the load ended, or when the quorum last got more time for it. `None` before the first event.
     pub(super) backlog: Option<u64>,
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
+    debug_assert!(sim.recovery.quorum.settled_under.is_none(), "the healthy quorum settles here for the first time");
     if !sim.exposes_raft() || sim.recovery.quorum.has_stalled {
         return Poll::NotDue;
     }
@@ -44,7 +45,7 @@ impl<O: Observer> Stage<O> for Settle {
             return Poll::Waiting;
         }
         sim.recovery.quorum.settled_under = sim.leadership();
-        // The first leader has lasted already. So this one need not, if it has only replaced that.
+        // After a failover, the new leader need not last: the one before it has done so already.
         if sim.recovery.stopped.is_empty() {
             sim.put_back(StageId::StableLeader);
         }
@@ -52,14 +53,17 @@ impl<O: Observer> Stage<O> for Settle {
     }
 
     fn client_wakes(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter, client: u16) -> Poll<O> {
-        self.newcomer.iter().for_each(|newcomer| sim.send_busy_write(adapter, newcomer, client));
+        if let Some(newcomer) = &self.newcomer {
+            sim.send_busy_write(adapter, newcomer, client);
+        }
         self.load = self.load.filter(|load| sim.continue_load(adapter, load, client));
         Poll::Waiting
     }
 
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         let Some(problem) = self.waits_for(sim) else { return Poll::Done };
-        // Some settings let a node get only one entry in each round trip. Then the busy client stops.
+        // With some settings, a node gets only one entry in each round trip, and cannot keep up. Then the busy client
+        // stops.
         let is_overrun = self.newcomer.take_if(|newcomer| !sim.keeps_up(newcomer)).is_some();
         if is_overrun || sim.needs_another_write() {
             sim.note_progress();
@@ -67,9 +71,10 @@ impl<O: Observer> Stage<O> for Settle {
             sim.in_own_event(|sim| sim.send_next_write(adapter));
             return Poll::Waiting;
         }
-        // The bound is for a quorum without a backlog. So it begins anew as long as one shrinks.
+        // The bound assumes that there is no backlog. So the recovery deadline moves as long as a backlog shrinks.
         let left = sim.backlog();
-        if self.backlog.replace(left).is_some_and(|before| before > MAX_UNCOMMITTED.max(left)) {
+        let before = self.backlog.replace(left);
+        if before.is_some_and(|before| before > MAX_UNCOMMITTED.max(left)) {
             sim.note_progress();
             return Poll::Waiting;
         }
@@ -128,7 +133,7 @@ impl<O: Observer> Simulator<O> {
         self.quorum_leader().is_ok_and(is_behind) && !std::mem::replace(&mut self.recovery.quorum.has_asked_again, true)
     }
 
-    /// The healthy quorum has run out of time with this `problem`.
+    /// Fails because the healthy quorum still has `problem` at the recovery deadline.
     pub(super) fn fail_to_settle(&mut self, adapter: &dyn AnyAdapter, problem: Finding) -> Poll<O> {
         self.recovery.quorum.has_stalled = true;
         self.stop_writer();
@@ -139,7 +144,7 @@ impl<O: Observer> Simulator<O> {
         let memberships = self.cluster.view.current_memberships(members);
         let holders = self.cluster.holders(adapter);
         let verdict = self.damage_budget.verdict(members, &memberships, holders, self.can_elect(members)).boxed();
-        let livelock = self.livelock_in_words();
+        let livelock = self.describe_livelock();
         Poll::Missed(Finding::NoProgress { problem: problem.boxed(), verdict, livelock }.boxed())
     }
 }

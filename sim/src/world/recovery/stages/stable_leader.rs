@@ -1,5 +1,5 @@
-//! One leader must last for ten timeouts. Until the deadline, another one may begin that time anew, since something may
-//! still have been under way. A handover that the leader has stated does not count as a change.
+//! One leader must last for ten timeouts. Until the recovery deadline, a new leader may start that time again, since
+//! something may still have been under way. A transfer that the leader has stated does not count as a change.
 //!
 //! The members of a healthy quorum have their [duties](Duties) meanwhile.
 
@@ -28,14 +28,16 @@ struct StableLeader {
     duties: Option<Duties>,
     /// How many leaders have not lasted.
     changes: u64,
-    /// True if its time was over, and by the facts nobody led.
+    /// True if no server led, by the facts, when the ten timeouts were over.
     is_vacant: bool,
 }
 
 pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
     // A quorum that has just settled has the answer to its write.
-    if let (Some(leadership @ (leader, term)), Some(write)) = (sim.recovery.quorum.settled_under, sim.answered_write())
+    if let Some(leadership) = sim.recovery.quorum.settled_under
+        && let Some(write) = sim.answered_write()
     {
+        let (leader, term) = leadership;
         sim.trace.turning_point(|| format!("SETTLED {leader} leads t{term}"));
         sim.stop_writer();
         let duties = Some(Duties::begin(sim, adapter, leader, write));
@@ -64,7 +66,8 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
 impl<O: Observer> Stage<O> for StableLeader {
     fn after_event(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         let Some(problem) = sim.find_change_of_leader(self.leadership) else { return Poll::Waiting };
-        let ((leader, term), is_late) = (self.leadership, sim.cluster.now_ns > sim.recovery_deadline_ns());
+        let (leader, term) = self.leadership;
+        let is_late = sim.cluster.now_ns > sim.recovery_deadline_ns();
         if self.duties.is_some() {
             if is_late {
                 sim.fail(Finding::Unsettled { leader, term, problem: problem.boxed() });
@@ -90,15 +93,17 @@ impl<O: Observer> Stage<O> for StableLeader {
             "\nThe leader has changed {} times in {}, and none has lasted for {STABLE_FOR} timeouts. Now {}.\n\
              A leader that hands over on purpose can say so: raft-fact: handover term=T :end{}",
             self.changes,
-            sim.bound_in_words(),
+            sim.describe_bound(),
             problem.text(),
-            sim.stall_in_words(adapter, HostSet::NONE)
+            sim.describe_stall(adapter, HostSet::NONE)
         );
         Poll::Failed(Finding::NoStableLeader { more }.boxed())
     }
 
     fn client_wakes(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter, client: u16) -> Poll<O> {
-        self.duties.iter_mut().for_each(|duties| duties.client_wakes(sim, adapter, client));
+        if let Some(duties) = &mut self.duties {
+            duties.client_wakes(sim, adapter, client);
+        }
         Poll::Waiting
     }
 
@@ -118,14 +123,16 @@ impl<O: Observer> Stage<O> for StableLeader {
 }
 
 impl StableLeader {
-    /// No later leader has come. If this one has stepped down, the cluster gets writes, and must elect another.
+    /// Called when the time is up and only facts are known. No later leader has appeared. If this one has stepped down,
+    /// the cluster gets writes, and must elect another.
     fn end_by_facts<O: Observer>(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         if sim.leadership().is_some() || !sim.has_clients() {
             return Poll::Done;
         }
         if std::mem::replace(&mut self.is_vacant, true) {
-            let ((leader, term), bound) = (self.leadership, sim.bound_in_words());
-            let stall = sim.stall_in_words(adapter, HostSet::NONE);
+            let (leader, term) = self.leadership;
+            let bound = sim.describe_bound();
+            let stall = sim.describe_stall(adapter, HostSet::NONE);
             let more = format!("\n{leader} no longer leads term {term}, and none has followed it in {bound}.{stall}");
             return Poll::Failed(Finding::NoStableLeader { more }.boxed());
         }
@@ -140,13 +147,14 @@ impl StableLeader {
 }
 
 impl<O: Observer> Simulator<O> {
+    /// The time at which a leader has lasted long enough, counted from now.
     pub(in crate::world::recovery) fn end_of_stable_time(&self) -> u64 {
         self.cluster.now_ns + STABLE_FOR * self.timeout_ns()
     }
 
-    /// From now on, latencies and writes vary an eighth as much.
+    /// Narrows the ranges of latencies and write times to their lowest eighth, for the rest of the run.
     pub(super) fn speed_up(&mut self) {
-        let narrow = |(least_ns, most_ns): (u64, u64)| (least_ns, least_ns + (most_ns - least_ns) / 8);
+        let narrow = |(min_ns, max_ns): (u64, u64)| (min_ns, min_ns + (max_ns - min_ns) / 8);
         self.links.set_latency_ns(narrow(self.cluster.plan.network.latency_ns));
         self.write_ns = narrow(self.cluster.plan.disk.write_ns);
     }

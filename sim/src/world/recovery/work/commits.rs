@@ -1,5 +1,5 @@
-//! Ends the time of a healthy quorum early if its nodes are busy without pause, and nothing comes of it. Such a run
-//! would otherwise fail at its deadline, with too many events to be shrunk.
+//! Cuts a stage short if the nodes of the healthy quorum are busy without pause, and commit nothing. Such a run would
+//! otherwise fail at its recovery deadline, with too many events to be shrunk.
 //!
 //! The run fails early if all of this holds, even if the scenario allows more time:
 //!
@@ -53,11 +53,13 @@ impl<O: Observer> Simulator<O> {
         if self.recovery.quorum.members.is_empty() || self.recovery.quorum.settled_under.is_some() {
             return;
         }
-        let (cluster, timeout_ns) = (&self.cluster, self.timeout_ns());
+        let cluster = &self.cluster;
+        let timeout_ns = self.timeout_ns();
         let committed = cluster.all().iter().map(|node| cluster.seen(node).commit_index).fold(0, u64::wrapping_add);
         let now = Sample { at_ns: cluster.now_ns, events: self.trace.events, committed };
         let stalled_since = &mut self.growth.work.commits.stalled_since;
-        let before = *stalled_since.insert(stalled_since.filter(|it| it.committed == committed).unwrap_or(now));
+        let before = stalled_since.filter(|sample| sample.committed == committed).unwrap_or(now);
+        *stalled_since = Some(before);
         if now.is_livelock(before, timeout_ns, self.ends_ns, scale) {
             self.cut_stage_short();
             self.growth.work.commits.cut_short_ns = Some(self.ends_ns);
@@ -65,7 +67,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// A further line for the report of a quorum that has just run out of time. Empty if it has had all its time.
-    pub(in crate::world::recovery) fn livelock_in_words(&self) -> String {
+    pub(in crate::world::recovery) fn describe_livelock(&self) -> String {
         match self.growth.work.commits.cut_short_ns == Some(self.cluster.now_ns) {
             true => format!(
                 "\nthe recovery was cut short as a livelock: the nodes were busy for {TIMEOUTS_WITHOUT_COMMIT} \

@@ -11,7 +11,7 @@ const MAX_KINDS: usize = 1_000;
 /// Lines are compared whole, and quoted up to here.
 const QUOTED_CHARS: usize = 200;
 /// A line keeps coming if it has come this often.
-pub(super) const LEAST_REPEATS: u64 = 10;
+pub(super) const MIN_REPEATS: u64 = 10;
 /// A report has at most this many lines.
 const SHOWN: usize = 8;
 
@@ -20,24 +20,26 @@ const SHOWN: usize = 8;
 pub(super) struct Lines(LiteMap<u64, (u64, String)>);
 
 impl Lines {
+    /// Counts a line that `node` has printed.
     pub(super) fn add(&mut self, node: NodeId, text: &str) {
         if self.0.len() >= MAX_KINDS {
             let mut room = MAX_KINDS / 2;
             self.0.retain(|_, (count, _)| {
-                let is_kept = *count >= LEAST_REPEATS && room > 0;
+                let is_kept = *count >= MIN_REPEATS && room > 0;
                 room -= usize::from(is_kept);
                 is_kept
             });
         }
-        let kind = text.replace(|one: char| one.is_ascii_digit(), "");
+        let kind = text.replace(|ch: char| ch.is_ascii_digit(), "");
         let (count, latest) = self.0.entry(Fingerprint::of(&kind)).or_default();
-        (*count, *latest) = (*count + 1, format!("{node}: "));
-        latest.extend(text.chars().take(QUOTED_CHARS).map(|one| if one.is_control() { ' ' } else { one }));
+        *count += 1;
+        *latest = format!("{node}: ");
+        latest.extend(text.chars().take(QUOTED_CHARS).map(|ch| if ch.is_control() { ' ' } else { ch }));
     }
 
-    /// Those that keep coming, the most frequent first.
+    /// The kinds of lines that keep coming, the most frequent first.
     fn frequent(&self) -> Vec<&(u64, String)> {
-        let mut kinds: Vec<_> = self.0.values().filter(|(count, _)| *count >= LEAST_REPEATS).collect();
+        let mut kinds: Vec<_> = self.0.values().filter(|(count, _)| *count >= MIN_REPEATS).collect();
         sort_by_key(&mut kinds, |(count, _)| Reverse(*count));
         kinds
     }

@@ -15,7 +15,7 @@
 //! | | During the faults | After them |
 //! |---|---|---|
 //! | The bucket overflows, and a fact repeats | the faults end | the run fails, if its stage waits for something |
-//! | The budget is used up | the faults end, and the recovery gets a new one | the run has no verdict |
+//! | The budget is used up | the faults end, and the recovery gets a new one | the run is inconclusive |
 
 mod commits;
 mod lines;
@@ -39,13 +39,14 @@ const PER_ADVANCE: u64 = 32;
 /// After the faults, the bucket grows by this much for each earlier request: a server may catch up one entry at a time.
 const PER_EARLIER_REQUEST: u64 = 8;
 /// However fast the bucket fills, a cluster has this many timeouts for each step of its recovery, such as an election.
-const LEAST_TIMEOUTS: u64 = 4;
+const MIN_TIMEOUTS: u64 = 4;
 /// A fact repeats if it comes this often in a timeout, which is more often than heartbeats.
 const REPEATS_PER_TIMEOUT: u64 = 25;
 /// The budget has this many events for each unit that has drained, and for each that the bucket holds.
 const EVENTS_FOR_DRAINED: u64 = 10;
 const EVENTS_FOR_CAPACITY: u64 = 50;
 
+/// What is known about work without progress in a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Work {
     commits: Commits,
@@ -53,20 +54,25 @@ pub(crate) struct Work {
     servers: Option<Box<ServerWork>>,
 }
 
+/// The leaky bucket and the budget of a run of real servers.
 #[derive(Clone, Debug)]
 struct ServerWork {
     /// The number of events at the next check.
     next_check: u64,
+    /// How full the bucket is, in packets and syncs.
     level: u64,
-    /// All that had filled and drained the bucket at the last check.
-    last: (u64, u64),
+    /// The total that had filled the bucket at the last check.
+    filled: u64,
+    /// The total that had drained from it at the last check.
+    drained: u64,
     /// When it was last empty.
     empty_ns: u64,
+    /// How often a server has stated a higher index than before.
     applied: u64,
-    /// For each server, its latest facts `snapshot`, `appended` and `applied` since then.
+    /// For each server, its latest facts `snapshot`, `appended` and `applied` since the bucket was last empty.
     repeats: PerHost<[Repeats; 3]>,
     lines: Lines,
-    /// The events that do not count, since they have used up the budget of the faults.
+    /// The events that do not count against the budget: those of the faults, if they have used it up.
     written_off: u64,
     /// What the servers have repeated, if that has ended the faults.
     ended_faults: Option<String>,
@@ -87,7 +93,8 @@ impl Work {
         let servers = || ServerWork {
             next_check: 0,
             level: 0,
-            last: (0, 0),
+            filled: 0,
+            drained: 0,
             empty_ns: 0,
             applied: 0,
             repeats: PerHost::from_fn(nodes, |_| Default::default()),
@@ -105,14 +112,16 @@ impl Work {
 
     /// Called with each line that a server prints.
     pub(crate) fn note_line(&mut self, node: NodeId, text: &str) {
-        self.servers.iter_mut().for_each(|work| work.lines.add(node, text));
+        if let Some(work) = &mut self.servers {
+            work.lines.add(node, text);
+        }
     }
 
     /// Called with each fact, and its line.
     pub(crate) fn note_fact(&mut self, node: NodeId, fact: &Fact, line: &str) {
-        let place = [Kind::Snapshot, Kind::Appended, Kind::Applied].iter().position(|kind| *kind == fact.kind);
-        let Some((work, place)) = self.servers.as_mut().zip(place) else { return };
-        let repeats = &mut work.repeats[node][place];
+        let index = [Kind::Snapshot, Kind::Appended, Kind::Applied].iter().position(|kind| *kind == fact.kind);
+        let Some((work, index)) = self.servers.as_mut().zip(index) else { return };
+        let repeats = &mut work.repeats[node][index];
         let entry = [fact.index, fact.term, fact.group.as_ref().map(Fingerprint::of)];
         let is_same = std::mem::replace(&mut repeats.entry, entry) == entry;
         repeats.count = if is_same { repeats.count + 1 } else { 1 };
@@ -123,20 +132,23 @@ impl Work {
 
     /// Called when a server has stated a higher index than before.
     pub(crate) fn note_advance(&mut self) {
-        self.servers.iter_mut().for_each(|work| work.applied += 1);
+        if let Some(work) = &mut self.servers {
+            work.applied += 1;
+        }
     }
 }
 
 impl ServerWork {
     fn empty(&mut self, now_ns: u64) {
-        (self.level, self.empty_ns) = (0, now_ns);
+        self.level = 0;
+        self.empty_ns = now_ns;
         self.repeats.0.iter_mut().flatten().for_each(|repeats| repeats.count = 0);
     }
 
-    /// The line of a fact that has come more than `least` times in a row.
-    fn repeated_fact(&self, least: u64) -> Option<String> {
-        let most = self.repeats.0.iter().flatten().max_by_key(|repeats| repeats.count)?;
-        (most.count > least.max(lines::LEAST_REPEATS)).then(|| most.line.clone())
+    /// The line of a fact that has come more than `min_count` times in a row.
+    fn repeated_fact(&self, min_count: u64) -> Option<String> {
+        let longest = self.repeats.0.iter().flatten().max_by_key(|repeats| repeats.count)?;
+        (longest.count > min_count.max(lines::MIN_REPEATS)).then(|| longest.line.clone())
     }
 }
 
@@ -144,7 +156,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the recovery has made progress.
     pub(super) fn forget_work(&mut self) {
         let Some(work) = &mut self.growth.work.servers else { return };
-        work.last.0 = self.deliveries + RunContext::with(|context| context.syncs);
+        work.filled = self.deliveries + RunContext::with(|context| context.syncs);
         work.empty(self.cluster.now_ns);
         work.lines = Lines::default();
         RunContext::with(|context| context.busy_waits.forget());
@@ -155,9 +167,12 @@ impl<O: Observer> Simulator<O> {
         self.growth.work.servers.as_ref().map(|work| work.lines.most_frequent()).unwrap_or_default()
     }
 
+    /// Updates the bucket and the budget, and acts as the table at the top of this file says.
     #[cold]
     pub(crate) fn check_work_of_servers(&mut self) {
-        let (events, now_ns, plan) = (self.trace.events, self.cluster.now_ns, &self.cluster.plan);
+        let events = self.trace.events;
+        let now_ns = self.cluster.now_ns;
+        let plan = &self.cluster.plan;
         let Some(work) = self.growth.work.servers.as_deref_mut() else { return };
         work.next_check = events + CHECKED_EVERY;
         // A set-up has no recovery phase, and may load any amount of data.
@@ -168,20 +183,22 @@ impl<O: Observer> Simulator<O> {
         let links = (u64::from(plan.nodes) * u64::from(plan.nodes - 1)).max(1);
         let by_time = now_ns / (timeout_ns.min(SECOND_NS) / PER_TIMEOUT).max(1) * links;
         let (syncs, steps) = RunContext::with(|context| (context.syncs, context.steps_of_commands));
-        let (done, drained) = (self.deliveries + syncs, by_time + PER_ADVANCE * (requests + steps + work.applied));
-        let (done_before, drained_before) = std::mem::replace(&mut work.last, (done, drained));
-        work.level = (work.level + done - done_before).saturating_sub(drained - drained_before);
+        let filled = self.deliveries + syncs;
+        let drained = by_time + PER_ADVANCE * (requests + steps + work.applied);
+        work.level = (work.level + filled - work.filled).saturating_sub(drained - work.drained);
+        work.filled = filled;
+        work.drained = drained;
         if work.level == 0 {
             work.empty(now_ns);
         }
 
         let busy_ns = now_ns - work.empty_ns;
         let overflows = match self.are_faults_over {
-            true => work.level > capacity + PER_EARLIER_REQUEST * requests && busy_ns > LEAST_TIMEOUTS * timeout_ns,
+            true => work.level > capacity + PER_EARLIER_REQUEST * requests && busy_ns > MIN_TIMEOUTS * timeout_ns,
             false => work.level > capacity,
         };
-        let least_repeats = busy_ns / (timeout_ns / REPEATS_PER_TIMEOUT).max(1);
-        let fact = overflows.then(|| work.repeated_fact(least_repeats)).flatten();
+        let min_repeats = busy_ns / (timeout_ns / REPEATS_PER_TIMEOUT).max(1);
+        let fact = overflows.then(|| work.repeated_fact(min_repeats)).flatten();
         let is_used_up = events - work.written_off > EVENTS_FOR_DRAINED * drained + EVENTS_FOR_CAPACITY * capacity;
         let has_faults = !self.are_faults_over && self.origin_ns.is_some();
         if has_faults && (is_used_up || fact.is_some()) {
@@ -190,7 +207,8 @@ impl<O: Observer> Simulator<O> {
             self.trace.turning_point(|| "REPEATED WORK: the faults end early".to_owned());
             self.end_faults_early();
         } else if is_used_up {
-            let (ms, lines) = (now_ns / 1_000_000, work.lines.most_frequent());
+            let ms = now_ns / 1_000_000;
+            let lines = work.lines.most_frequent();
             self.fail(Finding::SetAside { events, ms, requests, lines });
         } else if let Some(fact) = fact {
             self.fail_with_livelock(busy_ns, &fact);
@@ -206,7 +224,7 @@ impl<O: Observer> Simulator<O> {
             busy_ns / 1_000_000,
             self.most_frequent_lines()
         );
-        // The final reads have had their time. If they lack something, that says more.
+        // Check the final reads first: a failure of the workload says more than a livelock.
         let _doubt = self.check_workload();
         self.fail(Finding::Livelock { problem: problem.boxed(), more });
     }
