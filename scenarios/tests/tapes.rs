@@ -144,7 +144,7 @@ fn a_fault_on_a_node_that_does_not_exist_gets_a_warning() {
         (json!({ "partition": { "side": ["n2"], "for_ns": 9 } }), false),
     ] {
         let (_, warnings) = replay_with(&fault);
-        assert_eq!(warnings.contains("plan.steps[0]: there is no n"), is_absent, "{fault}: {warnings}");
+        assert_eq!(warnings.contains("plan.faults[0]: there is no n"), is_absent, "{fault}: {warnings}");
         assert_eq!(warnings.contains("there is no n7"), is_absent, "{fault}: {warnings}");
     }
 }

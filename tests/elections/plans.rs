@@ -8,7 +8,6 @@ use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::faults::{Effect, Fault, Step};
 use sim::plan::Outside;
 use sim::strategies::any_plan_of;
-use sim::subject::HostSet;
 use sim::{FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Plan, Subject};
 
 pub(crate) const MS: u64 = 1_000_000;
@@ -52,11 +51,8 @@ fn with_own_settings(mut plan: Plan<Settings>, nodes: NodeSet) -> Plan<Settings>
 
 /// Makes the [knobs](sim::knob) of `groups` small. One knob is the spread of the first election timeouts: if it is
 /// small, votes split.
-fn with_small_knobs(mut plan: Plan<Settings>, groups: u64) -> Plan<Settings> {
-    if groups != 0 {
-        plan.steps.insert(0, Step::at(0, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls: 0 }, 0)));
-    }
-    plan
+fn with_small_knobs(plan: Plan<Settings>, groups: u64) -> Plan<Settings> {
+    Plan { small_knobs: groups, ..plan }
 }
 
 /// Fits the healed phase to the settings, which are drawn apart from it. Removes the phase if the timeouts are too

@@ -58,7 +58,8 @@ fn a_ring_or_a_bridge_is_counted_as_such_and_not_as_a_split() {
         (Shape::Link, FaultClass::LinkCut),
         (Shape::Scattered, FaultClass::ScatteredCuts),
     ] {
-        let world = run(&plan(Fault::cut(shape, &[NodeSet(0b00010); 7], MS)));
+        let deaf = std::array::from_fn(|sender| NodeSet(if sender < 5 { 0b00010 } else { 0 }));
+        let world = run(&plan(Fault::cut(shape, &deaf, MS)));
         let counts = world.totals().faults;
         assert_eq!((counts[class], counts[FaultClass::Partition]), (1, 0), "{shape:?}");
     }
@@ -212,9 +213,9 @@ fn a_fault_that_waits_strikes_who_does_what_it_waits_for() {
 #[test]
 fn faults_that_take_turns_wait_for_the_one_before_them_and_no_longer_than_they_may() {
     let step = |moment: &str, longest_wait_ns: u64| {
-        let trigger = serde_json::json!({"moment": moment, "nth": 1, "after_ns": 0, "aim": "there"});
-        let step = serde_json::json!({"effect": "crash", "for_ns": 9_000 * MS, "longest_wait_ns": longest_wait_ns});
-        let timed = serde_json::json!({"at_ns": 1_000 * MS, "trigger": trigger, "fault": {"step": step}});
+        let trigger = serde_json::json!({"moment": moment, "aim": "there", "longest_wait_ns": longest_wait_ns});
+        let fault = serde_json::json!({"effect": "crash", "for_ns": 9_000 * MS});
+        let timed = serde_json::json!({"at_ns": 1_000 * MS, "trigger": trigger, "fault": fault});
         serde_json::from_value::<Step>(timed).expect("a fault")
     };
     let down_at = |steps: &[(&str, u64)], ms: u64| {

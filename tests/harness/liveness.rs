@@ -321,6 +321,6 @@ fn timeouts_that_make_no_sense_are_refused() {
         let mut plan = plan(3, raft_settings(), &[]);
         plan.recovery = Some(RecoveryPhase { election_timeout_ns: wrong, ..heal(&[]) });
         let error = run_plan::<RaftCore>(&plan, 1).expect_err("must be refused");
-        assert_eq!(error.field, "heal.election_timeout_ns");
+        assert_eq!(error.field, "recovery.election_timeout_ns");
     }
 }

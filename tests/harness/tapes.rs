@@ -197,7 +197,11 @@ fn what_makes_no_sense_is_refused_with_its_field() {
         assert!(json.contains(from), "{from}");
         refused(&json.replacen(from, to, 1))
     };
-    assert!(with("\"version\": 1", "\"version\": 5").contains("version: it is 5"));
+    assert!(with("\"version\": 5", "\"version\": 6").contains("version: it is 6"));
+    assert!(
+        with("\"steps\"", "\"faults\": [], \"steps\"").contains("faults: this plan has its faults under \"steps\"")
+    );
+    assert!(with("\"steps\"", "\"stepps\"").contains("stepps"));
     assert!(with("\"raft-core\"", "\"paxos\"").contains("subject: it is for 'paxos'"));
     assert!(with(&format!("\"seed\": \"{:#x}\"", tape.seed), "\"seed\": \"one\"").contains("seed: 'one'"));
     assert!(with("\"otherwise\": \"seed\"", "\"otherwise\": \"maybe\"").contains("otherwise"));

@@ -143,7 +143,7 @@ fn a_campaign_goes_on_from_the_failures_in_a_stored_folder() {
         };
         assert!(!list(&stored["ways"]).is_empty());
         for way in list(&stored["ways"]) {
-            let now = list(&found["ways"]).iter().find(|now| now["signature"] == way["signature"]);
+            let now = list(&found["ways"]).iter().find(|now| now["checker"] == way["checker"]);
             // It is inconclusive if a stricter checker ends the run of its tape earlier.
             let is_open = now.is_some_and(|now| now["state"] == "ongoing" || now["state"] == "inconclusive");
             assert!(is_open, "{}: {way}\n{found}", here.display());

@@ -8,9 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sim::program::{Node, Process, Program};
 use sim::tape::{Decisions, Tape};
-use sim::{
-    Choice, Clients, DiskPlan, Engine, FailureKind, Network, NodeSet, Plan, RunReport, run_plan, run_tape, spell_out,
-};
+use sim::{Choice, Clients, DiskPlan, FailureKind, Network, Plan, RunReport, run_plan, run_tape, spell_out};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, interval, sleep, timeout};
 

@@ -322,28 +322,6 @@ fn two_cluster_files_share_a_folder_even_if_they_fail_in_the_same_way() {
 }
 
 #[test]
-fn a_shard_with_an_old_signature_merges_with_one_that_has_the_new() {
-    let Some(project) = project() else { return };
-    let edit = |file: &str, old: &str, new: &str| {
-        let text = fs::read_to_string(project.folder.join(file)).expect("a file");
-        assert!(text.contains(old), "{text}");
-        fs::write(project.folder.join(file), text.replace(old, new)).expect("the file is writable");
-    };
-    describe(&project, "plain", LIGHT);
-    edit("chatty.toml", "./server {id} plain", "sh -c \"echo bad; echo Usage: db; exit 1\"");
-    for shard in 0..2 {
-        fuzz(&project, &format!("--count 2 --shard {shard}/2 --out shards"), 0);
-    }
-    // Both have the same length, which the checkpoint records.
-    for file in ["progress.json", "runs.jsonl"] {
-        edit(&format!("shards/shard-0-of-2/{file}"), ", after bad", ": Usage: db");
-    }
-    edit("shards/shard-0-of-2/progress.json", "\"program\":", "\"program\":1,\"unused\":");
-    let json = project.run("./raft-sim merge shards --no-shrink --json", 4);
-    assert_has(&json, "Usage: db…is an old signature…after bad…\"ways\"…\"runs\": 2");
-}
-
-#[test]
 fn a_shard_notices_a_new_build_of_a_server_behind_a_shell() {
     let Some(project) = project() else { return };
     let file =

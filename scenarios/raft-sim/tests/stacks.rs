@@ -19,7 +19,7 @@ fn a_crash_a_deadlock_and_an_endless_loop_name_their_lines() {
 fn a_stack_leads_through_a_handler_and_the_signature_names_the_fault() {
     let Some(project) = Project::in_c() else { return };
     project.describe(1, "handled", "");
-    let signature = "\"crash: n# stops: the server has ended by SIGABRT, in compact\"";
+    let signature = "\"crash/stops: the server has ended by SIGABRT, in compact\"";
     let (handler, fault) = (project.line("give_up"), project.line("segfault"));
     assert_has(&project.replay("--json", 4), &format!("{signature}…give_up ({handler})…compact ({fault})…main ("));
     for (end, code) in [("and has printed nothing", 0), ("in store", 4)] {
@@ -59,7 +59,10 @@ fn a_long_computation_has_a_stack_in_c_and_go() {
     for project in [Project::in_c(), Project::in_go()].into_iter().flatten() {
         project.describe(1, "computation", "longest_computation = '200ms'");
         let stack = format!("server computes:…compact (store.…store ({})…main", project.line("store"));
-        assert_has(&project.replay("--json", 6), &format!("\"simulator_limit: n#: a thread has run for…{stack}"));
+        assert_has(
+            &project.replay("--json", 6),
+            &format!("\"simulator_limit/meets_limit: a thread has run for…{stack}"),
+        );
     }
 }
 

@@ -34,7 +34,7 @@ fn an_uncaught_exception_during_a_shutdown_fails_the_run() {
     }
     let failure = failure_of(&stopping_with("raise KeyError(17)", "")).expect("the run fails");
     let cause = "after KeyError: #, in close (main.py)";
-    assert_eq!(failure.signature, format!("crash: n# stops: the server has ended with exit code #, {cause}"));
+    assert_eq!(failure.signature, format!("crash/stops: the server has ended with exit code #, {cause}"));
     assert_in_order(&failure.detail, &["line 3, in close", "KeyError: 17", "shutting down after SIGTERM"]);
 }
 
@@ -85,7 +85,7 @@ fn the_report_of_a_sanitizer_fails_even_a_server_that_may_exit() {
         ("-fsanitize=thread", "race", "the server reports ThreadSanitizer: data race, in serve\n"),
     ] {
         let program = CProgram { keys: "may_exit = true", ..CProgram::compile_with("simulated/crashing.c", &[option]) };
-        assert_in_order(&program.simulate_once(mistake, "", 0).failure, &["crash: ", cause, "#0 "]);
+        assert_in_order(&program.simulate_once(mistake, "", 0).failure, &["crash/stops: ", cause, "#0 "]);
         assert_eq!(program.simulate_once("correct", "", 0).failure, "");
     }
 }
@@ -102,7 +102,7 @@ fn a_report_fails_the_run_from_a_file_without_a_summary_and_across_a_fault() {
     let fault = |class| format!("{{ class = '{class}', at = '500ms', for = '10ms' }}");
     for planned in [String::new(), fault("crash"), fault("process_crash")] {
         let failure = program.simulate_once("use-after-free", &planned, 0).failure;
-        assert_in_order(&failure, &["crash: ", "reports AddressSanitizer: heap-use-after-free, in compact\n"]);
+        assert_in_order(&failure, &["crash/stops: ", "reports AddressSanitizer: heap-use-after-free, in compact\n"]);
     }
 }
 
@@ -142,7 +142,7 @@ fn the_report_of_a_command_fails_the_run_although_the_command_succeeds() {
     let keys = "setup = ['echo a.c:1:2: runtime error: division by zero']";
     let failure =
         CProgram { keys, ..CProgram::compile("simulated/crashing.c") }.simulate_once("correct", "", 0).failure;
-    assert_in_order(&failure, &["crash: ", "a command reports UndefinedBehaviorSanitizer: division by zero"]);
+    assert_in_order(&failure, &["crash/stops: ", "a command reports UndefinedBehaviorSanitizer: division by zero"]);
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn the_report_of_a_client_is_a_crash_although_the_client_goes_on() {
     for report in ["a.c:1:2: runtime error: division by zero", "==1==ERROR: AddressSanitizer: SEGV"] {
         let prints = format!("print('{report}', file=sys.stderr)\ncancelled = set()");
         let failure = failure_of(&edited("tests/servers/calls.toml", &[("cancelled = set()", &prints)]));
-        assert_in_order(&failure.expect("the run fails").signature, &["crash: ", "the client program reports "]);
+        assert_in_order(&failure.expect("the run fails").signature, &["crash/stops: ", "the client program reports "]);
     }
 }
 
@@ -179,6 +179,6 @@ fn a_report_fails_the_run_even_if_a_pipe_swallows_it() {
     let server = "\"sh -c '(echo a.c:1:2: runtime error: division by zero >&2) 2>&1 | sleep 1000' ";
     if sim_exec::is_available() {
         let failure = failure_of(&edited("tests/servers/calls.toml", &[("\"redis-server ", server)]));
-        assert_in_order(&failure.expect("the run fails").signature, &["crash: ", "the server reports Undefined"]);
+        assert_in_order(&failure.expect("the run fails").signature, &["crash/stops: ", "the server reports Undefined"]);
     }
 }

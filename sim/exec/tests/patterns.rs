@@ -19,7 +19,7 @@ enum Part {
 type Timed = (u64, Part);
 
 /// The wait and the faults of `step`, without fast-forwards.
-fn parts_of(step: Step) -> Vec<Timed> {
+fn parts_of(step: &Step) -> Vec<Timed> {
     let wait = if let Action::OnCall(trigger, _) = step.action { Some(Part::Wait(trigger)) } else { None };
     let faults = step.faults().iter().filter(|fault| !matches!(fault.effect, Effect::FastForward { .. }));
     wait.into_iter().chain(faults.copied().map(Part::Fault)).map(|part| (step.at_ns, part)).collect()
@@ -33,7 +33,7 @@ fn assert_planned(fit: fn(Timed, Timed) -> bool) {
     }
     let scenario = deployed("plain", 3, "", "runs = 'dense'");
     let has_pair = |seed: &u64| {
-        let all: Vec<Timed> = scenario.plan(*seed).steps.into_iter().flat_map(parts_of).collect();
+        let all: Vec<Timed> = scenario.plan(*seed).steps.iter().flat_map(parts_of).collect();
         all.windows(3).any(|near| fit(near[0], near[1]) || fit(near[0], near[2]))
     };
     assert_eq!((0..3_000).filter(has_pair).take(30).count(), 30);
@@ -97,7 +97,8 @@ fn facts_replace_the_guesses_about_the_leader_and_add_their_patterns() {
     let planned = |keys: &str| {
         let scenario =
             edited("tests/servers/aimed.toml", &[("leader = \"test {id} = 2\"", keys), ("classes = []", "")]);
-        let parts: Vec<Timed> = (0..100).flat_map(|seed| scenario.plan(seed).steps).flat_map(parts_of).collect();
+        let parts: Vec<Timed> =
+            (0..100).flat_map(|seed| scenario.plan(seed).steps).flat_map(|step| parts_of(&step)).collect();
         kinds.map(|is_meant| parts.iter().any(is_meant))
     };
     assert_eq!(planned(""), [true, false, false, false, false]);

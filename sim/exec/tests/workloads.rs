@@ -184,7 +184,7 @@ fn a_tape_that_ends_before_the_final_reads_can_show_a_fix() {
     let (scenario, expects) = ("cluster".to_owned(), "workload: stale".to_owned());
     let tape = sim::tape::Tape { scenario, seed: 1, expects, plan, decisions: Default::default() };
     let mut json: serde_json::Value = serde_json::from_str(&tape.write::<Server>()).expect("a tape is JSON");
-    (json["version"], json["variations"]) = (2.into(), serde_json::json!({"tried": 10, "failed": 10}));
+    json["variations"] = serde_json::json!({"tried": 10, "failed": 10});
     std::fs::write(folder().join("tape.json"), json.to_string()).expect("the folder is writable");
     assert_eq!(run_command("regress @tape.json --budget 6 --jobs 1"), std::process::ExitCode::SUCCESS);
 }

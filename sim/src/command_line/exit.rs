@@ -18,7 +18,7 @@ pub(super) const UNMET: u8 = 6;
 /// The code for these failures. If they are of several kinds, the gravest decides.
 #[must_use]
 pub fn code<'a>(failures: impl Iterator<Item = &'a Failure>) -> u8 {
-    failures.map(|failure| of_failure(&failure.clone().into())).min().unwrap_or(CLEAN)
+    failures.map(of_failure).min().unwrap_or(CLEAN)
 }
 
 pub(super) fn of_failure(failure: &Failure) -> u8 {
@@ -54,14 +54,18 @@ pub(super) fn conclude(code: u8, problems: &[String]) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::findings::FailureKind;
+    use crate::findings::Finding;
 
     /// Users' scripts contain these numbers: see "Compatibility" in CONTRIBUTING.md.
     #[test]
     fn exit_codes_never_change() {
-        let failure = Failure::of(&crate::findings::Finding::NoLeader {}, "", 1, 0);
-        let kinds = [FailureKind::Safety, FailureKind::Liveness, FailureKind::Crash, FailureKind::Divergence];
-        let codes = kinds.map(|kind| code([Failure { kind, ..failure.clone() }].iter()));
+        let findings = [
+            Finding::BrokenInvariant { problem: String::new() },
+            Finding::NoLeader {},
+            Finding::Panics { message: String::new() },
+            Finding::Diverges { difference: String::new(), report: String::new() },
+        ];
+        let codes = findings.map(|finding| code([Failure::of(&finding, "", 1, 0)].iter()));
         assert_eq!((codes, CLEAN, USAGE, UNMET), ([1, 3, 4, 5], 0, 2, 6));
     }
 }

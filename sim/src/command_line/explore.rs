@@ -216,7 +216,7 @@ pub(super) fn run(
 fn conclusion(found: &Exploration) -> Conclusion {
     let mut conclusion = Conclusion::default();
     match &found.verdict {
-        Verdict::Violated(failure, _) => conclusion.add_failure(&failure.clone().into()),
+        Verdict::Violated(failure, _) => conclusion.add_failure(failure),
         Verdict::Clean { .. } if found.moves == 0 => conclusion.add_gap(
             Cause::NothingTested,
             "nothing can happen after the start, so nothing was tested. Allow --commands or --faults".to_owned(),

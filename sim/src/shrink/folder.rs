@@ -93,7 +93,7 @@ struct Report<'a> {
 /// Where a file cannot be written. The message names the file.
 pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
     let Shrunk { ref tape, ref failure, steps, tries, is_done } = *shrunk;
-    let (tape, failure) = (AnyTape::of::<S>(tape), failure.clone().into());
+    let (tape, failure) = (AnyTape::of::<S>(tape), failure.clone());
     write_any_folder(folder, &AnyShrunk { tape, failure, steps, tries, is_done, is_cut: false, original: None }, replay)
 }
 
@@ -276,7 +276,7 @@ fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, O
 #[must_use]
 pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
     match shrunk.failure.code.is_failure_to_recover() {
-        true => recovery_summary(shrunk.tape.plan.with_settings(()), shrunk.tries, true),
+        true => recovery_summary(&shrunk.tape.plan.with_settings(()), shrunk.tries, true),
         false => steps_summary(shrunk.steps, shrunk.tries, shrunk.tape.decisions.otherwise, shrunk.is_done),
     }
 }
@@ -304,15 +304,15 @@ pub(crate) fn summary_of(&AnyShrunk { ref tape, ref failure, steps, tries, is_do
     match tape.subject().platform.shrinks_steps && !failure.code.is_failure_to_recover() {
         true => steps_summary(steps, tries, tape.decisions.otherwise, is_done),
         // The plan of machines may begin when they are ready, so its times are not those of the report.
-        false => recovery_summary(tape.plan.with_settings(()), tries, tape.plan.settings.deployment.is_none()),
+        false => recovery_summary(&tape.plan.with_settings(()), tries, tape.plan.settings.deployment.is_none()),
     }
 }
 
 /// What is left of the plan of a run whose single steps are not shrunk.
-fn recovery_summary(plan: Plan<()>, tries: u64, shows_time: bool) -> String {
+fn recovery_summary(plan: &Plan<()>, tries: u64, shows_time: bool) -> String {
     let is_lasting = |part: &&Part| part.starts_ms().is_none() && **part != Part::DiskLatency;
     let lasting: String =
-        Part::all_of(&plan).iter().filter(is_lasting).map(|part| format!("; {}", part.words(&plan, &[]))).collect();
+        Part::all_of(plan).iter().filter(is_lasting).map(|part| format!("; {}", part.words(plan, &[]))).collect();
     let time = if shows_time { format!(" within {} ms", plan.duration_ns / 1_000_000) } else { String::new() };
     let faults = plan.fault_count();
     let start = match tries {

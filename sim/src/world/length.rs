@@ -27,7 +27,7 @@ impl<O: Observer> Simulator<O> {
         let expected = u128::from(events) * u128::from(ends_ns) / u128::from(now_ns.max(1));
         let why = if expected > max.into() {
             let (end, field) = match self.are_faults_over {
-                true => ("has not recovered, and the deadline for that is", "heal.catch_up_ns"),
+                true => ("has not recovered, and the deadline for that is", "recovery.catch_up_ns"),
                 false => ("ends", "duration_ns"),
             };
             format!(

@@ -35,12 +35,12 @@ fn advice_hides_no_later_failure() {
 #[test]
 fn a_tape_that_expects_advice_fails() {
     let plan = scenario_of::<Lenient>(&[&elected(1), &votes_again(N1)]).plan(1);
-    let expects = "one_vote: n# moves its vote in term # from n# to n#".to_owned();
+    let expects = "one_vote/vote_for_leader/moved_vote".to_owned();
     let mut tape = Tape { scenario: "script".to_owned(), seed: 1, expects, plan, decisions: Decisions::default() };
     for report in [run_tape::<Lenient>(&tape).unwrap(), replay_tape::<Lenient>(&tape.write::<Lenient>()).unwrap()] {
         assert_eq!(report.failure.expect("a failure").signature, tape.expects);
     }
-    tape.expects = "one_vote: n# forgets that it voted for n# in term #".to_owned();
+    tape.expects = "one_vote/vote_for_leader/forgotten_vote".to_owned();
     assert_eq!(run_tape::<Lenient>(&tape).unwrap().failure, None);
 }
 

@@ -32,14 +32,14 @@ fn failure_without<const IS_STRICT: bool, const DECLARES_ALL: bool>(
 fn one_ignored_transfer_fails_only_under_strict_rules() {
     let transfer = Some(OperationClass::TransferLeadership);
     let strict = failure::<true, false>(Bug::None, transfer);
-    assert!(strict.starts_with("liveness: n# was to be given the leadership"), "{strict}");
+    assert!(strict.starts_with("liveness/no_progress/failed_transfer"), "{strict}");
     assert_eq!(failure_without::<false, false>(Bug::None, transfer, &["retry"]), "");
 }
 
 #[test]
 fn a_follower_must_name_its_leader_if_hints_are_declared() {
     let declared = failure::<false, true>(Bug::GivesNoHints, None);
-    assert!(declared.starts_with("members_serve: "), "{declared}");
+    assert!(declared.starts_with("members_serve/"), "{declared}");
     assert_eq!([failure::<false, true>(Bug::None, None), failure::<true, false>(Bug::GivesNoHints, None)], ["", ""]);
 }
 
@@ -47,9 +47,9 @@ fn a_follower_must_name_its_leader_if_hints_are_declared() {
 fn a_transfer_a_change_and_a_relayed_read_must_succeed_unless_the_test_opts_out() {
     let (transfer, change) = (Some(OperationClass::TransferLeadership), Some(OperationClass::ChangeMembership));
     for (bug, then, signature) in [
-        (Bug::None, transfer, "liveness: TransferNeverSucceeds"),
-        (Bug::RefusesChanges, change, "liveness: ChangeNeverSucceeds"),
-        (Bug::RelaysInVain, None, "members_serve: "),
+        (Bug::None, transfer, "liveness/transfer_never_succeeds"),
+        (Bug::RefusesChanges, change, "liveness/change_never_succeeds"),
+        (Bug::RelaysInVain, None, "members_serve/"),
     ] {
         let found = failure::<false, false>(bug, then);
         assert!(found.starts_with(signature), "{bug:?}: {found}");
@@ -63,7 +63,7 @@ fn a_sticky_leader_must_also_accept_a_new_voter() {
     let scenario = scenario::<Node<Raft<Kv<false, true>>>>(Nemesis::raft(), Bug::RefusesNewVoters as usize);
     let has_change = |seed: &u64| scenario.plan(*seed).recovery.is_some_and(|heal| heal.then.is_some());
     let failure = (0..500).filter(has_change).find_map(|seed| run_seed(&scenario, seed).expect("a plan").failure);
-    assert_eq!(failure.expect("a failure").signature, "liveness: ChangeNeverSucceeds");
+    assert_eq!(failure.expect("a failure").signature, "liveness/change_never_succeeds");
 }
 
 #[test]

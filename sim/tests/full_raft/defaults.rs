@@ -37,8 +37,8 @@ fn assert_says(text: &str, words: &str) {
 #[test]
 fn a_timer_must_be_restarted_by_a_vote_and_not_by_a_refusal() {
     for (bug, signature) in [
-        (Bug::VoteKeepsTimer, "election_timeout: TimerNotRestarted"),
-        (Bug::RefusalRestartsTimer, "election_timeout: RestartedByRefusal"),
+        (Bug::VoteKeepsTimer, "election_timeout/timer_not_restarted/since_vote"),
+        (Bug::RefusalRestartsTimer, "election_timeout/restarted_by_refusal"),
     ] {
         let failure = first_failure(&of::<0>(bug), 300).expect("a failure");
         assert_eq!(failure.signature, signature);
@@ -93,7 +93,7 @@ fn a_put_that_is_committed_twice_must_be_skipped() {
     // Its followers serve no put, and its state machine remembers all puts.
     let without = ["members_serve", "liveness", "growth"];
     let failure = first_failure(&of::<0>(Bug::RelaysPuts).without(&without), 300).expect("a failure");
-    assert_eq!(failure.signature, "exactly_once: PutAppliedTwice");
+    assert_eq!(failure.signature, "exactly_once/put_applied_twice");
     assert_eq!(complaint(&of::<{ quirk::SKIPS_COPIES }>(Bug::RelaysPuts).without(&without), 60), "");
 }
 

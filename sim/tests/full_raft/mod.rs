@@ -39,16 +39,16 @@ fn the_raft_passes_and_so_do_its_correct_variants() {
 #[test]
 fn the_defaults_find_each_of_these_mistakes() {
     for (bug, words) in [
-        (Bug::VoterForgetsSnapshotTerm, "election_restriction: "),
-        (Bug::RemovedLeaderCountsItself, "durability: "),
-        (Bug::EarlyReadDropped, "liveness: "),
-        (Bug::DeposedForgetsWriters, "liveness: "),
-        (Bug::FailedWriteTruncates, "leader_append_only: "),
-        (Bug::StepsBackByOne, "backtracking: "),
-        (Bug::ChangeDroppedSilently, "changes_end: ChangeNotDone"),
-        (Bug::NeverChanges, "changes_end: ChangeNotDone"),
-        (Bug::LateWriteConfirms, "promises: "),
-        (Bug::RepeatsLastEntry, "progress_order: "),
+        (Bug::VoterForgetsSnapshotTerm, "election_restriction/"),
+        (Bug::RemovedLeaderCountsItself, "durability/"),
+        (Bug::EarlyReadDropped, "liveness/"),
+        (Bug::DeposedForgetsWriters, "liveness/"),
+        (Bug::FailedWriteTruncates, "leader_append_only/"),
+        (Bug::StepsBackByOne, "backtracking/"),
+        (Bug::ChangeDroppedSilently, "changes_end/change_not_done"),
+        (Bug::NeverChanges, "changes_end/change_not_done"),
+        (Bug::LateWriteConfirms, "promises/"),
+        (Bug::RepeatsLastEntry, "progress_order/"),
     ] {
         let failure = first_failure(&scenario(Nemesis::raft(), bug as usize), 300);
         assert!(failure.as_ref().is_some_and(|it| it.signature.starts_with(words)), "{bug:?}: {failure:?}");
@@ -76,7 +76,7 @@ fn each_seed_can_draw_its_settings() {
 fn a_follower_must_catch_up_while_nobody_writes() {
     let scenario = scenario::<Server>(Nemesis::raft(), Bug::SnapshotNeverResent as usize);
     let mut failures = (0..300).filter_map(|seed| run_seed(&scenario, seed).expect("a plan").failure);
-    assert!(failures.any(|failure| failure.signature.starts_with("liveness: FollowerStuck")));
+    assert!(failures.any(|failure| failure.signature.starts_with("liveness/no_progress/follower_stuck")));
 }
 
 #[test]

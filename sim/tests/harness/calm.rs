@@ -130,10 +130,10 @@ fn a_calm_leader_may_refuse_writes_and_take_a_few_round_trips() {
 #[test]
 fn a_lost_request_a_slow_one_or_a_new_term_fails_only_if_the_checker_is_named() {
     for (habit, signature) in [
-        (Habit::GivesUp, "calm: LostInCalm"),
-        (Habit::RefusesReads, "calm: LostInCalm"),
-        (Habit::Waits(500), "calm: LateInCalm"),
-        (Habit::BeginsTerms, "calm: DeposedInCalm"),
+        (Habit::GivesUp, "calm/lost_in_calm"),
+        (Habit::RefusesReads, "calm/lost_in_calm"),
+        (Habit::Waits(500), "calm/late_in_calm"),
+        (Habit::BeginsTerms, "calm/deposed_in_calm"),
     ] {
         assert_eq!(failures::<true>(habit), [signature], "{habit:?}");
         assert_eq!(failures::<false>(habit), [""; 0], "{habit:?}");

@@ -156,7 +156,7 @@ fn memory_that_grows_is_found_only_in_long_runs_of_bounded_settings() {
     let long = scenario(Flaw::KeepsRequests, &[]).with_long_runs(1);
     let report = run_seed(&long, 0).expect("a plan");
     let failure = report.failure.as_ref().expect("it keeps each request");
-    assert_eq!(failure.signature, "growth: the memory of n# does not level off");
+    assert_eq!(failure.signature, "growth/grows: memory");
     assert!(failure.detail.contains("bytes of the largest block in the memory of n1: "), "{}", failure.detail);
 
     assert_eq!(record_seed(&long, 0).expect("a plan").1, report, "a run that keeps its nodes has the same result");
@@ -170,7 +170,7 @@ fn memory_that_grows_is_found_only_in_long_runs_of_bounded_settings() {
 fn files_that_crashes_leave_are_named_and_their_tape_replays() {
     let long = scenario(Flaw::LeavesFiles, &[FaultClass::Crash]).with_long_runs(1);
     let (seed, signature) = failures(&long, 6).into_iter().next().expect("half of the runs have crashes");
-    assert_eq!(signature, "growth: the disk of n# does not level off");
+    assert_eq!(signature, "growth/grows: disk");
     let shrunk = shrink_seed(&long, seed, &Shrinking::usual()).expect("a plan").expect("it fails");
     assert!(shrunk.failure.detail.contains("files in the disk of n1: "), "{}", shrunk.failure.detail);
     assert_eq!(replay_tape::<Hoarder>(&shrunk.tape.write::<Hoarder>()).expect("a tape").failure, Some(shrunk.failure));
@@ -198,7 +198,7 @@ fn a_scenario_whose_faults_no_long_run_has_needs_short_runs_too() {
 #[test]
 fn a_subjects_own_checker_has_a_name_and_can_be_switched_off() {
     let broken = || scenario(Flaw::BreaksOwnRule, &[]);
-    assert_eq!(failures(&broken(), 1), [(0, "modest: n#: it keeps # requests".to_owned())]);
+    assert_eq!(failures(&broken(), 1), [(0, "modest/own_rule: it keeps # requests".to_owned())]);
     assert_eq!(failures(&broken().without(&["modest"]), 4), []);
     let (_, unknown) = &failures(&scenario(Flaw::NamesUnknownChecker, &[]), 1)[0];
     assert!(unknown.starts_with("crash: ") && unknown.contains("`humble`, which is not in CHECKERS"), "{unknown}");
@@ -207,7 +207,7 @@ fn a_subjects_own_checker_has_a_name_and_can_be_switched_off() {
 #[test]
 fn a_follower_that_takes_a_request_needs_a_timer() {
     let (_, signature) = &failures(&scenario(Flaw::ForgetsRequests, &[]), 1)[0];
-    assert!(signature.starts_with("stranded_requests: n#: it has no timer left"), "{signature}");
+    assert!(signature.starts_with("stranded_requests/stranded_command"), "{signature}");
 }
 
 #[test]

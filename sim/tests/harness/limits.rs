@@ -29,7 +29,7 @@ fn huge_plans_are_refused_with_their_field() {
     for (plan, field) in [
         (changed(|plan| plan.clients = clients(u16::MAX)), "clients.count"),
         (changed(|plan| plan.clients = Clients::Open { every_ns: 1 }), "clients.every_ns"),
-        (changed(|plan| plan.steps = faults(100_001)), "faults"),
+        (changed(|plan| plan.steps = faults(100_001)), "steps"),
         (changed(|plan| plan.engine = Engine::Pct(Pct { depth: 3, events: u64::MAX })), "engine"),
         (changed(|plan| plan.clock_drift_ppm[0] = i32::MIN), "clock_drift_ppm"),
         (changed(|plan| plan.duration_ns = 1_000_000_000_000_000), "length"),

@@ -241,7 +241,7 @@ fn a_run_that_grows_without_end_is_ended() {
     // It says which messages multiply.
     let (counts, signature) = (failure.detail.lines().nth(1).expect("a second line"), &failure.signature);
     assert!(counts.starts_with("messages under way: ") && counts.contains(" chat"), "{counts}");
-    assert_eq!(signature, "runaway: # events in # ms, with # more to come");
+    assert_eq!(signature, "runaway/too_many_events");
 }
 
 #[test]
@@ -272,6 +272,6 @@ fn a_plan_that_makes_no_sense_is_refused_with_the_field() {
         refused(|plan| plan.clients = Clients::Closed { count: 1, think_ns: (0, 1), timeout_ns: u64::MAX }),
         "clients.timeout_ns"
     );
-    assert_eq!(refused(|plan| plan.steps = vec![slow_disk(0, u64::MAX)]), "faults");
-    assert_eq!(refused(|plan| plan.steps = vec![slow_disk(u64::MAX, 0)]), "faults");
+    assert_eq!(refused(|plan| plan.steps = vec![slow_disk(0, u64::MAX)]), "steps");
+    assert_eq!(refused(|plan| plan.steps = vec![slow_disk(u64::MAX, 0)]), "steps");
 }

@@ -234,9 +234,9 @@ fn a_passing_test_warns_only_if_its_tape_no_longer_fits() {
 #[test]
 fn a_tape_that_expects_other_words_passes() {
     let tape = Tape { expects: "linearizability: older words".to_owned(), ..tapes(1).remove(0) };
-    let counts = r#""version": 2, "variations": {"tried": 10, "failed": 10}"#;
+    let counts = r#""version": 5, "variations": {"tried": 10, "failed": 10}"#;
     VERSION.set((Change::SleepsFirst(30), false));
-    sim::check_tape::<Subject>(&tape.write::<Subject>().replacen(r#""version": 1"#, counts, 1));
+    sim::check_tape::<Subject>(&tape.write::<Subject>().replacen(r#""version": 5"#, counts, 1));
 }
 
 #[test]
@@ -251,13 +251,15 @@ fn tapes_with_a_misspelled_expectation_pass() {
     let expecting = |expects: String| Tape { expects, ..tape.clone() };
     assert_eq!(verdict(&expecting("claen".to_owned()), Change::Nothing, true), None);
     assert_eq!(verdict(&expecting(tape.expects.replacen("line", "lin", 1)), Change::Nothing, true), None);
-    assert_eq!(verdict(&expecting(tape.expects.replacen("key", "kye", 1)), Change::SleepsFirst(30), false), None);
+    assert_eq!(verdict(&expecting(tape.expects.replacen("order", "odrer", 1)), Change::SleepsFirst(30), false), None);
 }
 
 #[test]
 fn a_misspelled_expectation_is_named() {
     let text = warnings("tapes_with_a_misspelled_expectation_pass");
-    for words in ["\"claen\"", "is `clean`", "is `linearizability`", "kye", "almost the same: \"linearizability: key"] {
+    for words in
+        ["\"claen\"", "is `clean`", "is `linearizability`", "odrer", "almost the same: \"linearizability/no_order"]
+    {
         assert!(text.contains(words), "{words} is not in {text}");
     }
 }

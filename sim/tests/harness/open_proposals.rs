@@ -65,5 +65,5 @@ fn a_retry_of_an_open_proposal_needs_no_timer() {
 #[test]
 fn a_new_request_beside_an_open_proposal_needs_a_timer() {
     let signature = signature::<false>().expect("the second request is stranded");
-    assert!(signature.starts_with("stranded_requests: n#: it has no timer left"), "{signature}");
+    assert!(signature.starts_with("stranded_requests/stranded_command"), "{signature}");
 }

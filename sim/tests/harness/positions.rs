@@ -109,7 +109,7 @@ fn an_answer_that_counts_from_zero_is_named_and_a_placeholder_is_not() {
 fn advice_is_no_part_of_the_signature() {
     let report = sim::run_seed(&scenario(Mistake::AnswersFromZero), 0).expect("a plan");
     let signature = report.failure.expect("a failure").signature;
-    assert_eq!(signature, "acknowledged: client # was told that its command # is committed at #, where it is not");
+    assert_eq!(signature, "acknowledged/done_elsewhere");
 }
 
 #[test]

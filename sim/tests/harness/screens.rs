@@ -41,7 +41,8 @@ fn a_long_message_shows_its_first_fields_and_a_duplicate_is_marked() {
 #[test]
 fn one_panic_is_one_row_whose_signature_accepts_all_its_messages() {
     let text = report(Bug::Wordy);
-    let rows: Vec<&str> = text.lines().filter_map(|line| Some(&line[line.find(" crash: panic: ")? + 1..])).collect();
+    let rows: Vec<&str> =
+        text.lines().filter_map(|line| Some(&line[line.find(" crash/panics: panic: ")? + 1..])).collect();
     assert!(rows.len() == 1 && rows[0].contains("the colour [...] is wrong at "), "{text}");
     let accepting = scenario(Bug::Wordy).with_known_failures(&rows);
     let result = catch_unwind(AssertUnwindSafe(|| sim::check(&accepting, 20)));

@@ -279,7 +279,7 @@ fn a_divergence_has_both_sides() {
     assert_eq!(divergence.difference, Difference::Event);
     assert_ne!(divergence.first, divergence.second);
     let failure = report.failure.expect("a failure");
-    assert_eq!(failure.signature, "replay: another event");
+    assert_eq!(failure.signature, "replay/diverges: another event");
     assert_eq!(failure.event, divergence.event);
 }
 

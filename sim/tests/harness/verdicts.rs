@@ -71,8 +71,8 @@ fn runs_without_an_event_do_not_pass() {
     }
 }
 
-const STOPS: &str = "crash: n# stops: no rule";
-const BREAKS: &str = "undecided: n#: a request has arrived";
+const STOPS: &str = "crash/stops: no rule";
+const BREAKS: &str = "undecided/own_rule: a request has arrived";
 
 /// Most runs stop, and a few break a rule.
 fn two_bugs() -> Scenario<Breaker> {

@@ -9,7 +9,6 @@ use std::process::Command;
 use raft::{ELECTION_TIMEOUT_NS, Mistake, Raft};
 use sim::faults::{Effect, Fault, Step};
 use sim::shrink::Shrinking;
-use sim::subject::HostSet;
 use sim::{FaultClass, Nemesis, NodeSet, Scenario};
 
 /// The number of seeds that a user's first test runs.
@@ -76,7 +75,8 @@ fn mistakes_in_replication_are_found() {
 fn with_equal_timers_a_timeout_that_is_drawn_once_splits_the_vote_for_ever() {
     let run = |mistake, groups| {
         let mut plan = crate::harness::healed::plan(2, mistake, &[]);
-        plan.steps = vec![Step::at(0, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls: 0 }, 0))];
+        plan.clear_faults();
+        plan.small_knobs = groups;
         plan.recovery.iter_mut().for_each(|heal| heal.catch_up_ns = 100 * ELECTION_TIMEOUT_NS.1);
         (plan.network.loss_ppm, plan.network.latency_ns) = (0, (10_000_000, 12_000_000));
         sim::run_plan::<Raft>(&plan, 1).expect("a plan").failure.map(|failure| failure.checker)

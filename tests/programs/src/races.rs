@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::faults::{Effect, Fault};
+use sim::faults::Effect;
 use sim::linearizability::{Access, Outcome};
 use sim::program::{Node, Process, Program, Request};
 use sim::run::{run_seed, run_tape};

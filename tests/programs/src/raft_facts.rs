@@ -27,7 +27,8 @@ fn two_leaders_fail_through_tracing_and_through_log() {
         [|_| tracing::debug!(id = 5, "raft-fact: leader term=2 :end"), |_| log::info!("raft-fact: leader term=2 :end")];
     for log in loggers {
         let failure = servers(log).raft_facts().expect_failure(1);
-        assert_eq!(failure.signature, "election_safety: two leaders in term #: db-# and db-#");
+        assert_eq!(failure.signature, "election_safety/two_leaders");
+        assert!(failure.detail.contains(": db-"), "{}", failure.detail);
         assert_eq!(failure.detail.matches("raft-fact: leader term=2 :end").count(), 2, "{}", failure.detail);
     }
 }

@@ -19,7 +19,7 @@ fn place(comment: &str) -> String {
 }
 
 fn only_signature_says_crash(text: &str) -> bool {
-    text.matches("crash").count() == 1 && text.contains("like 0x0 crash: ")
+    text.matches("crash").count() == 1 && text.contains("like 0x0 crash/")
 }
 
 async fn read_reply() -> std::io::Result<u8> {
@@ -78,7 +78,7 @@ fn a_failed_assertion_is_called_so_and_keeps_its_signature() {
     assert!(only_signature_says_crash(&failure_of(&test, 1, &["assertion (panic): app: panic: assertion"])));
     let failure = test.expect_failure(1);
     assert_eq!(failure.checker, "assertion");
-    assert!(failure.signature.starts_with("crash: app: panic: assertion"));
+    assert!(failure.signature.starts_with("crash/host_panics: panic: assertion"));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn the_error_of_a_script_is_called_so_and_keeps_its_signature() {
     )));
     let failure = test.expect_failure(1);
     assert_eq!(failure.checker, "script");
-    assert!(failure.signature.starts_with("crash: app stops: it gives up, at "));
+    assert!(failure.signature.starts_with("crash/script_stops: it gives up, at "));
 }
 
 #[test]

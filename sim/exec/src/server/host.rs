@@ -201,7 +201,7 @@ impl Host {
                 self.drive.0.borrow_mut().clock_error_ns += by_ns;
             }
             MachineEvent::Begins(fault @ Fault { effect: Effect::FailWrites { .. }, .. }) => {
-                self.disk_faults.push(fault)
+                self.disk_faults.push(fault);
             }
             MachineEvent::CountCalls(CallTrigger { calls, nth, .. }) => {
                 if !self.aims_operations_at(calls) {

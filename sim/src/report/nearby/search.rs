@@ -228,7 +228,7 @@ pub(super) struct Attempt {
 
 /// `None` if the variation is no valid run: a time may have grown beyond what a plan allows.
 pub(super) fn attempt(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> Option<Attempt> {
-    let variation = Variation::draw(tape, test, number).ok()?;
+    let variation = Variation::draw(tape, test, number);
     let mut world = variation.world().map(AnyWorld::finished).ok()?;
     // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
     let is_fair = |failure: &&Failure| {

@@ -46,7 +46,7 @@ enum Series {
 
 impl Variation {
     /// The variation with this number. It depends on nothing else but `tape` and its `test`.
-    pub(super) fn draw(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> Result<Self, PlanError> {
+    pub(super) fn draw(tape: &AnyTape, test: Option<&TestPlan>, number: u64) -> Self {
         let choice = &mut Choices::new(number).plan();
         let leeway = Leeway { deadlines: false, kinds: 0, heals_ns: u64::MAX };
         let (plan, seed, decisions) = (tape.plan.clone(), tape.seed, tape.decisions.clone());
@@ -65,7 +65,7 @@ impl Variation {
             }
         } else if tape.subject().platform.has_kernel && tape.decisions.values.is_empty() {
             run.vary_seed(1, number, choice);
-            return Ok(run);
+            return run;
         } else if fresh_load::suits(&run.plan) && number.is_multiple_of(FRESH_LOAD_ONE_IN) {
             run.vary_load(number, choice);
         } else {
@@ -74,7 +74,7 @@ impl Variation {
         if run.plan.recovery.is_some() {
             run.leeway.heals_ns = run.plan.duration_ns;
         }
-        Ok(run)
+        run
     }
 
     /// Keeps only the plan of the tape, and gives it a [fresh load](fresh_load).

@@ -1,4 +1,4 @@
-/// It failed with election_safety: two leaders in term #: n# and n#
+/// It failed with election_safety/two_leaders
 // The tape must be beside this file.
 //
 // If a module in the path of the type is private, name the type as other crates do.

@@ -12,7 +12,6 @@ use std::process::Command;
 
 use proptest::prelude::{Just, Strategy, any};
 use proptest::test_runner::TestRunner;
-use sim::plan::Outside;
 use sim::raft::{Node, Raft};
 use sim::run::Failure;
 use sim::story::Story;
@@ -86,7 +85,7 @@ fn the_correct_raft_passes_behind_each_interface() {
 fn a_failed_failover_needs_no_declaration_and_names_its_opt_out() {
     let test = service::test_without_facts(Variant::NoFailover, PARTITIONS);
     let failure = first_failure(&test.scenario("hosts"), 0..1).expect("it cannot fail over");
-    assert!(failure.signature.contains("the loss of a minority"), "{failure:?}");
+    assert!(failure.signature == "liveness/no_failover", "{failure:?}");
     assert!(failure.detail.ends_with("opt out: without(&[\"failover\"])"), "{failure:?}");
     assert_eq!(failure_of_test(&test.without(&["failover"]), 1), None);
 }
@@ -102,13 +101,13 @@ fn no_server_is_stopped_if_hosts_are_spared_or_no_fault_is_an_outage() {
 #[test]
 fn a_handover_is_no_instability_if_the_leader_states_it() {
     let failure = |says_so| failure_of_test(&service::test(Variant::TakesTurns(says_so), &[]), 1);
-    assert_eq!([failure(true), failure(false)], [None, Some("liveness: after the faults, no leader lasts".to_owned())]);
+    assert_eq!([failure(true), failure(false)], [None, Some("liveness/no_stable_leader".to_owned())]);
 }
 
 #[test]
 fn a_leader_that_steps_down_needs_a_successor() {
     let failure = failure_of_test(&service::test(Variant::Abdicates, &[]), 1);
-    assert_eq!(failure.as_deref(), Some("liveness: after the faults, no leader lasts"));
+    assert_eq!(failure.as_deref(), Some("liveness/no_stable_leader"));
 }
 
 #[test]

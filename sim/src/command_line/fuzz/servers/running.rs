@@ -102,7 +102,6 @@ impl Runner<'_> {
             costs.spent_us.insert(REPEATS.to_owned(), began.elapsed().as_micros() as u64 - first_us);
             costs.repeated_runs = 1;
         }
-        let states = states;
         let requests = world.history().request_counts();
         Ok(Run { report, states, is_unfinished, requests, costs })
     }
