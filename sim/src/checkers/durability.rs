@@ -98,7 +98,7 @@ impl Durability {
     fn loses_last(&mut self, node: NodeId, first: u64, disk: &dyn AnyDisk, committed: &CommittedLog) -> bool {
         let before = self.held[node];
         // Only the entries before `first` are unchanged. The others must be compared again.
-        self.held[node] = before.min(first - 1);
+        self.held[node] = before.min(first.saturating_sub(1));
         self.update_held(node, disk, committed);
         before >= self.last && self.held[node] < self.last
     }
