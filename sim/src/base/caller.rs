@@ -1,4 +1,5 @@
-//! The test or the command that has asked for the runs of a thread. A run that ends the process is reported in its terms.
+//! The test or command that started the runs of a thread. If a run ends the process, the report takes its exit code and
+//! its replay command from this caller.
 
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,11 +22,11 @@ pub(crate) enum Host {
 pub(crate) struct Caller {
     pub(super) host: Host,
     pub(super) replay: Replay,
-    /// True if it repeats a run that another process has made.
+    /// True if the caller replays a run that another process has made.
     pub(crate) is_replay: bool,
-    /// The first seed with each signature of a failure, that signature, and the text of the failure.
+    /// For each signature of a failure: the first seed that had it, the signature, and the text of the failure.
     found: Mutex<Vec<(u64, String, String)>>,
-    /// The places of the panics whose backtraces were printed.
+    /// The source locations of the panics whose backtraces were printed.
     traced: Mutex<Vec<String>>,
 }
 
@@ -47,7 +48,7 @@ impl Caller {
             };
             Self::new(Host::Test, false, Box::new(move |_| replay.clone()))
         };
-        // A `World` in another thread-local variable may outlive this one.
+        // `CURRENT` is gone if another thread-local variable drops a `World` while the thread ends.
         let current = CURRENT.try_with(|current| Arc::clone(current.borrow_mut().get_or_insert_with(unnamed)));
         current.unwrap_or_else(|_| Self::new(Host::Test, false, Box::new(|_| String::new())))
     }
@@ -69,7 +70,7 @@ impl Caller {
         self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// True the first time that it is asked about `place`. Shrinking repeats a panic thousands of times.
+    /// True on the first call with the source location `place`. Shrinking repeats a panic thousands of times.
     pub(super) fn wants_backtrace(&self, place: &str) -> bool {
         let mut traced = self.traced.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = !traced.iter().any(|known| known == place);
@@ -78,7 +79,7 @@ impl Caller {
     }
 }
 
-/// Restores the earlier caller of the thread.
+/// Restores the previous caller of the thread when it is dropped.
 #[must_use = "the caller is left when this is dropped"]
 pub(crate) struct Called(Option<Arc<Caller>>);
 

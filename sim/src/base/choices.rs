@@ -68,11 +68,11 @@ pub enum Kind {
 #[derive(Clone, Debug)]
 pub struct Choice {
     stream: ChaCha8Rng,
-    /// The number of upper bits that are removed from the protocol's own random numbers.
+    /// How many bits the protocol's own random numbers are shifted to the right: 0 or [`SMALL_BY`].
     small_by: u32,
     /// Can change the protocol's own random numbers from some event on. Used to find out what else could have happened.
     turn: Option<Turn>,
-    /// In the stream of a plan: what a nemesis must not draw, since the user has chosen it.
+    /// Only in the stream of a plan: the settings that the user has chosen, which the nemesis must not draw.
     pub(crate) fixed: Fixed,
 }
 
@@ -81,15 +81,15 @@ pub struct Choice {
 pub(crate) struct Fixed {
     /// The size of each cluster, with its client hosts.
     pub(crate) nodes: Option<u8>,
-    /// The only classes of faults, with a bit for each.
+    /// A bit for each class of faults that plans may have. `None` allows all classes.
     pub(crate) class_bits: Option<u64>,
-    /// The classes that no plan has, with a bit for each.
+    /// A bit for each class of faults that no plan may have.
     pub(crate) removed_bits: u64,
     pub(crate) lacks_small_clusters: bool,
 }
 
-/// Shared by all nodes of a world: from the moment when it is set, it changes every random number that a protocol draws
-/// itself.
+/// A switch that all nodes of a world share. Once it is set, it changes every random number that a protocol draws
+/// itself. It holds the salt, or 0 while it is not set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Turn(Arc<AtomicU64>);
 
@@ -109,14 +109,15 @@ impl Turn {
     }
 }
 
-/// The last steps of SplitMix64.
+/// Scrambles the bits of `number`. These are the last steps of SplitMix64, with its constants.
 fn mix(number: u64) -> u64 {
     let mixed = number.wrapping_mul(0xBF58_476D_1CE4_E5B9);
     let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
     mixed ^ mixed >> 31
 }
 
-/// With small random numbers only, a protocol sets its timers nearly as short as it can, but still to different times.
+/// The shift that makes random numbers small. A protocol then sets its timers nearly as short as it can, but still to
+/// different times.
 const SMALL_BY: u32 = 24;
 
 impl Choice {
@@ -135,7 +136,7 @@ impl Choice {
         self.stream.get_word_pos() as u64
     }
 
-    /// How many numbers were drawn so far.
+    /// How many numbers were drawn so far. The position counts 32-bit words, and a number takes two.
     #[inline]
     pub(crate) fn drawn(&self) -> u64 {
         self.position() / 2
@@ -148,7 +149,7 @@ impl Choice {
         choice
     }
 
-    /// Skips numbers, until the `bits` upper bits of the next one are `upper`.
+    /// Skips numbers until the top `bits` bits of the next one equal `upper`. That number stays in the stream.
     pub(crate) fn skip_to(&mut self, upper: u64, bits: u32) {
         while self.below(1 << bits) != upper {}
         *self = self.at_position(self.position() - 2);
@@ -174,13 +175,13 @@ impl Choice {
         shortest + Duration::from_nanos(self.within((0, span_ns)))
     }
 
-    /// True in `ppm` of a million cases. Takes exactly one number from the stream.
+    /// True with a probability of `ppm` parts per million. Takes exactly one number from the stream.
     #[inline]
     pub fn chance_ppm(&mut self, ppm: u32) -> bool {
         self.below(1_000_000) < u64::from(ppm)
     }
 
-    /// A number that depends on `number` alone, until a [`Turn`] changes what the protocol draws.
+    /// A hash of `number`, which changes once the [`Turn`] is set. Takes no number from the stream.
     pub(crate) fn turned(&self, number: u64) -> u64 {
         let mixed = mix(number);
         self.turn.as_ref().map_or(mixed, |turn| turn.apply(mixed))
@@ -251,13 +252,13 @@ impl Choices {
         Self { seed, has_small_jitter: false }
     }
 
-    /// The same streams, but the protocol's own random numbers are small. For tapes that say when each deadline is
-    /// noticed.
+    /// The same streams, but the protocol's own random numbers are small, so its timeouts are short. This is for tapes
+    /// that say when a node notices each deadline.
     pub(crate) fn with_small_jitter(self) -> Self {
         Self { has_small_jitter: true, ..self }
     }
 
-    /// Other streams. The same `salt` always gives the same ones.
+    /// Different streams, derived from the seed and `salt`. The same `salt` always gives the same ones.
     pub(crate) fn rerolled(self, salt: u64) -> Self {
         let mixed = (self.seed ^ salt.rotate_left(32)).wrapping_add(salt).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         Self { seed: mixed ^ mixed >> 31, ..self }

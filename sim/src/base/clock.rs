@@ -48,8 +48,8 @@ impl Clock {
         u64::try_from((u128::from(world_ns) * u128::from(self.rate)) >> 32).unwrap_or(u64::MAX)
     }
 
-    /// The earliest time of the world at which this clock shows at least `local_ns`. The largest number if the clock is
-    /// stopped before that.
+    /// The earliest world time at which this clock shows at least `local_ns`. `u64::MAX` if the clock is stopped before
+    /// that.
     #[inline]
     pub(crate) fn world_ns(&self, local_ns: u64) -> u64 {
         if self.is_exact {

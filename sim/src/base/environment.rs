@@ -84,8 +84,8 @@ impl Environment {
         all.join(format!("{scenario}-{seed:#x}"))
     }
 
-    /// Like [`folder`](Self::folder), with the name of the protocol in that of the folder. So the runs of different
-    /// protocols and scenarios never have the same folder.
+    /// Like [`folder`](Self::folder), but the folder's name also contains the name of the protocol. So the runs of
+    /// different protocols and scenarios never share a folder.
     #[must_use]
     pub fn run_folder(&self, subject: &str, scenario: &str, seed: u64) -> PathBuf {
         let all = self.artifacts.as_deref().unwrap_or(Path::new("target/raft-sim"));
@@ -127,7 +127,7 @@ pub(crate) fn file_name(name: &str) -> String {
     format!("{safe}-{digits:08x}")
 }
 
-/// For the names of files, so it must not change.
+/// A 32-bit hash of `text`. File names contain it, so the algorithm must not change.
 pub(crate) fn short_hash(text: &str) -> u32 {
     text.bytes().fold(0, |hash, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte)))
 }

@@ -1,4 +1,4 @@
-//! Keeps users' text from being read as the syntax of what surrounds it.
+//! Escapes users' text, so that terminals, shells and HTML do not interpret it.
 
 /// `text` with a space for each character that ends a line or controls a terminal, or that changes the direction of
 /// text. The Rust compiler refuses the last kind in comments.
@@ -19,11 +19,12 @@ pub(crate) fn visible(text: &str) -> String {
     shown
 }
 
+/// True for control characters, Unicode's line and paragraph separators, and its marks for the direction of text.
 fn is_control(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// `argument`, with quotation marks unless a shell reads it as one word and as it is.
+/// `argument` as one word for a shell. It is quoted only if the shell would split or expand it.
 pub(crate) fn quoted(argument: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "-_./:=,+@%".contains(c);
     // zsh replaces `=name` by the path of a program.

@@ -13,7 +13,8 @@ use super::wrapping::wrapped;
 /// Why the process ends.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cause {
-    /// `is_blocked` is `None` if the system does not tell.
+    /// A step has taken more than `limit_s` seconds. `is_blocked` is `None` if the system does not say whether the
+    /// thread is blocked.
     Hang {
         limit_s: u64,
         is_blocked: Option<bool>,
@@ -36,9 +37,9 @@ pub(super) fn report(pulse: &Pulse, cause: Cause) -> Option<u8> {
         write_to_stderr(&text(&run, pulse.doing(), cause));
     }
     Some(match (run.caller.host, cause) {
-        // As for a test that panics.
+        // The exit code of a test that panics.
         (Host::Test, _) => 101,
-        // As for the kinds of failures `Liveness` and `Crash`.
+        // The exit codes for failures of the kinds `Liveness` and `Crash`.
         #[cfg(feature = "command-line")]
         (Host::CommandLine, Cause::Hang { .. }) => 3,
         #[cfg(feature = "command-line")]
@@ -74,6 +75,7 @@ fn text(Run { subject, seed, caller, panics, .. }: &Run, doing: Doing, cause: Ca
     text + &format!("\nreplay: {}\n", (caller.replay)(*seed))
 }
 
+/// Names the code that was running, as the subject of the report's first sentence.
 fn culprit(doing: Doing) -> String {
     match doing.node() {
         Some(node) if doing.is_drop() => format!("a destructor of {node}"),

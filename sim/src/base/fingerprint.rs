@@ -95,7 +95,7 @@ fn mix(one: u64, other: u64) -> u64 {
 /// A set of numbers, as a hash table with open addressing.
 #[derive(Clone, Debug)]
 pub(crate) struct Seen {
-    /// 0 for a free place.
+    /// The slots of the table. 0 marks a free slot, so the number 0 is stored as 1.
     places: Vec<u64>,
     count: usize,
 }

@@ -35,7 +35,8 @@ pub(crate) fn machine_of_simulator(seed: u64, now_ns: u64) -> Machine {
     Machine::new(seed, [Stream::Simulator as u64, 0, 0], now_ns)
 }
 
-/// Called in a step whose node is told that its clock shows `now_ns`, which is slightly later than it does.
+/// Advances the machine's clocks to `now_ns`. Called in a step whose node is given a time slightly later than that of
+/// its clock.
 #[inline(always)]
 pub(crate) fn advance_to(now_ns: u64) {
     if IS_HERMETIC {
@@ -51,7 +52,7 @@ pub(crate) fn show_time(now_ns: u64) {
     }
 }
 
-/// Called before the tasks of a node run. `SystemTime` is then behind by as much as scripts have set it back.
+/// Called before the tasks of a node run. Makes `SystemTime` lag by as much as scripts have set the wall clock back.
 #[inline(always)]
 pub(crate) fn show_wall_lag(lag_ns: impl FnOnce() -> u64) {
     if IS_HERMETIC {
@@ -61,8 +62,8 @@ pub(crate) fn show_wall_lag(lag_ns: impl FnOnce() -> u64) {
 }
 
 thread_local! {
-    /// Set by a node that has done what no real program can, because of the way in which a task was held. The simulator
-    /// takes it after the step, also if that panics, and reports no failure of this run.
+    /// Set by a node if the preemption of a task has made it do something that no real program can. The simulator reads
+    /// and clears the flag after the step, even if the step panics, and then reports no failure of this run.
     pub(crate) static IS_UNREAL: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
     /// Set by a node that has looked for one of its simulated files on the real disk, where it does not exist.
     pub(crate) static MISSED_FILE: std::cell::Cell<Option<String>> = const { std::cell::Cell::new(None) };
@@ -115,7 +116,7 @@ pub(crate) fn on_new_thread(seed: u64, run: &mut (dyn FnMut() + Send)) {
     });
 }
 
-/// What a node has tried, and what to use instead. The name of the node comes before it.
+/// Describes a refused call and what to use instead. The caller puts the name of the node before the text.
 pub(crate) fn describe(refused: Refused) -> &'static str {
     match refused {
         Refused::Thread => {
@@ -137,7 +138,7 @@ pub(crate) fn describe(refused: Refused) -> &'static str {
     }
 }
 
-/// The same for a [`MISSED_FILE`].
+/// Like [`describe`], for a [`MISSED_FILE`].
 pub(crate) fn describe_missed(path: &str) -> String {
     format!(
         "looks for {path:?} on the real disk, as `Path::exists` and `std::fs` do, and misses its own file there: use \

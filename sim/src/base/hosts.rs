@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::node::{MAX_NODES, NodeId, NodeSet};
 
-/// The largest number of nodes in a run, for a protocol that does not show the state of a Raft.
+/// The largest number of nodes in a run, for a protocol that does not report Raft state.
 pub const MAX_HOSTS: usize = 64;
 
 /// Some hosts of a run, such as those that a fault hits. A [`NodeId`] and a [`NodeSet`] convert into it.
@@ -113,13 +113,13 @@ impl HostSet {
         })
     }
 
-    /// The set after `gone` has left the cluster, and the nodes after it have got the next lower numbers.
+    /// The set after `gone` has left the cluster and each later node's number has gone down by one.
     pub(crate) fn renumbered_without(self, gone: NodeId) -> Self {
         let before = Self::all(gone.0);
         self.intersection(before).union(Self(self.0 >> 1).difference(before))
     }
 
-    /// The same set in the cluster of a Raft, which has at most [`MAX_NODES`].
+    /// The same set as a [`NodeSet`]. Only for the cluster of a Raft, which has at most [`MAX_NODES`] nodes.
     #[inline]
     pub(crate) fn narrow(self) -> NodeSet {
         NodeSet(self.0 as u8)
@@ -145,7 +145,7 @@ impl FromIterator<NodeId> for HostSet {
     }
 }
 
-/// As a [`NodeSet`], except that of a long row of neighbours only the ends are named.
+/// Prints like a [`NodeSet`], but abbreviates more than seven consecutive nodes, as in `n1..n9`.
 impl fmt::Debug for HostSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes: Vec<NodeId> = self.iter().collect();
@@ -160,7 +160,7 @@ impl fmt::Debug for HostSet {
     }
 }
 
-/// In JSON, a list of numbers as in [`NodeId`]. Names are read too.
+/// In JSON, the set is a list of node numbers, counted from 0. Names such as `"n1"` are accepted too.
 impl Serialize for HostSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self.iter())
@@ -231,7 +231,7 @@ impl Names {
         UsedNames(self.clone().replace_used())
     }
 
-    /// Like [`enter`](Self::enter), for good. Returns the names that were in use.
+    /// Like [`enter`](Self::enter), but nothing restores the previous names. Returns those names.
     pub(crate) fn replace_used(self) -> Self {
         IN_USE.try_with(|used| used.replace(self)).unwrap_or_default()
     }
@@ -241,7 +241,7 @@ impl Names {
         IN_USE.with_borrow(|used| !used.all().is_empty())
     }
 
-    /// `None` if `node` has no name.
+    /// Writes the name of `node`. Returns `None` if it has no name.
     pub(super) fn write(node: NodeId, f: &mut fmt::Formatter<'_>) -> Option<fmt::Result> {
         IN_USE.try_with(|used| used.borrow().all().get(node.index()).map(|name| f.write_str(name))).ok()?
     }

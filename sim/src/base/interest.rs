@@ -1,10 +1,11 @@
-//! Tells threads that nobody waits for their runs any longer. A run of real servers may take minutes, so it then ends early.
+//! Cancels the runs of worker threads once nobody waits for their results. A run of real servers may take minutes.
 
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The interest of one thread in the results of others. Once it is lost, they depend on timing.
+/// A cancellation flag: one thread's interest in the results of its workers. Once the interest is lost, their runs end
+/// early, so their results depend on timing.
 #[derive(Clone, Default)]
 pub(crate) struct Interest(Arc<AtomicBool>);
 
@@ -13,7 +14,7 @@ thread_local! {
 }
 
 impl Interest {
-    /// Says that this thread works for it from now on. Its runs end when any interest that it serves is lost.
+    /// Makes this thread a worker for this interest. The thread's runs end when any interest that it serves is lost.
     pub(crate) fn serve(&self) {
         SERVED.with_borrow_mut(|served| served.push(self.clone()));
     }

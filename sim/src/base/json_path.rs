@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-/// An object or an array that is open, and where in it the text is.
+/// An object or array that has begun and not ended, with the current key or index.
 enum Open<'a> {
     /// Has the key of the current member, once that key is complete.
     Object(Option<&'a [u8]>),

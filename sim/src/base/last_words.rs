@@ -1,5 +1,5 @@
-//! Reads the message with which a server ends after a disk error. It may stop on purpose then, but the code that handles
-//! such errors seldom runs, so many bugs are there.
+//! Classifies the message with which a server ends after a disk error. The server may have stopped on purpose, or it
+//! may have hit a bug: code that handles disk errors seldom runs.
 
 /// How the C library and runtimes describe `EIO` and `ENOSPC`, in lower case.
 const DISK_ERRORS: [&str; 3] = ["input/output error", "i/o error", "no space left"];
@@ -40,7 +40,8 @@ const MISTAKES: &[&str] = &[
     "OutOfBoundsException",
 ];
 
-/// An assertion that checks a file call has one of these words: the name of the call, or a usual one for its result.
+/// An assertion counts as the check of a file call if it has one of these words: the names of such calls, and usual
+/// names for their results.
 const OF_FILE_CALLS: &str = "sync fsync fdatasync msync write writev pwrite pwritev fwrite flush fflush fclose open \
     rename mkdir ftruncate fallocate err errno error r rc rv res result ret retval status ok n written nwritten";
 

@@ -23,7 +23,7 @@ impl NodeId {
         self.0 as usize
     }
 
-    /// Its number after `gone` has left the cluster.
+    /// The id of this node after `gone` has left the cluster and the later nodes have moved down by one.
     pub(crate) fn renumbered_without(self, gone: Self) -> Self {
         Self(self.0 - u8::from(self > gone))
     }
@@ -55,7 +55,8 @@ impl fmt::Debug for NodeId {
 /// One value for each possible node of a Raft.
 ///
 /// Every event looks up several of these. The length is a power of two, so that an index can be masked instead of
-/// checked. The nodes of a larger cluster share values, which stay as they are: such a cluster shows no state of a Raft.
+/// checked. In a larger cluster, several nodes map to one value. That is harmless: such a cluster reports no Raft
+/// state, so the values never change.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct PerNode<T>([T; PER_NODE]);
 
@@ -99,7 +100,7 @@ impl<T> IndexMut<NodeId> for PerNode<T> {
 pub struct NodeSet(#[serde(deserialize_with = "node_names::set")] pub u8);
 
 impl NodeSet {
-    /// All nodes of a cluster of `nodes`, at most 7. Of a larger cluster, the first seven.
+    /// All nodes of a cluster of `nodes` nodes. If the cluster has more than seven, the set has the first seven.
     #[must_use]
     pub fn all(nodes: u8) -> Self {
         Self((0xFF_u16 >> (8 - nodes.min(MAX_NODES as u8))) as u8)

@@ -1,4 +1,4 @@
-//! Reads nodes by the names that reports give them, such as `"n3"`, as well as by the numbers that are written.
+//! Deserializes nodes from numbers, which is how they are serialized, or from names such as `"n3"`, which reports use.
 
 use std::fmt;
 
@@ -22,7 +22,7 @@ fn read<'de, D: Deserializer<'de>>(deserializer: D, nodes: Nodes) -> Result<u8, 
     if deserializer.is_human_readable() { deserializer.deserialize_any(nodes) } else { u8::deserialize(deserializer) }
 }
 
-/// The index of the node with this name, among so many nodes.
+/// The index, from 0, of the node with this name in a cluster of `nodes` nodes.
 pub(crate) fn index_of(name: &str, nodes: usize) -> Result<u8, String> {
     let number = name.strip_prefix('n').filter(|digits| !digits.starts_with(['+', '0']));
     match number.and_then(|digits| digits.parse::<u8>().ok()) {

@@ -1,8 +1,8 @@
 //! Chooses where a result is written, so that it replaces nothing but an earlier version of itself.
 //!
 //! All commands and tests do it in the same way: they try the usual name, then numbered ones, and take the first that
-//! has no [`Obstacle`]. Only the content of a file says whose it is. So this also works in the folders of earlier
-//! versions, and in those that the user has moved or copied.
+//! has no [`Obstacle`]. Only the content of a file decides which result it belongs to. So this also works in folders
+//! that earlier versions wrote, and in folders that the user has moved or copied.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::text_file;
 
-/// Only so much of a file is read to find out whose it is. No tape is longer.
+/// How much of a file is read to find out which result it belongs to: 64 MiB. No tape is longer.
 pub(crate) const HEAD_BYTES: usize = 64 << 20;
 
 /// Why a file must stay as it is.
@@ -18,16 +18,16 @@ pub(crate) const HEAD_BYTES: usize = 64 << 20;
 pub enum Reason {
     /// The command reads it, or writes another result to it.
     InUse,
-    /// It is of another kind, or somebody else has written or edited it.
+    /// It is another kind of file, or somebody else has written or edited it.
     OtherContent,
     /// It is a result of another failure.
     OtherFailure,
-    /// It is a result of another protocol or scenario, or of one from other files.
+    /// It is a result of another protocol or scenario, or of a campaign with other input files.
     OtherCampaign,
 }
 
 impl Reason {
-    /// The reason to keep a file, unless it `is_own`.
+    /// This reason, or `None` if `is_own` says that the file is an earlier version of the same result.
     #[must_use]
     pub fn unless(self, is_own: bool) -> Option<Self> {
         (!is_own).then_some(self)
@@ -41,7 +41,7 @@ pub(crate) struct Obstacle(pub(crate) PathBuf, pub(crate) Reason);
 pub(crate) struct Checksums(String);
 
 impl Checksums {
-    /// It has a name and a checksum on each line.
+    /// The file with the checksums. Each line has a file name and its checksum.
     pub(crate) const FILE: &str = ".raft-sim-checksums";
 
     pub(crate) fn read(folder: &Path) -> Self {
@@ -52,8 +52,8 @@ impl Checksums {
         self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
     }
 
-    /// Calls `write`, which writes `name` in `folder` and returns its checksum. Meanwhile it has none, so that the work
-    /// of a killed process does not look like an edit.
+    /// Calls `write`, which writes the file `name` in `folder` and returns its checksum. The old checksum is removed
+    /// first, so that a file that a killed process has half written does not look edited.
     pub(crate) fn update(folder: &Path, name: &str, write: &dyn Fn() -> io::Result<u64>) -> Result<(), String> {
         let (Self(all), file) = (Self::read(folder), folder.join(Self::FILE));
         let others: String = all.split_inclusive('\n').filter(|line| line.split(' ').next() != Some(name)).collect();
@@ -67,7 +67,7 @@ impl Checksums {
 /// Where a result goes.
 pub(crate) struct Place {
     pub(crate) path: PathBuf,
-    /// A line for the user, if that is not the usual name.
+    /// A warning for the user, if `path` is not the usual name.
     pub(crate) warning: Option<String>,
 }
 
@@ -80,8 +80,8 @@ impl Place {
     }
 }
 
-/// The first name without an obstacle: `usual`, then `other`, then `other` with `-2`, `-3` and so on. The number comes
-/// before the extension if it `is_file`. `obstacle` must find none where nothing exists.
+/// The first name without an obstacle: `usual`, then `other`, then `other` with `-2`, `-3` and so on. If `is_file` is
+/// true, the number comes before the extension. `obstacle` must return `None` for a path that does not exist.
 pub(crate) fn choose(usual: &Path, other: &Path, is_file: bool, obstacle: &dyn Fn(&Path) -> Option<Obstacle>) -> Place {
     let Some(Obstacle(kept, reason)) = obstacle(usual) else { return Place { path: usual.to_owned(), warning: None } };
     let (mut path, mut number) = (other.to_owned(), 1);
@@ -105,8 +105,8 @@ pub(crate) fn choose(usual: &Path, other: &Path, is_file: bool, obstacle: &dyn F
     Place { path, warning: Some(warning) }
 }
 
-/// Why `file` must not be replaced, if so. `in_use` are the other files of the command. `check` gets the text of the
-/// file, unless it has none to lose.
+/// Why `file` must not be replaced, or `None` if it may be. `in_use` are the other files of the command. `check` gets
+/// the text of the file, unless the file is missing or empty.
 pub(crate) fn obstacle_at(file: &Path, in_use: &[&Path], check: &dyn Fn(&str) -> Option<Reason>) -> Option<Obstacle> {
     let reason = match fs::metadata(file) {
         _ if is_stream(file) => None,
@@ -138,8 +138,11 @@ pub(crate) fn is_same_file(one: &Path, other: &Path) -> bool {
     real(one).is_some_and(|one| Some(one) == real(other))
 }
 
-/// The file for an `option` such as `--html`: the `named` one, or another, with a warning. Call it before the first
-/// run. `in_use` are the other files of the command, and `check` says why a file with this text must stay.
+/// Chooses the output file for an `option` such as `--html`. That is `named`, unless this file must be kept: then it
+/// prints a warning and chooses a numbered name. Call it before the first run.
+///
+/// `in_use` are the other files of the command. `check` gets the text of an existing file, and returns the reason to
+/// keep that file, if there is one.
 ///
 /// # Errors
 /// If the file cannot be written. The message is one line, with the option and the file.
@@ -154,7 +157,7 @@ pub fn named_file(
         obstacle_at(file, in_use, check).or_else(|| of_run().map(|_| Obstacle(file.to_owned(), Reason::OtherContent)))
     };
     let place = choose(named, named, true, &|file| obstacle(file).filter(|_| !named.is_dir()));
-    // To open a pipe would wait for its reader, and to close it would end that reader.
+    // A pipe is not tested: opening it would wait for its reader, and closing it would end that reader.
     let opened = match &place.path {
         file if is_stream(file) => Ok(()),
         file if file.exists() => File::options().append(true).open(file).map(drop),
@@ -174,7 +177,8 @@ pub(crate) fn check_folder(option: &str, folder: &Path) -> Result<(), String> {
         .map_err(|error| format!("{option}: cannot write to {}: {error}", folder.display()))
 }
 
-/// Creates the folder of an `option` such as `--cores`, whose files do not say whose they are.
+/// Creates the folder of an `option` such as `--cores`. It must be empty, because the content of such files does not
+/// show which run wrote them.
 ///
 /// # Errors
 /// If the folder is not empty, or cannot be written. The message is one line, with the option and the folder.
@@ -190,7 +194,7 @@ pub(crate) fn has_entries(folder: &Path) -> bool {
     fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some())
 }
 
-/// Replaces the file at `path`. A reader finds the old content or the new one. Creates the folder if necessary.
+/// Replaces the file at `path` atomically: a reader finds the old content or the new. Creates the folder if necessary.
 pub(crate) fn replace(path: &Path, content: &str) -> io::Result<()> {
     // A link stays, and its file is replaced.
     let path = &path.canonicalize().ok().filter(|real| real.is_file()).unwrap_or_else(|| path.to_owned());
@@ -209,7 +213,7 @@ pub(crate) fn replace(path: &Path, content: &str) -> io::Result<()> {
     write().inspect_err(|_| _ = fs::remove_file(&temporary))
 }
 
-/// If this fails, an earlier version of the file stays whole, unless its folder allows no new file.
+/// Writes `text` to `file`. An existing file is replaced atomically, unless its folder allows no temporary file.
 pub(crate) fn write(file: &Path, text: &str) -> io::Result<()> {
     match (file.is_file() && !is_stream(file)).then(|| replace(file, text)) {
         Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => fs::write(file, text),
@@ -217,6 +221,7 @@ pub(crate) fn write(file: &Path, text: &str) -> io::Result<()> {
     }
 }
 
+/// Checks that `file` can be created, and removes it again.
 fn try_to_create(file: &Path) -> io::Result<()> {
     match File::create_new(file).map(drop) {
         Ok(()) => fs::remove_file(file),

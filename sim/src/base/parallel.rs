@@ -26,7 +26,7 @@ pub(crate) struct Threads {
     jobs: usize,
     /// The most seeds that a thread takes at a time.
     largest_part: u64,
-    /// Only the first part may begin later than this time after this moment.
+    /// A start and a time limit. After the limit, no part begins, except the first one.
     time: Option<(Instant, Duration)>,
 }
 
@@ -35,8 +35,8 @@ impl Threads {
         Self { jobs: jobs.max(1), largest_part: 512, time: None }
     }
 
-    /// Threads that stay close together, so that few results wait for an earlier one. Those are lost if the process is
-    /// killed.
+    /// Threads take few seeds at a time, so that few results wait for an earlier one. Waiting results are lost if the
+    /// process is killed.
     #[cfg(feature = "command-line")]
     pub(crate) fn in_small_parts(self) -> Self {
         Self { largest_part: 32, ..self }
@@ -63,7 +63,7 @@ impl Threads {
         wants_more.map(drop)
     }
 
-    /// Not generic, because threads and channels are much code.
+    /// The body of `in_order`. It is not generic, because threads and channels compile to much code.
     fn in_order_of_any(
         self,
         seeds: Range<u64>,
@@ -99,7 +99,7 @@ impl Threads {
                 }));
             }
             drop(sender);
-            // The results from the seed `expected` on, as far as they are there.
+            // A reorder buffer for the results from the seed `expected` on. `None` is a result that has not arrived.
             let (mut early, mut expected) = (VecDeque::new(), seeds.start);
             for (seed, result) in receiver {
                 let place = (seed - expected) as usize;
@@ -116,8 +116,8 @@ impl Threads {
     }
 }
 
-/// Calls `make` on a thread that is named after the seeds it runs. On Windows, that name is all that a stack overflow
-/// prints. The same command with only those seeds prints a shorter range, and at last a single seed.
+/// Calls `make` on a thread that is named after the seeds it runs. On Windows, a stack overflow prints only that name.
+/// The user can then rerun those seeds to get a shorter range, and finally a single seed.
 fn on_named_thread(seeds: &Range<u64>, make: &(dyn Fn() + Sync)) {
     let name = match seeds.end - seeds.start {
         1 => format!("seed {:#x}", seeds.start),

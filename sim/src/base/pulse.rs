@@ -1,4 +1,5 @@
-//! What each thread that makes runs is doing, for the watchdog and for the report of a run that ends the process.
+//! The heartbeat of each thread that executes runs. The watchdog reads it, as does the report of a run that ends the
+//! process.
 
 use std::cell::Cell;
 use std::fmt;
@@ -10,15 +11,18 @@ use sim_system::{IS_HERMETIC, Machine, ThreadId};
 use super::caller::Caller;
 use super::node::NodeId;
 
-/// What a thread does within a run. Values below 16 are the step of the node with that number.
+/// What a thread is doing within a run.
+///
+/// A value below `0x100` is a step of the node with that number. With the bit `DROPS` added, the thread runs the
+/// destructors of that node. Values from `0x200` on belong to no node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Doing(u16);
 
 impl Doing {
     const DROPS: u16 = 0x100;
-    /// It executes an event, outside of any step.
+    /// The thread executes an event, outside of any step.
     pub(crate) const EVENT: Self = Self(0x200);
-    /// It checks the run as a whole.
+    /// The thread checks the run as a whole.
     pub(crate) const LAST_CHECK: Self = Self(0x201);
     /// The watchdog sets this bit, and the next [beat](Pulse::beat) clears it.
     const SEEN: u16 = 0x800;
@@ -28,7 +32,7 @@ impl Doing {
         Self(node.0.into())
     }
 
-    /// It runs the destructors of `node`.
+    /// The thread runs the destructors of `node`.
     pub(crate) fn drop(node: NodeId) -> Self {
         Self(Self::DROPS | u16::from(node.0))
     }
@@ -51,7 +55,7 @@ pub(super) struct Run {
     pub(super) thread: ThreadId,
     /// The latest panics in it, the oldest first.
     pub(super) panics: Vec<String>,
-    /// `None` unless its nodes are machines. Those have their own limits for a step.
+    /// `None` unless the nodes are machines, which have their own time limits for a step.
     pub(super) progress: Option<Progress>,
 }
 
@@ -60,11 +64,11 @@ pub(super) struct Run {
 pub(crate) struct Progress {
     pub(crate) now_ns: u64,
     pub(crate) phase: &'static str,
-    /// What sets the run apart from others, or nothing.
+    /// A note for the progress line that sets this run apart from others. It may be empty.
     pub(crate) remark: &'static str,
 }
 
-/// The state of one thread. When that ends, another thread takes it over.
+/// The heartbeat and the current run of one thread. When the thread ends, another thread reuses its pulse.
 // Each has a cache line of its own, since its thread writes to it in every event.
 #[repr(align(128))]
 pub(crate) struct Pulse {
@@ -142,7 +146,7 @@ impl Pulse {
         })
     }
 
-    /// Says that the thread has got on, and what it does now.
+    /// Tells the watchdog that the thread has made progress, and what it is doing now.
     #[inline(always)]
     pub(crate) fn beat(&self, doing: Doing) {
         if IS_HERMETIC {
@@ -189,9 +193,11 @@ impl Pulse {
         OWN.set(pulse);
     }
 
-    /// Called before a wait for a lock is simulated. Another run of this process may hold that lock, as that of the test's output, and
-    /// its timing must not reach this run. It releases the lock within its step. So this waits until `is_woken` returns true, or
-    /// until all steps that are under way have ended.
+    /// Called before a wait for a lock is simulated. Waits until `is_woken` returns true, or until the steps that other
+    /// threads are executing have ended.
+    ///
+    /// Another run of this process may hold the lock, such as that of the test's output, and the timing of that run
+    /// must not affect this one. The other run releases the lock within its step.
     pub(crate) fn wait_for_other_steps(is_woken: &dyn Fn() -> bool) {
         let Some(own) = Self::active() else { return };
         own.is_waiting.store(true, Ordering::SeqCst);
@@ -217,7 +223,8 @@ impl fmt::Debug for Pulse {
     }
 }
 
-/// While this exists, the thread makes one certain run, or none. Afterwards it goes on with what it did before.
+/// While this exists, the thread is marked as executing a given run, or no run. Dropping it restores the previous
+/// state.
 #[must_use = "it has no effect once it is dropped"]
 pub(crate) struct Scope {
     pub(crate) pulse: &'static Pulse,

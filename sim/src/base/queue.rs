@@ -7,7 +7,7 @@
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
-/// log2 of the width of a bucket in nanoseconds: 524 µs. Wide enough that the calendar stays in the nearest cache, and
+/// log2 of the width of a bucket in nanoseconds: 524 µs. Wide enough that the calendar stays in the L1 cache, and
 /// narrow enough that a bucket seldom has more than a few events.
 const BUCKET_BITS: u32 = 19;
 /// The number of buckets in the calendar: one for each bit of a word, together 34 ms.
@@ -203,6 +203,7 @@ impl<T> Queue<T> {
         }
     }
 
+    /// Stores `slot` in a free element of `slots`, or in a new one, and returns its index.
     #[inline(always)]
     fn fill_slot(&mut self, slot: Slot<T>) -> u32 {
         if self.free == NONE {

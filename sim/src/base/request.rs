@@ -10,7 +10,8 @@ pub struct RequestId {
 }
 
 impl RequestId {
-    /// One number for the request, for a protocol that knows its requests by such numbers.
+    /// The id as one number, for a protocol with numeric request ids. `client` is in the upper 32 bits, and `number` in
+    /// the lower 32.
     #[must_use]
     pub fn to_u64(self) -> u64 {
         u64::from(self.client) << 32 | u64::from(self.number)

@@ -11,7 +11,7 @@ pub enum Role {
     Follower,
     /// Asks who would vote for it before it begins a term (PreVote, dissertation §9.6).
     PreCandidate,
-    /// Has begun a term, and asks for votes. A node may also show this role, in its old term, while it asks for
+    /// Has begun a term, and asks for votes. A node may also report this role, in its old term, while it asks for
     /// pre-votes.
     Candidate,
     /// Leads the cluster, and serves clients.

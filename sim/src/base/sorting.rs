@@ -1,4 +1,5 @@
-//! A stable sort that is compiled once. The standard library compiles its sort again for each call, which takes long.
+//! A stable sort that is compiled once. The standard library's sort is compiled again for each call site, which is
+//! slow.
 
 use std::cmp::Ordering;
 
@@ -18,7 +19,7 @@ pub(crate) fn sort_by_key<T, Key: Ord>(items: &mut [T], key: impl Fn(&T) -> Key)
     }
 }
 
-/// Like `collect`, which would compile a sort for a `BTreeMap` or an object of JSON.
+/// Like `collect` into a `BTreeMap` or a JSON object, but without the sort that `collect` would compile.
 #[cfg(feature = "command-line")]
 pub(crate) fn map_of<Map: Default + Extend<Entry>, Entry>(entries: impl Iterator<Item = Entry>) -> Map {
     let mut map = Map::default();
@@ -26,6 +27,7 @@ pub(crate) fn map_of<Map: Default + Extend<Entry>, Entry>(entries: impl Iterator
     map
 }
 
+/// The indexes `0..count`, stably sorted by `compare`.
 fn sorted_places(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
     let mut places: Vec<usize> = (0..count).collect();
     places.sort_by(|one, other| compare(*one, *other));

@@ -24,10 +24,10 @@ const LAST_CHECK_FACTOR: u64 = 30;
 /// The watchdog counts its own ticks instead of reading a clock. So the time in which the process is stopped, or the
 /// machine suspended, does not count.
 const TICK_MS: u64 = 250;
-/// A slow run says so often how far it is.
+/// The interval between two progress lines of a slow run.
 const PROGRESS_MS: u64 = 10_000;
 
-/// False while a user debugs a run, which then stands still for long.
+/// False while a user debugs a run, which then pauses for long times.
 pub(crate) static SHOWS_PROGRESS: AtomicBool = AtomicBool::new(true);
 static THREAD: OnceLock<Thread> = OnceLock::new();
 /// The address of the pulse of the first thread that has got a signal in a run, or 0.
@@ -39,7 +39,7 @@ static IS_REPORTED: AtomicBool = AtomicBool::new(false);
 pub(super) fn start() {
     static STARTED: Once = Once::new();
     STARTED.call_once(|| {
-        // Tests and the command line refuse a wrong value.
+        // An invalid value is ignored here: tests and the command line reject it themselves.
         let limit_s = std::env::var(WATCHDOG).ok().and_then(|value| parse_seconds(&value).ok());
         let watcher = thread::Builder::new().name("watchdog".to_owned());
         if let Ok(watcher) = watcher.spawn(boxed(move || watch(limit_s.unwrap_or(DEFAULT_LIMIT_S)))) {
@@ -79,7 +79,7 @@ struct Age {
 }
 
 impl Age {
-    /// Returns true if it is time for a line.
+    /// Counts one tick. Returns true if a progress line is due.
     fn tick(&mut self, seed: u64, now_ns: u64) -> bool {
         let before_ms = if seed == self.seed && now_ns >= self.now_ns { self.waited_ms } else { 0 };
         let is_repeat = seed == self.seed && (self.is_repeat || now_ns < self.now_ns);
@@ -88,12 +88,13 @@ impl Age {
     }
 }
 
-/// Called at each tick. Returns false unless the thread is making a run of machines.
+/// Called at each tick. Prints a progress line if one is due. Returns true if the thread is executing a run of
+/// machines.
 fn show_progress(pulse: &Pulse, age: &mut Age) -> bool {
     let run = pulse.run().as_ref().and_then(|run| Some((run.seed, run.caller.host, run.progress?)));
     let Some((seed, host, Progress { now_ns, phase, remark })) = run else { return false };
     if age.tick(seed, now_ns) && host != Host::Test && SHOWS_PROGRESS.load(Ordering::Relaxed) {
-        // On a terminal, a campaign has its own line there.
+        // On a terminal, this erases the status line of the campaign first.
         let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
         let (ms, seconds) = (now_ns / 1_000_000, age.waited_ms / 1_000);
         let remark = if age.is_repeat && remark.is_empty() { " (in a further run)" } else { remark };
@@ -103,7 +104,7 @@ fn show_progress(pulse: &Pulse, age: &mut Age) -> bool {
     true
 }
 
-/// Called at each tick at which a thread has not got on.
+/// Called at each tick at which a thread has made no progress. Ends the process if the step has exceeded its limit.
 fn check(pulse: &Pulse, stall: &mut Stall, limit_s: u64) {
     let activity = pulse.run().as_ref().map(|run| run.thread).and_then(ThreadId::activity);
     stall.tick(activity);
@@ -140,15 +141,15 @@ impl Stall {
         self.cpu_ms = activity.map(|activity| activity.cpu_ms);
     }
 
-    /// On a busy machine, the step gets half as much time again, and more until it has had a quarter of the limit for
-    /// itself.
+    /// True if the step has used up `limit_ms` of its own time. On a busy machine, it is also true once 1.5 times the
+    /// limit has passed and the step has had a quarter of the limit for itself.
     fn exceeds(&self, limit_ms: u64) -> bool {
         self.own_ms >= limit_ms
             || self.waited_ms >= limit_ms.saturating_add(limit_ms / 2) && self.own_ms >= limit_ms / 4
     }
 }
 
-/// Called by any thread that ends the process. One that is making no run may do so.
+/// Called by any thread that ends the process. Does nothing unless that thread is executing a run.
 fn on_ending(ending: Ending) {
     let Some(pulse) = Pulse::active() else { return };
     match ending {
@@ -166,7 +167,7 @@ fn await_report(pulse: &Pulse, is_abort: bool) {
     }
     let Some(watchdog) = THREAD.get() else { return };
     watchdog.unpark();
-    // The watchdog may need a lock that this thread holds, so the wait has a limit.
+    // The watchdog may need a lock that this thread holds, so the wait ends after 5 s.
     for _ in 0..500 {
         if IS_REPORTED.load(Ordering::Acquire) {
             return;

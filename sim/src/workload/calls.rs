@@ -1,8 +1,8 @@
-//! What clients ask for, and what they are told.
+//! The calls of clients and the replies to them.
 
 use std::fmt;
 
-/// The value of a [`Put`](Action::Put) that removes the value of its key. Only histories from elsewhere have it.
+/// The value of a [`Put`](Action::Put) that removes the value of its key. Only imported histories have it.
 pub(crate) const NIL: u64 = u64::MAX;
 
 /// A request of a client. No two writes of a run have the same value.
@@ -28,14 +28,15 @@ pub enum Action {
     Get { key: u64 },
     /// Sets the register `key` to `value`. The reply is [`Reply::Done`].
     Put { key: u64, value: u64 },
-    /// Only in histories from elsewhere.
+    /// Only in imported histories.
     #[doc(hidden)]
     CompareAndSet { key: u64, expected: u64, value: u64 },
     /// Adds `value` to the set. The reply is [`Reply::Done`].
     Add { value: u64 },
     /// Reads the whole set. The reply is [`Reply::Values`].
     Read,
-    /// Appends `value` to the log. The reply is [`Reply::Position`], or [`Reply::Done`] if the server does not tell that.
+    /// Appends `value` to the log. The reply is [`Reply::Position`], or [`Reply::Done`] if the server returns no
+    /// position.
     Append { value: u64 },
     /// Reads any number of entries of the log, beginning with the first at or after the position `from`. The reply is
     /// [`Reply::Events`]. Positions grow, but need not be consecutive, and 0 is the beginning.
@@ -101,7 +102,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// Where a reader that was at `from` continues after this event.
+    /// The position from which a reader continues after this event, if it was reading from `from`.
     #[doc(hidden)]
     #[must_use]
     pub fn resumes_at(self, from: u64) -> u64 {
@@ -176,7 +177,8 @@ impl Call {
     }
 }
 
-/// Timelines show this. The check of liveness tells kinds of calls apart by their first word, so a transaction that only reads is a `Query`.
+/// The text of a call in timelines. The liveness checker groups calls by the first word of this text, so a read-only
+/// transaction is printed as `Query`.
 impl fmt::Debug for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Action::Transaction(steps) = &self.action else { return self.action.fmt(f) };

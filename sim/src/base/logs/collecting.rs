@@ -10,7 +10,7 @@ use crate::base::{Aside, NodeId};
 
 /// A longer text is cut.
 const MAX_BYTES: usize = 4_096;
-/// Of an event with more lines, the last ones are kept.
+/// If an event has more lines than this, only the last ones are kept.
 const MAX_LINES: usize = 1_000;
 
 /// The number of levels that timelines show.
@@ -31,7 +31,7 @@ pub(super) fn collects(level: usize, module: Option<&str>) -> Option<NodeId> {
     Some(node)
 }
 
-/// The number of levels that may have facts of Raft: all but that of traces, which would cost most of a run's time.
+/// The number of levels that are read for Raft facts: all but `TRACE`, whose lines would cost most of a run's time.
 pub(super) const HEARD_LEVELS: usize = 4;
 
 /// True if the running node's lines of this level are read for facts.
@@ -61,8 +61,11 @@ pub(super) fn begins_with_fact(message: fmt::Arguments<'_>) -> bool {
     rest.0.is_empty()
 }
 
-/// Takes a line if it is heard or collected. `line` gives its target, message and fields, and `spans` its start.
-/// `is_fact` says whether its message [begins with a fact](begins_with_fact).
+/// Handles one log line: collects it for the timeline, passes it to the reader of Raft facts, or both, as the run
+/// needs.
+///
+/// The closures are called only if necessary. `line` formats the target, message and fields, and `spans` the prefix.
+/// `is_fact` says whether the message [begins with a fact](begins_with_fact).
 pub(super) fn take_line(
     level: usize,
     module: Option<&str>,

@@ -6,7 +6,8 @@
 //! | one that passes lines on to `tracing` | our subscriber gets them | our subscriber refuses them |
 //! | any other | it gets the lines | the level is switched off |
 //!
-//! Ours is installed only for a timeline or for a run that may have facts of Raft: the user can install none after it.
+//! Our logger is installed only for a timeline or for a run that may have Raft facts, because the user cannot install
+//! another one afterwards.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -16,7 +17,7 @@ use log::{Level, LevelFilter, Log, Metadata, Record};
 use super::collecting;
 use super::subscriber;
 
-/// What a run needs of the level.
+/// The maximum level of `log` that a run needs.
 #[derive(Clone, Copy)]
 pub(super) enum Need {
     Silence,
@@ -42,17 +43,18 @@ static NEEDS: Mutex<Needs> = Mutex::new(Needs { runs: [0; 4], usual: LevelFilter
 static IS_CHANGED: AtomicBool = AtomicBool::new(false);
 static IS_OURS: AtomicBool = AtomicBool::new(false);
 
-/// Counts as a run with its need, until it is dropped.
+/// Counts one run in [`NEEDS`] until it is dropped.
 pub(super) struct Needed(Need);
 
 impl Needed {
-    /// Call it after the run's subscriber is set. `None` if the level may be anything.
+    /// Registers the need of a run. Call it after the run's subscriber is set. `None` if the level does not matter to
+    /// the run.
     pub(super) fn begin(need: Need) -> Option<Self> {
         let is_off = log::max_level() == LevelFilter::Off && !IS_CHANGED.load(Ordering::SeqCst);
         let need = match need {
             Need::Collecting if collecting::levels() == 0 => Need::Usual,
             Need::Collecting | Need::Hearing if install() || leads_to_subscriber() => need,
-            // The route of the run has said what another logger gets.
+            // The logger is the user's. [`Route::open`](super::Route::open) has already set the level for it.
             Need::Hearing => return None,
             _ if is_off || IS_OURS.load(Ordering::SeqCst) => return None,
             Need::Silence if leads_to_subscriber() => return None,

@@ -47,7 +47,7 @@ pub(crate) fn parse_levels(value: &str) -> Result<usize, String> {
     }
 }
 
-/// What a line of a machine means for the story of a run.
+/// The kind of event that a log line of a simulated machine reports.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MachineFact {
     /// A process has printed the line on its standard output.
@@ -60,7 +60,7 @@ pub enum MachineFact {
     FailedSync,
     /// A power failure has lost unsynced writes.
     LostWrites,
-    /// A file has rotted, or has lost writes whose sync had failed.
+    /// A file has suffered bit rot, or has lost writes whose sync had failed.
     Damage,
 }
 
@@ -94,7 +94,7 @@ pub(crate) struct Lines {
     pub(crate) kept: VecDeque<Line>,
     /// The number of earlier lines that were dropped to save memory.
     pub(crate) dropped: usize,
-    /// In the first event of a run whose lines are all left out, the reason.
+    /// Why the run has no log lines at all. Set only in its first event.
     pub(crate) why_missing: Option<&'static str>,
 }
 
@@ -162,8 +162,8 @@ impl Drop for OutsideNodes {
     }
 }
 
-/// While this exists, the user asks for one run. The lines of runs that are created meanwhile go to the user's subscriber
-/// and logger.
+/// While this exists, new runs are single runs that the user has asked for. Their lines go to the user's subscriber and
+/// logger.
 pub(crate) struct SingleRun(bool);
 
 impl SingleRun {

@@ -18,12 +18,12 @@ pub(crate) enum Route {
     #[default]
     Nowhere,
     Timeline,
-    /// To the user's logger, and to this subscriber. It is that of the thread that asked for the run, which need not be the
-    /// one that executes it.
+    /// To the user's logger and subscriber. The subscriber is that of the thread that asked for the run, which need not
+    /// be the thread that executes it.
     Caller(Option<Arc<AssertUnwindSafe<Subscribers>>>),
 }
 
-/// The user's subscriber, and one that reads facts of Raft before it passes each event on to that.
+/// The user's subscriber (`own`), and a wrapper around it that also reads Raft facts from each event (`hearing`).
 #[derive(Debug)]
 pub(crate) struct Subscribers {
     own: Dispatch,
@@ -68,7 +68,7 @@ impl Route {
         })
     }
 
-    /// Called after [`open`](Self::open), for a run that reads facts of Raft. Drop the result first.
+    /// Called after [`open`](Self::open), for a run that reads Raft facts. Drop this result before that of `open`.
     pub(crate) fn open_for_facts(&self) -> Open {
         let default = match self {
             Self::Timeline => None,

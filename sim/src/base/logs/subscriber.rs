@@ -14,7 +14,7 @@ use super::NODE;
 use super::collecting::{self, Text};
 use crate::base::NodeId;
 
-/// The subscriber that wants nothing.
+/// The subscriber that disables all events and spans.
 pub(super) fn silent() -> &'static Dispatch {
     static SILENT: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener::Silent));
     &SILENT
@@ -81,7 +81,7 @@ fn parent(is_contextual: bool, explicit: Option<&Id>) -> Option<u64> {
 
 /// The span `id` and those around it, as in `outer{a=1}:inner: `.
 fn path_to(id: Option<u64>) -> Text {
-    /// Of more spans, the inner ones are shown.
+    /// If spans are nested more deeply than this, only the innermost ones are shown.
     const DEEPEST: usize = 8;
     let spans = spans();
     let find = |id: Option<u64>| spans.get(&id?);
@@ -135,6 +135,7 @@ impl Visit for Values {
     }
 }
 
+/// The level as an index, from 0 for `ERROR` to 4 for `TRACE`.
 fn level_of(metadata: &Metadata<'_>) -> usize {
     [Level::ERROR, Level::WARN, Level::INFO, Level::DEBUG].iter().take_while(|level| *level != metadata.level()).count()
 }

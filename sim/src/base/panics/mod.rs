@@ -13,9 +13,10 @@ use super::fatal::{self, Cause};
 use super::hermetic::describe;
 use super::pulse::{Pulse, Scope};
 
-/// So many of the latest panics are kept. A program may catch any number of them.
+/// How many of the latest panics are kept. A program may catch any number of them.
 const MAX_KEPT: usize = 32;
-/// The report of an abort has so many panics: a caught one, the first, that of a destructor, and Rust's own.
+/// How many panics the report of an abort shows: a caught one, the one that began to unwind, that of a destructor, and
+/// Rust's own.
 const MAX_BEFORE_ABORT: usize = 4;
 
 type Payload = Box<dyn Any + Send>;
@@ -100,7 +101,7 @@ fn note(info: &PanicHookInfo<'_>) {
         if let Some(run) = &mut *pulse.run() {
             push_latest(&mut run.panics, format!("panic: {text}{place}"), MAX_BEFORE_ABORT);
         }
-        // Elsewhere, the handler of the signal reports the abort.
+        // On Unix, the signal handler reports the abort.
         if cfg!(not(unix)) && (cfg!(panic = "abort") || text == "panic in a destructor during cleanup") {
             fatal::report(pulse, Cause::Abort);
         }
@@ -117,7 +118,7 @@ fn note(info: &PanicHookInfo<'_>) {
     }
 }
 
-/// Removes the oldest item if there are more than `most`.
+/// Adds `item`, and removes the oldest item if there would be more than `most`.
 fn push_latest<T>(items: &mut Vec<T>, item: T, most: usize) {
     if items.len() == most {
         items.remove(0);
@@ -151,7 +152,7 @@ fn message(payload: &Payload, mut panics: Vec<Panic>) -> String {
     message
 }
 
-/// What to do about a panic of tokio that only the simulator causes. `place` is where it has begun.
+/// Advice for a panic of tokio that happens only in the simulator. `place` is the source location of the panic.
 fn advice(text: &str, place: &str) -> Option<String> {
     Some(match text {
         _ if text.contains("signal driver") || text.contains("IO is disabled") && place.contains("signal") => {
@@ -203,8 +204,8 @@ fn of_subject(frames: &str) -> &str {
 #[cfg(all(feature = "tokio", tokio_unstable))]
 pub(crate) mod tokio_tasks;
 
-/// `text` without the number in a `JoinError`. tokio counts the tasks of the whole process, so that differs in each
-/// run.
+/// `text` with `#` for the task id in each `JoinError`. tokio numbers the tasks of the whole process, so the id differs
+/// in each run.
 pub(crate) fn without_task_ids(text: &str) -> String {
     let mut text = text.to_owned();
     for (before, after) in

@@ -1,7 +1,7 @@
-//! Tells a panic that ends a task of tokio from one that the task catches itself.
+//! Distinguishes a panic that ends a tokio task from one that the task catches itself.
 //!
-//! tokio catches the first kind, and tells only the `JoinHandle`. Its option to shut down instead is of no use: it drops the other tasks
-//! while its queue is borrowed, so a destructor that wakes a task can abort the process.
+//! tokio catches the first kind, and reports it only to the `JoinHandle`. Its option to shut down instead is of no use:
+//! it drops the other tasks while its queue is borrowed, so a destructor that wakes a task can abort the process.
 
 use std::backtrace::Backtrace;
 use std::cell::Cell;
@@ -22,7 +22,7 @@ thread_local! {
 /// Where in the runtime a panic has begun.
 pub(super) struct Task {
     id: Option<Id>,
-    /// `None` outside of tasks, and once it was looked at.
+    /// `None` outside of tasks, and after `frames_of_catcher` has taken it.
     backtrace: Option<Backtrace>,
 }
 

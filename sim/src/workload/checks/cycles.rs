@@ -13,10 +13,10 @@ pub(super) const READ_WRITE: u8 = 4;
 pub(super) const SESSION: u8 = 8;
 pub(super) const REAL_TIME: u8 = 16;
 
-/// Reports show the beginning of a longer cycle.
+/// A report shows at most this many hops of a cycle.
 const SHOWN_HOPS: usize = 20;
 
-/// The classes of cycles: the name with each kind of order, and the meaning.
+/// The classes of cycles. Each has three names (plain, with a session edge, with a real-time edge) and a description.
 const CLASSES: [([&str; 3], &str); 5] = [
     (["G0", "G0-process", "G0-realtime"], "the appends of transactions are in contradicting orders"),
     (["G1c", "G1c-process", "G1c-realtime"], "transactions depend on each other's appends in a cycle"),
@@ -31,7 +31,7 @@ const CLASSES: [([&str; 3], &str); 5] = [
     (["G2", "G2-process", "G2-realtime"], "transactions do not see each other's appends, as in write skew"),
 ];
 
-/// The kind of order that the level adds to the dependencies, or 0.
+/// The kind of edge that the isolation level adds to the dependencies: `REAL_TIME`, `SESSION`, or 0 for none.
 pub(super) fn order_of(rules: Rules) -> u8 {
     match rules.has(Guarantee::StrictSerializable) || rules.has(Guarantee::StrongSnapshotIsolation) {
         true => REAL_TIME,
@@ -40,7 +40,7 @@ pub(super) fn order_of(rules: Rules) -> u8 {
     }
 }
 
-/// The shapes of cycles that the level forbids, from the gravest. The last one includes all others.
+/// The shapes of cycles that the isolation level forbids, the most severe first. The last one includes all others.
 fn forbidden(rules: Rules, order: u8) -> Vec<Shape> {
     use Guarantee::{ReadCommitted, SnapshotIsolation, StrongSessionSnapshotIsolation, StrongSnapshotIsolation};
     let all = WRITE_WRITE | WRITE_READ | READ_WRITE;
@@ -59,11 +59,12 @@ fn forbidden(rules: Rules, order: u8) -> Vec<Shape> {
     shapes[..count].iter().map(|&(kinds, limit)| Shape { kinds: kinds | order, limit }).collect()
 }
 
-/// Reports the shortest cycle of each forbidden shape. `appends` has the key and the value that the reason of a hop stands for.
+/// Reports the shortest cycle of each forbidden shape. The `reason` of a hop is an index into `appends`, which has the
+/// key and the value of each append.
 pub(super) fn check(history: &History, rules: Rules, graph: &Graph, appends: &[(u64, u64)], report: &mut Report) {
     let is_broken = |shapes: &Vec<Shape>| shapes.last().is_some_and(|widest| graph.has_cycle(*widest));
     let Some(with_order) = Some(forbidden(rules, order_of(rules))).filter(is_broken) else { return };
-    // A cycle that needs no order of sessions or of time is the graver one.
+    // A cycle without session or real-time edges is more severe, so it is reported if there is one.
     let shapes = Some(forbidden(rules, 0)).filter(is_broken).unwrap_or(with_order);
     let mut shown: Vec<Vec<Hop>> = Vec::new();
     for cycle in shapes.into_iter().filter_map(|shape| graph.shortest_cycle(shape)) {
@@ -82,6 +83,7 @@ pub(super) fn check(history: &History, rules: Rules, graph: &Graph, appends: &[(
     }
 }
 
+/// Names a cycle by the kinds of its hops. `class` is an index into [`CLASSES`].
 fn classify(cycle: &[Hop]) -> Anomaly {
     let count = |kind| cycle.iter().filter(|hop| hop.kind == kind).count();
     let class = match count(READ_WRITE) {

@@ -1,11 +1,12 @@
-//! Finds the losses that are unchecked because final reads have failed, or have an unknown outcome.
+//! Finds the cases in which lost writes cannot be detected, because final reads have failed or have an unknown outcome.
 
 use super::index::{self, Row};
 use crate::workload::report::Report;
 use crate::workload::{Action, History, Kind, Op, Rules};
 
-/// If the last final read of a process in a file has not succeeded, its earlier tries show no loss: the replica may
-/// have caught up. Returns the history without their marks, and such a last read.
+/// Handles retried final reads in a history file. If the last try of a process has not succeeded, its earlier tries
+/// prove no loss, since the replica may have caught up after them. Returns a copy of the history in which those tries
+/// are not final, and the index of one such last try. `None` if there are no such tries.
 ///
 /// Logs and queues are read piece by piece, so their checkers apply this rule themselves.
 pub(super) fn without_retried(history: &History, rules: Rules) -> Option<(History, u32)> {
@@ -30,12 +31,13 @@ pub(super) fn without_retried(history: &History, rules: Rules) -> Option<(Histor
     found
 }
 
+/// Notes a doubt in `report` if no successful final read covers the writes of some key.
 pub(super) fn note_doubts(history: &History, rules: Rules, report: &mut Report) {
     if !history.ops.iter().any(|op| op.is_final) {
         return;
     }
     report.doubt_if(history.last_final_read().is_none(), "no final read has succeeded, so losses were not checked");
-    // The key, 1 for a write, and the operation. A set or a log has the key 0.
+    // Each row is (key, 1 for a write or 0 for a read, index of the operation). A set or a log has the key 0.
     let mut rows: Vec<Row> = Vec::new();
     // A run draws no writes between its final reads, so only those of a file matter.
     for (index, op) in history.iter().filter(|(_, op)| op.is_final || history.is_file && op.is_acknowledged_write()) {

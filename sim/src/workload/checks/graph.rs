@@ -1,13 +1,13 @@
-//! A graph of what must come before what, and the search for its shortest cycle.
+//! A dependency graph, and the search for its shortest cycle.
 //!
-//! A *hub* is a node that stands for nothing. It joins many nodes to many others with few edges. A path from one node through hubs to the
-//! next is one [`Hop`], and one that leads back to the same node is ignored.
+//! A *hub* is an auxiliary node that connects many nodes to many others with few edges. A path from one node through
+//! hubs to the next node is one [`Hop`]. A hop that leads back to the same node is ignored.
 
 use std::ops::Range;
 
 use super::index::{self, Row};
 
-/// The search for a shorter cycle ends after it has followed so many edges.
+/// The search for a shorter cycle ends after it has followed this many edges.
 const WORK: usize = 2_000_000;
 const NONE: u32 = u32::MAX;
 
@@ -15,7 +15,7 @@ const NONE: u32 = u32::MAX;
 struct Edge {
     to: u32,
     reason: u32,
-    /// One bit.
+    /// The kind of dependency, as a mask with one bit set.
     kind: u8,
 }
 
@@ -24,11 +24,11 @@ pub(super) struct Hop {
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) kind: u8,
-    /// That of its last edge.
+    /// The reason of the hop's last edge.
     pub(super) reason: u32,
 }
 
-/// Which cycles are looked for. `kinds` has a bit for each kind of edges that they may have.
+/// The cycles that a search looks for. `kinds` has a bit for each kind of edge that they may contain.
 #[derive(Clone, Copy)]
 pub(super) struct Shape {
     pub(super) kinds: u8,
@@ -85,7 +85,8 @@ impl Builder {
         }
     }
 
-    /// Replaces each node of the sorted `rows` by a hub. That node and the earlier ones of its group lead to it.
+    /// Replaces the node in each of the sorted `rows` by a new hub, which is reached from that node and from the
+    /// earlier nodes of its group.
     pub(super) fn replace_by_hubs(&mut self, rows: &mut [Row], kind: u8) {
         for place in 0..rows.len() {
             let hub = self.hub();
@@ -138,7 +139,8 @@ impl Graph {
         Some(2 * edge.to + u32::from(is_marked))
     }
 
-    /// For each state, its strongly connected component, by Tarjan's algorithm. `NONE` unless that has two nodes, and so a cycle.
+    /// For each state, its strongly connected component, by Tarjan's algorithm. `NONE` if the component has fewer than
+    /// two nodes, and so no cycle.
     fn components(&self, shape: Shape) -> Vec<u32> {
         let states = 2 * (self.starts.len() - 1);
         // `lowest` is 0 before a state is visited, and `NONE` once it has its component.
@@ -219,7 +221,7 @@ struct Search<'a> {
     /// For each state, the last round that has reached it.
     seen: Vec<u32>,
     round: u32,
-    /// For the state of each node, the hop that has reached it. Its ends are states.
+    /// For each state of a node, the hop by which the search reached it. The `from` and `to` of these hops are states.
     came_by: Vec<Hop>,
     work: usize,
 }
@@ -230,7 +232,7 @@ impl Search<'_> {
         let mut reached = Vec::new();
         self.round += 1;
         self.expand(start, &mut reached);
-        // The hubs behind the start may also be the way back to it.
+        // A new round, because the way back to the start may pass the hubs that were just visited.
         self.round += 1;
         reached
             .iter()
@@ -257,7 +259,7 @@ impl Search<'_> {
         None
     }
 
-    /// Adds the new states that are one hop behind `from` to `reached`.
+    /// Adds to `reached` the unvisited states that one hop leads to from `from`.
     fn expand(&mut self, from: u32, reached: &mut Vec<u32>) {
         let mut open = vec![from];
         while let Some(state) = open.pop() {
@@ -288,7 +290,8 @@ pub(super) fn has_adjacent(cycle: &[Hop], kind: u8) -> bool {
     cycle.iter().zip(cycle.iter().cycle().skip(1)).any(|(one, next)| one.kind == kind && next.kind == kind)
 }
 
-/// A cycle may pass a node in both of its states. Then it consists of two cycles, and one of them keeps the limit.
+/// Shortens `cycle` until it passes no node twice. A cycle that passes a node in both of its states consists of two
+/// cycles, and one of them satisfies the limit.
 fn simple(mut cycle: Vec<Hop>, shape: Shape) -> Vec<Hop> {
     let (Limit::Apart(kind) | Limit::One(kind)) = shape.limit else { return cycle };
     loop {

@@ -1,6 +1,6 @@
-//! The one sorted table of all checkers. Each further type would compile the sort again.
+//! The row type of all checkers' sorted tables. With one type, the sort is compiled only once.
 
-/// Two numbers to sort by, and what they lead to.
+/// Two sort keys and a payload, usually the index of an operation.
 pub(super) type Row = (u64, u64, u32);
 
 pub(super) fn sort(rows: &mut [Row]) {
