@@ -1,4 +1,5 @@
-//! Each folder of `sim/src` is a layer, and imports only the layers that `lib.rs` declares before it.
+//! Each folder of `sim/src` is a group, and most groups have folders of their own. These are the layers. A layer imports
+//! only those that are declared before it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,16 +12,33 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
     fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()).collect()
 }
 
-/// The layers, from the lowest to the highest.
-fn layers() -> Vec<String> {
-    let lib = fs::read_to_string(sources().join("lib.rs")).expect("lib.rs");
-    let modules =
-        lib.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod ")?.strip_suffix(';'));
-    modules.map(str::to_owned).collect()
+/// The groups whose modules may import each other.
+const SINGLE_LAYERS: [&str; 4] = ["base", "stored", "command_line", "__private"];
+
+/// The modules that `file` declares, in their order.
+fn modules(file: &str) -> Vec<String> {
+    let code = fs::read_to_string(sources().join(file)).expect("a source file");
+    let names = code.lines().filter_map(|line| {
+        line.trim_start_matches("pub(crate) ").trim_start_matches("pub ").strip_prefix("mod ")?.strip_suffix(';')
+    });
+    names.map(str::to_owned).collect()
 }
 
-/// The paths in `code` that do not lead into one of the `allowed` layers. `depth` is the number of modules between the root
-/// of the crate and the code. Comments and the module `tests` do not count.
+/// The paths of the layers, from the lowest to the highest.
+fn layers() -> Vec<String> {
+    let mut layers = Vec::new();
+    for group in modules("lib.rs") {
+        if SINGLE_LAYERS.contains(&group.as_str()) {
+            layers.push(group);
+        } else {
+            layers.extend(modules(&format!("{group}/mod.rs")).iter().map(|layer| format!("{group}::{layer}")));
+        }
+    }
+    layers
+}
+
+/// The paths in `code` that do not lead into one of the `allowed` layers. `depth` is the number of modules between the parent
+/// of the layer and the code. Comments and the module `tests` do not count.
 ///
 /// A path such as `crate::Plan` or `crate::{..}` names no layer, and so is never allowed.
 fn forbidden_paths(code: &str, depth: usize, allowed: &[String]) -> Vec<String> {
@@ -33,6 +51,8 @@ fn forbidden_paths(code: &str, depth: usize, allowed: &[String]) -> Vec<String> 
     let is_forbidden = |line: &&str| {
         // Texts for users may contain `crate::`.
         let code = line.split(['"', '`']).step_by(2).collect::<String>();
+        // Macros are expanded in other crates, and so need the public paths.
+        let code = code.replace("$crate::", "");
         code.contains(&to_root) || code.split("crate::").skip(1).any(|rest| !is_allowed(rest))
     };
     lines.filter(is_forbidden).map(str::to_owned).collect()
@@ -41,8 +61,9 @@ fn forbidden_paths(code: &str, depth: usize, allowed: &[String]) -> Vec<String> 
 #[test]
 fn each_layer_imports_only_lower_ones() {
     let (layers, mut wrong) = (layers(), Vec::new());
-    for (place, layer) in layers.iter().enumerate() {
-        let mut open = vec![(sources().join(layer), 1)];
+    for (index, layer) in layers.iter().enumerate() {
+        let folder = sources().join(layer.replace("::", "/"));
+        let mut open = vec![(if folder.is_dir() { folder } else { folder.with_extension("rs") }, 1)];
         while let Some((path, depth)) = open.pop() {
             if path.is_dir() {
                 open.extend(entries(&path).into_iter().map(|path| (path, depth + 1)));
@@ -52,7 +73,7 @@ fn each_layer_imports_only_lower_ones() {
                 continue;
             }
             let code = fs::read_to_string(&path).expect("a source file");
-            let found = forbidden_paths(&code, depth - usize::from(path.ends_with("mod.rs")), &layers[..=place]);
+            let found = forbidden_paths(&code, depth - usize::from(path.ends_with("mod.rs")), &layers[..=index]);
             wrong.extend(found.iter().map(|line| format!("{}: {line}", path.display())));
         }
     }
@@ -111,8 +132,8 @@ fn a_decision_by_text_is_found() {
 
 #[test]
 fn every_source_file_is_in_a_layer() {
-    let mut expected = [layers(), vec!["lib.rs".to_owned()]].concat();
-    let name = |path: &PathBuf| path.file_name().expect("a name").to_string_lossy().into_owned();
+    let mut expected = [modules("lib.rs"), vec!["lib".to_owned()]].concat();
+    let name = |path: &PathBuf| path.file_stem().expect("a name").to_string_lossy().into_owned();
     let mut found: Vec<String> = entries(&sources()).iter().map(name).filter(|name| !name.starts_with('.')).collect();
     expected.sort();
     found.sort();

@@ -1,4 +1,4 @@
-// Reads the events of a run, which sim/src/report/page/packing.rs has packed into rows of numbers.
+// Reads the events of a run, which sim/src/analysis/report/page/packing.rs has packed into rows of numbers.
 
 /** The data of a run, with an object for each event. Data without `values` is not packed. */
 export function unpack({ values, ...data }) {

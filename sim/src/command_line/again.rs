@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::{parse_seed, quoted};
-use crate::cargo_test::profile_option;
+use crate::interfaces::cargo_test::profile_option;
 
 /// Until the result is dropped, a run that ends the process is reported with the user's own command. `arguments` begin
 /// with the program, for which `command` stands.

@@ -11,9 +11,9 @@ use serde::Serialize;
 
 use super::output::{print, print_json, usage_error};
 use super::{check_logs, exit};
-use crate::findings::Class;
-use crate::report::conclusion::{Cause, Conclusion, Verdict};
-use crate::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
+use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
+use crate::histories::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
+use crate::model::findings::Class;
 
 /// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON), or Raft's rules in log files
 ///

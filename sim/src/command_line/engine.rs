@@ -3,8 +3,8 @@
 use clap::{Args as ClapArgs, ValueEnum};
 
 use super::numbers::grouped;
-use crate::plan::{Engine, MAX_EVENTS_BY_PRIORITY, Pct};
-use crate::run::CampaignReport;
+use crate::analysis::run::CampaignReport;
+use crate::model::plan::{Engine, MAX_EVENTS_BY_PRIORITY, Pct};
 
 /// The engines that can run a single seed. The third, exhaustive search, is the command `explore`.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -14,15 +14,15 @@ use super::output::{print, print_json, warn};
 use super::progress::Progress;
 use super::protocol::Outcome;
 use super::session::{Session, processors};
+use crate::analysis::coverage::engine::explore::explore_watched;
+use crate::analysis::coverage::engine::{Bounds, Exploration, Verdict, search_plan};
+use crate::analysis::coverage::states::{self, Coverage};
+use crate::analysis::report::conclusion::{Cause, Conclusion, Gap};
+use crate::analysis::run::AnyScenario;
 use crate::base::{MAX_NODES, Threads};
-use crate::coverage::engine::explore::explore_watched;
-use crate::coverage::engine::{Bounds, Exploration, Verdict, search_plan};
-use crate::coverage::states::{self, Coverage};
-use crate::findings::Failure;
-use crate::report::conclusion::{Cause, Conclusion, Gap};
-use crate::run::AnyScenario;
-use crate::subject::{AnySettings, SearchedSubject};
-use crate::trace::Record;
+use crate::model::findings::Failure;
+use crate::simulator::subject::{AnySettings, SearchedSubject};
+use crate::simulator::trace::Record;
 
 /// A fault that the user allows, with the most times that it may happen in a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

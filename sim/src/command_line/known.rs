@@ -8,7 +8,7 @@ use super::fuzz;
 use crate::base::outputs::is_same_file;
 use crate::base::text_file;
 use crate::command_line::again::option;
-use crate::findings::Failure;
+use crate::model::findings::Failure;
 use crate::stored::signatures::is_signature;
 
 /// What `--known` names.
@@ -102,7 +102,7 @@ impl Known {
 #[cfg(test)]
 mod tests {
     use super::Known;
-    use crate::findings::{Failure, Finding};
+    use crate::model::findings::{Failure, Finding};
 
     #[test]
     fn an_entry_that_covers_several_causes_gets_a_warning() {

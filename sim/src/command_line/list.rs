@@ -9,14 +9,14 @@ use super::args::ListArgs;
 use super::fuzz::{DEFINITIONS, family_of};
 use super::output::{print, print_json};
 use super::protocol::{AnyProtocol, Outcome};
+use crate::analysis::coverage::engine;
+use crate::analysis::run::AnyScenario;
 use crate::base::{SCREEN_WIDTH, wrapped_within};
-use crate::checkers;
-use crate::coverage::engine;
-use crate::plan::FaultClass;
-use crate::plan::without::PARTS_OF_PLANS;
-use crate::run::AnyScenario;
-use crate::trace::Mark;
-use crate::world::recovery::optional_stages;
+use crate::model::plan::FaultClass;
+use crate::model::plan::without::PARTS_OF_PLANS;
+use crate::simulator::checkers;
+use crate::simulator::trace::Mark;
+use crate::simulator::world::recovery::optional_stages;
 
 #[derive(Serialize)]
 struct Document {

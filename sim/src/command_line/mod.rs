@@ -54,8 +54,8 @@ mod watch;
 
 use std::process::ExitCode;
 
-use crate::run::Scenario;
-use crate::subject::Subject;
+use crate::analysis::run::Scenario;
+use crate::simulator::subject::Subject;
 
 #[cfg(feature = "check")]
 pub use check::check_history;

@@ -3,10 +3,10 @@
 use clap::Args as ClapArgs;
 use serde::{Deserialize, Serialize};
 
+use crate::analysis::report::active_checkers::ActiveCheckers;
+use crate::analysis::run::AnyScenario;
 use crate::base::{Fixed, MAX_HOSTS, MAX_NODES};
-use crate::plan::FaultClass;
-use crate::report::active_checkers::ActiveCheckers;
-use crate::run::AnyScenario;
+use crate::model::plan::FaultClass;
 
 /// The value of `--faults` for runs without any.
 const NONE: &str = "none";

@@ -10,7 +10,7 @@ use sim_system::Muted;
 
 use super::exit;
 use crate::base::WIDTH;
-use crate::subject::SubjectInfo;
+use crate::simulator::subject::SubjectInfo;
 
 /// Prints `text` to standard output. If the reader has closed the pipe, as `head` does, that is no error.
 ///

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use super::args::Target;
 use super::explore::{self, ExploreArgs};
-use crate::run::{AnyScenario, Scenario};
-use crate::subject::{AnySettings, Explorable, Replayed, Searched, SearchedSubject, Subject, SubjectInfo};
+use crate::analysis::run::{AnyScenario, Scenario};
+use crate::simulator::subject::{AnySettings, Explorable, Replayed, Searched, SearchedSubject, Subject, SubjectInfo};
 
 use super::session::Session;
 

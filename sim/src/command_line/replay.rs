@@ -15,22 +15,22 @@ use super::protocol::{Found, Outcome};
 use super::replay_files::{ReplayFiles, subcommand};
 use super::session::Session;
 use super::tape_file::TapeFile;
+use crate::analysis::report::conclusion::{Cause, Conclusion};
+use crate::analysis::report::ledger::run_warnings;
+use crate::analysis::report::nearby::{Doubts, Search};
+use crate::analysis::report::page::{Title, data_of, run_page};
+use crate::analysis::report::story::Story;
+use crate::analysis::run::{AnyWorld, RunReport};
+use crate::analysis::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::base::outputs::{has_entries, new_folder};
 use crate::base::{outputs, text_file, wrapped_within};
-use crate::findings::Failure;
-use crate::plan::PlanError;
-use crate::report::conclusion::{Cause, Conclusion};
-use crate::report::ledger::run_warnings;
-use crate::report::nearby::{Doubts, Search};
-use crate::report::page::{Title, data_of, run_page};
-use crate::report::story::Story;
-use crate::run::{AnyWorld, RunReport};
-use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
-use crate::subject::SubjectInfo;
-use crate::trace::{
+use crate::model::findings::Failure;
+use crate::model::plan::PlanError;
+use crate::simulator::subject::SubjectInfo;
+use crate::simulator::trace::{
     Divergence, Length, MAX_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
 };
-use crate::world::length::MAX_RECORDED;
+use crate::simulator::world::length::MAX_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
 const SLOW_TO_RECORD: u64 = 250_000;

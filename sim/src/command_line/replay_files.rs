@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::args::ReplayArgs;
+use crate::analysis::report::page::heading_of;
 use crate::base::outputs::{Reason, named_file};
-use crate::report::page::heading_of;
 
 /// The files for `--html` and `--history`.
 pub(super) struct ReplayFiles {

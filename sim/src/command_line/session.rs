@@ -5,7 +5,7 @@ use super::args::Target;
 use super::engine::EngineArgs;
 use super::protocol::Files;
 use crate::base::Environment;
-use crate::subject::SubjectInfo;
+use crate::simulator::subject::SubjectInfo;
 
 /// The name of a scenario whose runs a newcomer can follow.
 pub(super) const INTRO: &str = "intro";

@@ -12,18 +12,18 @@ use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
 use super::watch::Watch;
+use crate::analysis::report::nearby::{Search, counts_in_words, is_enough, test_in_words};
+use crate::analysis::report::story::Story;
+use crate::analysis::run::AnyScenario;
+use crate::analysis::shrink::claim::{Claim, keep_shorter};
+use crate::analysis::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
+use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::base::outputs::{check_folder, is_same_file};
 use crate::base::{run_name, wrapped_within};
-use crate::findings::Failure;
-use crate::report::nearby::{Search, counts_in_words, is_enough, test_in_words};
-use crate::report::story::Story;
-use crate::run::AnyScenario;
-use crate::shrink::claim::{Claim, keep_shorter};
-use crate::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
-use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to};
-use crate::subject::SubjectInfo;
-use crate::tape::Variations;
-use crate::trace::{Length, Slice, with_legend};
+use crate::model::findings::Failure;
+use crate::simulator::subject::SubjectInfo;
+use crate::simulator::trace::{Length, Slice, with_legend};
+use crate::stored::tape::Variations;
 
 /// What `shrink --json` prints.
 #[derive(Serialize)]

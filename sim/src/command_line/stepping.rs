@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering;
 use super::args::Target;
 use super::protocol::Files;
 use super::tape_file::SeedOrTape;
+use crate::analysis::run::{AnyWorld, Scenario, World};
 use crate::base::NodeId;
 use crate::base::watchdog::SHOWS_PROGRESS;
-use crate::run::{AnyWorld, Scenario, World};
-use crate::subject::{Subject, SubjectInfo};
+use crate::simulator::subject::{Subject, SubjectInfo};
 
 /// A recorded run before its first event.
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ pub fn node_mut<S: Subject>(world: &mut World<S>, node: NodeId) -> Option<&mut S
 /// The number and the time in ns of the event that the recorded run of this thread has begun last.
 #[must_use]
 pub fn current_event() -> (u64, u64) {
-    crate::trace::current::EVENT.get()
+    crate::simulator::trace::current::EVENT.get()
 }
 
 /// From now on, the slow runs of this process do not say how far they are.

@@ -6,10 +6,10 @@ use std::path::Path;
 use super::args::{ReplayArgs, not_with_a_tape};
 use super::output::warn;
 use super::protocol::Files;
+use crate::analysis::shrink::folder::{ORIGINAL_TAPE, TAPE};
 use crate::base::{parse_seed, text_file};
-use crate::shrink::folder::{ORIGINAL_TAPE, TAPE};
-use crate::subject::{SubjectInfo, TapePaths};
-use crate::tape::{AnyTape, Evidence, MAX_BYTES, label, warnings};
+use crate::simulator::subject::{SubjectInfo, TapePaths};
+use crate::stored::tape::{AnyTape, Evidence, MAX_BYTES, label, warnings};
 
 /// What the argument `SEED|TAPE` names.
 pub(super) enum SeedOrTape<'a> {

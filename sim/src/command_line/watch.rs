@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use super::interrupts::count_ctrl_c;
 use super::progress::Progress;
-use crate::report::nearby::Stage;
-use crate::shrink::{AnyShrunk, Effort};
-use crate::tape::Variations;
+use crate::analysis::report::nearby::Stage;
+use crate::analysis::shrink::{AnyShrunk, Effort};
+use crate::stored::tape::Variations;
 
 pub(super) struct Watch {
     started: Instant,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Deserializer};
 
 use super::signatures::texts::text_of;
-use crate::findings::{Code, Failure, FailureKind, Signature};
+use crate::model::findings::{Code, Failure, FailureKind, Signature};
 
 /// The JSON of a [`Failure`].
 #[derive(Deserialize)]
@@ -61,7 +61,7 @@ mod tests {
 
     use super::*;
     use crate::base::NodeId;
-    use crate::findings::{Class, Finding};
+    use crate::model::findings::{Class, Finding};
 
     fn of_release(kind: FailureKind, checker: &str, text: &str) -> Failure {
         let signature = format!("{checker}: {text}");

@@ -13,9 +13,9 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::base::{Choice, static_name};
-use crate::plan::Plan;
-use crate::subject::{Input, Outputs, Setup, Subject, SubjectInfo};
-use crate::tape::{AnyTape, Evidence, Origin};
+use crate::model::plan::Plan;
+use crate::simulator::subject::{Input, Outputs, Setup, Subject, SubjectInfo};
+use crate::stored::tape::{AnyTape, Evidence, Origin};
 
 /// A subject that accepts any settings.
 struct StandIn;

@@ -126,7 +126,7 @@ pub(crate) fn take() -> Option<Lines> {
     COLLECTED.take()
 }
 
-/// The part of [`Carried`](crate::context::carried::Carried) for log lines.
+/// The part of [`Carried`](crate::simulator::context::carried::Carried) for log lines.
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
 pub(crate) struct CarriedLines(Option<NodeId>, Option<Lines>, Listening, Vec<Heard>);
 

@@ -64,7 +64,7 @@ pub(crate) fn ignore_panic(destructors: &mut dyn FnMut()) {
     MODE.set(before);
 }
 
-/// The part of [`Carried`](crate::context::carried::Carried) for panics.
+/// The part of [`Carried`](crate::simulator::context::carried::Carried) for panics.
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
 pub(crate) struct CarriedPanics(Mode, Vec<Panic>);
 
@@ -198,7 +198,7 @@ pub(crate) fn print_backtrace() {
 fn of_subject(frames: &str) -> &str {
     let line_of = |frames: &str, name| frames.find(name).map(|at| frames[..at].rfind('\n').map_or(0, |end| end + 1));
     let frames = &frames[line_of(frames, "core::panicking::").unwrap_or(0)..];
-    &frames[..line_of(frames, "sim::world::").filter(|end| *end > 0).unwrap_or(frames.len())]
+    &frames[..line_of(frames, "sim::simulator::world::").filter(|end| *end > 0).unwrap_or(frames.len())]
 }
 
 #[cfg(all(feature = "tokio", tokio_unstable))]

@@ -1,8 +1,8 @@
 //! What else than a bug of the Raft could have led to a contradiction, and what to do then.
 
 use crate::base::visible;
-use crate::raft_facts::logs::{Cluster, Statement, first_fall};
-use crate::raft_facts::{Doubt, Place};
+use crate::histories::raft_facts::logs::{Cluster, Statement, first_fall};
+use crate::histories::raft_facts::{Doubt, Place};
 
 /// No input can rule these out.
 pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft groups or servers, or of a cluster that \

@@ -19,11 +19,11 @@ use self::violation::Violation;
 use super::exit;
 use super::numbers::{counted, grouped};
 use super::output::{print, print_json};
+use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::base::{SCREEN_WIDTH, visible, wrapped_within};
-use crate::findings::{Class, Code};
-use crate::raft_facts::logs::{Cluster, Logs, Order, Statement};
-use crate::raft_facts::{Checker, FactCounts, Patterns, RULES};
-use crate::report::conclusion::{Cause, Conclusion, Verdict};
+use crate::histories::raft_facts::logs::{Cluster, Logs, Order, Statement};
+use crate::histories::raft_facts::{Checker, FactCounts, Patterns, RULES};
+use crate::model::findings::{Class, Code};
 
 const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
     faults is checked only in the simulator.";

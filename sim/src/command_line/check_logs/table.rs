@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::base::visible;
 use crate::command_line::numbers::counted;
-use crate::findings::{Concerns, Finding};
-use crate::raft_facts::logs::{Cluster, Statement};
-use crate::raft_facts::{Fact, Kind};
+use crate::histories::raft_facts::logs::{Cluster, Statement};
+use crate::histories::raft_facts::{Fact, Kind};
+use crate::model::findings::{Concerns, Finding};
 
 const MAX_ROWS: usize = 24;
 const MAX_SERVERS: usize = 7;

@@ -8,9 +8,9 @@ use super::table::{Focus, Table};
 use super::{causes, fitted, listed};
 use crate::base::Names;
 use crate::command_line::numbers::grouped;
-use crate::findings::Code;
-use crate::raft_facts::Contradiction;
-use crate::raft_facts::logs::Cluster;
+use crate::histories::raft_facts::Contradiction;
+use crate::histories::raft_facts::logs::Cluster;
+use crate::model::findings::Code;
 
 #[derive(Serialize)]
 pub(super) struct Violation {
@@ -40,7 +40,7 @@ impl Violation {
         });
         let [one, other] = quotes.each_ref().map(|quote| &quote.speaker);
         let is_ambiguous = one.shown() == other.shown() && one.server != other.server;
-        let name = |quote: &Arc<crate::raft_facts::Quote>| match is_ambiguous {
+        let name = |quote: &Arc<crate::histories::raft_facts::Quote>| match is_ambiguous {
             true => format!("{} of {}", quote.speaker.shown(), quote.shown_place()),
             false => quote.speaker.shown(),
         };

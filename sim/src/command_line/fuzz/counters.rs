@@ -3,12 +3,12 @@
 use super::report::Reporter;
 use super::summary::row;
 use super::tally::Tally;
+use crate::analysis::report::active_checkers::ActiveCheckers;
+use crate::analysis::run::campaign::Mark;
+use crate::analysis::run::{AnyScenario, CampaignReport, Totals};
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
-use crate::plan::{FaultClass, FaultCounts};
-use crate::report::active_checkers::ActiveCheckers;
-use crate::run::campaign::Mark;
-use crate::run::{AnyScenario, CampaignReport, Totals};
-use crate::subject::SubjectInfo;
+use crate::model::plan::{FaultClass, FaultCounts};
+use crate::simulator::subject::SubjectInfo;
 
 /// The counters that are no fault class, coverage goal or rare state, and what each counts. `list` prints them.
 pub(in crate::command_line) const DEFINITIONS: &[(&str, &str)] = &[

@@ -7,15 +7,15 @@ use super::counters;
 use super::report::{Missing, Reporter};
 use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
+use crate::analysis::report::active_checkers::ActiveCheckers;
+use crate::analysis::report::conclusion::{Conclusion, Verdict};
+use crate::analysis::run::never_met_by;
 use crate::base::map_of;
 use crate::command_line::output::hex;
-use crate::findings::Failure;
-use crate::raft_facts::FactCounts;
-use crate::report::active_checkers::ActiveCheckers;
-use crate::report::conclusion::{Conclusion, Verdict};
-use crate::run::never_met_by;
-use crate::trace::advice::Advice;
-use crate::trace::stages::StageCounts;
+use crate::histories::raft_facts::FactCounts;
+use crate::model::findings::Failure;
+use crate::simulator::trace::advice::Advice;
+use crate::simulator::trace::stages::StageCounts;
 
 /// What `fuzz --json` and `merge --json` print.
 #[derive(Serialize)]

@@ -9,13 +9,13 @@ use super::properties;
 use super::report::Reporter;
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
+use crate::analysis::report::active_checkers::ActiveCheckers;
+use crate::analysis::report::conclusion::Conclusion;
+use crate::analysis::shrink::folder::PAGE;
 use crate::base::escaping::escaped;
 use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
-use crate::findings::checker_in;
-use crate::report::active_checkers::ActiveCheckers;
-use crate::report::conclusion::Conclusion;
-use crate::shrink::folder::PAGE;
+use crate::model::findings::checker_in;
 
 const STYLE: &str = "\
 :root{color-scheme:light dark;--faint:#57606a;--line:#d8dee4;--bad:#b3261e;--panel:#f6f8fa}

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
+use crate::analysis::run::AnyScenario;
 use crate::base::Fingerprint;
-use crate::run::AnyScenario;
 
 /// Hashes of a few plans. They change with the code of the scenario, and with the files that it is drawn from.
 #[derive(Clone, Copy)]

@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use super::tally::Tally;
+use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::base::{SCREEN_WIDTH, wrapped_within};
 use crate::command_line::numbers::{counted, grouped};
-use crate::raft_facts::RULES;
-use crate::report::active_checkers::ActiveCheckers;
-use crate::subject::SubjectInfo;
+use crate::histories::raft_facts::RULES;
+use crate::simulator::subject::SubjectInfo;
 
 /// The column at which the evidence begins.
 const INDENT: usize = 24;

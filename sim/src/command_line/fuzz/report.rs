@@ -11,6 +11,13 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
+use crate::analysis::report::active_checkers::ActiveCheckers;
+use crate::analysis::report::adapter_hints::hints_at;
+use crate::analysis::report::conclusion::{Cause, Conclusion, Gap};
+use crate::analysis::report::ledger::{Ledger, unserved};
+use crate::analysis::run::{AnyScenario, check_faults};
+use crate::analysis::shrink::claim::Claim;
+use crate::analysis::shrink::folder::{ORIGINAL_TAPE, write_tape};
 use crate::base::outputs::{Place, check_folder};
 use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
@@ -22,13 +29,6 @@ use crate::command_line::output::{print, print_json, tell, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::report::active_checkers::ActiveCheckers;
-use crate::report::adapter_hints::hints_at;
-use crate::report::conclusion::{Cause, Conclusion, Gap};
-use crate::report::ledger::{Ledger, unserved};
-use crate::run::{AnyScenario, check_faults};
-use crate::shrink::claim::Claim;
-use crate::shrink::folder::{ORIGINAL_TAPE, write_tape};
 
 /// Everything that a report needs besides the results.
 pub(super) struct Reporter<'a> {

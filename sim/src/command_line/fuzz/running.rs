@@ -6,15 +6,15 @@ use super::FuzzArgs;
 use super::report::Reporter;
 use super::shrinking::remove_example;
 use super::tally::{Keep, Tally};
+use crate::analysis::coverage::states::{self, State};
+use crate::analysis::report::conclusion::{Cause, Gap};
+use crate::analysis::run::RunReport;
+use crate::analysis::shrink::folder::TAPE;
 use crate::base::Threads;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
-use crate::coverage::states::{self, State};
-use crate::findings::Failure;
-use crate::plan::PlanError;
-use crate::report::conclusion::{Cause, Gap};
-use crate::run::RunReport;
-use crate::shrink::folder::TAPE;
+use crate::model::findings::Failure;
+use crate::model::plan::PlanError;
 
 /// Called after each seed, and once more at the end, when its last argument is true. An error ends the campaign.
 pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, bool) -> Result<(), String>;

@@ -8,17 +8,17 @@ use std::time::{Duration, Instant};
 use super::report::Reporter;
 use super::tally::Group;
 use super::triage::DistinctFailure;
+use crate::analysis::report::nearby::{Search, counts_in_words, is_enough};
+use crate::analysis::shrink::claim::keep_shorter;
+use crate::analysis::shrink::folder::{
+    DISKS, Original, TAPE, file_names, original_page, record_variations, summary_of, write_run,
+};
+use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
 use crate::base::outputs::Checksums;
 use crate::command_line::output::warn;
 use crate::command_line::progress::Progress;
-use crate::findings::{Class, FailureKind};
-use crate::report::nearby::{Search, counts_in_words, is_enough};
-use crate::shrink::claim::keep_shorter;
-use crate::shrink::folder::{
-    DISKS, Original, TAPE, file_names, original_page, record_variations, summary_of, write_run,
-};
-use crate::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
-use crate::tape::AnyTape;
+use crate::model::findings::{Class, FailureKind};
+use crate::stored::tape::AnyTape;
 
 /// After the last try has begun, so many runs may follow: that try, and those for the files of the folder.
 const LAST_RUNS: u32 = 4;

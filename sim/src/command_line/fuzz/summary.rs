@@ -5,15 +5,15 @@ use std::fmt::Write;
 use super::report::Reporter;
 use super::tally::{Group, Tally};
 use super::{counters, properties};
+use crate::analysis::report::active_checkers::ActiveCheckers;
+use crate::analysis::report::conclusion::{Conclusion, Verdict};
+use crate::analysis::report::stages::stages_in_words;
+use crate::analysis::run::{Totals, unsupported_faults};
 use crate::base::{SCREEN_WIDTH, wrapped_within};
 use crate::command_line::engine;
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::hex;
-use crate::findings::Failure;
-use crate::report::active_checkers::ActiveCheckers;
-use crate::report::conclusion::{Conclusion, Verdict};
-use crate::report::stages::stages_in_words;
-use crate::run::{Totals, unsupported_faults};
+use crate::model::findings::Failure;
 
 /// The most distinct failures that are shown with an example.
 const MAX_EXAMPLES: usize = 10;

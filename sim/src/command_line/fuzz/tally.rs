@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::analysis::coverage::states::{Coverage, State};
+use crate::analysis::run::{CampaignReport, RunReport};
 use crate::base::sort_by_key;
-use crate::coverage::states::{Coverage, State};
-use crate::findings::Failure;
-use crate::run::{CampaignReport, RunReport};
-use crate::trace::history::reports::RequestCounts;
+use crate::model::findings::Failure;
+use crate::simulator::trace::history::reports::RequestCounts;
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -210,8 +210,8 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::findings::Finding;
-    use crate::trace::totals::Totals;
+    use crate::model::findings::Finding;
+    use crate::simulator::trace::totals::Totals;
 
     #[test]
     fn an_endless_campaign_keeps_a_bounded_number_of_failures_and_counts_all() {

@@ -14,17 +14,17 @@ use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::summary::fitted;
 use super::tally::{Group, Tally};
+use crate::analysis::report::nearby::{Doubts, Search};
+use crate::analysis::run::AnyScenario;
+use crate::analysis::shrink::claim::{Claim, cluster_of, is_same_input};
+use crate::analysis::shrink::folder::{ORIGINAL_TAPE, TAPE};
 use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
-use crate::findings::Failure;
-use crate::report::nearby::{Doubts, Search};
-use crate::run::AnyScenario;
-use crate::shrink::claim::{Claim, cluster_of, is_same_input};
-use crate::shrink::folder::{ORIGINAL_TAPE, TAPE};
-use crate::subject::TapePaths;
-use crate::tape::{AnyTape, Evidence};
+use crate::model::findings::Failure;
+use crate::simulator::subject::TapePaths;
+use crate::stored::tape::{AnyTape, Evidence};
 
 /// The distinct failures of a subject in a scenario: the content of [`FILE`].
 #[derive(Serialize, Deserialize)]

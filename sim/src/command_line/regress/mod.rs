@@ -21,15 +21,15 @@ use super::output::{muted, print, print_json, warn};
 use super::protocol::Outcome;
 use super::session::{Session, processors};
 use super::watch::Watch;
+use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
+use crate::analysis::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
+use crate::analysis::shrink::claim::{Claim, checksum};
+use crate::analysis::shrink::folder::{TAPE, timeline_of, write_tape};
 use crate::base::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
 use crate::base::{one_line, wrapped};
-use crate::findings::Failure;
-use crate::plan::PlanError;
-use crate::report::conclusion::{Cause, Conclusion, Verdict};
-use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
-use crate::shrink::claim::{Claim, checksum};
-use crate::shrink::folder::{TAPE, timeline_of, write_tape};
-use crate::tape::{AnyTape, Evidence, MAX_VARIATIONS, Variations};
+use crate::model::findings::Failure;
+use crate::model::plan::PlanError;
+use crate::stored::tape::{AnyTape, Evidence, MAX_VARIATIONS, Variations};
 
 /// So many other failures of variations are named.
 const MAX_OTHERS: usize = 4;

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use crate::analysis::shrink::folder::{DISKS, ORIGINAL_TAPE, TAPE};
 use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::at;
-use crate::shrink::folder::{DISKS, ORIGINAL_TAPE, TAPE};
-use crate::tape::MAX_BYTES;
+use crate::stored::tape::MAX_BYTES;
 
 /// The files among `paths`, and the tapes in and below the folders among them.
 ///

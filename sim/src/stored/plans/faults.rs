@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use crate::base::{HostSet, MAX_NODES, NodeId, NodeSet};
-use crate::plan::{Aim, Calls, Effect, Fault, Moment, Shape, StartOrder, WriteError};
+use crate::model::plan::{Aim, Calls, Effect, Fault, Moment, Shape, StartOrder, WriteError};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::plan::{OperationClass, Outside, RecoveryPhase};
+use crate::model::plan::{OperationClass, Outside, RecoveryPhase};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, de};
 use self::faults::TimedFault;
 use self::heal::Heal;
 use crate::base::NodeSet;
-use crate::plan::{
+use crate::model::plan::{
     Burst, Clients, DiskPlan, Engine, LinkLatency, Network, Plan, PlanError, RecoveryPhase, Step, TimedOperation,
 };
 

@@ -2,7 +2,7 @@
 
 use super::faults::{OldFault, OldTrigger, TimedFault};
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES};
-use crate::plan::{Action, Aim, CallTrigger, Fault, Plan, Shape, Step, Trigger};
+use crate::model::plan::{Action, Aim, CallTrigger, Fault, Plan, Shape, Step, Trigger};
 
 /// In a kill or a pause without a role of its own, the digits of the length below this choose the role.
 const ROLE_DIGITS: u64 = 1_000;

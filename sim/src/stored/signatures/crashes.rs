@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use super::remark_in;
 use crate::base::checker_names::{MAIN_TASK, RUN_OF_PROGRAM};
-use crate::findings::{Failure, without_numbers};
+use crate::model::findings::{Failure, without_numbers};
 
 /// A failure with the signature that it had in 56930f9f.
 pub(super) struct Sentence(pub(super) Failure);
@@ -139,7 +139,7 @@ impl Sentence {
 mod tests {
     use super::*;
     use crate::base::NodeId;
-    use crate::findings::Finding;
+    use crate::model::findings::Finding;
 
     fn crash(message: impl Into<String>) -> Failure {
         Failure::of(&Finding::Panics { message: message.into() }, "", 1, 0)

@@ -8,8 +8,8 @@ pub(super) mod texts;
 
 use self::crashes::Sentence;
 use self::texts::text_of;
-use crate::findings::signature::BETWEEN_TEXTS;
-use crate::findings::{Code, Failure, FieldKind, Signature, checker_in, without_numbers};
+use crate::model::findings::signature::BETWEEN_TEXTS;
+use crate::model::findings::{Code, Failure, FieldKind, Signature, checker_in, without_numbers};
 
 /// In a template, this stands for a field that today's signatures leave out, such as a host.
 const ANY_FIELD: &str = "\0";
@@ -119,8 +119,8 @@ pub(crate) fn is_growth_of_memory(signature: &str) -> bool {
 mod tests {
     use super::*;
     use crate::base::{HostSet, NodeId};
-    use crate::findings::Finding;
-    use crate::findings::tests::unknown_fields;
+    use crate::model::findings::Finding;
+    use crate::model::findings::tests::unknown_fields;
 
     #[test]
     fn each_sentence_names_only_the_fields_of_its_finding() {

@@ -1,7 +1,7 @@
 //! The signature that releases up to 56930f9f gave to each finding: the first line of its text at that time, with `#`
 //! for numbers. Users have stored these, so **no line here may change**. Any other finding had the name of its code.
 
-use crate::findings::Code::{self, *};
+use crate::model::findings::Code::{self, *};
 
 pub(in crate::stored) fn text_of(code: Code) -> &'static str {
     TEXTS.iter().find(|(known, _)| *known == code).map_or(code.name(), |(_, text)| text)

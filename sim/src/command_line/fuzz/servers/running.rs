@@ -5,16 +5,16 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::{Costs, OTHER, REPEATS};
+use crate::analysis::coverage::states::{self, State};
+use crate::analysis::run::RunReport;
 use crate::base::{Interest, Threads};
 use crate::command_line::fuzz::report::Reporter;
 use crate::command_line::fuzz::running::{Fuzzer, Take};
 use crate::command_line::fuzz::tally::Tally;
-use crate::coverage::states::{self, State};
-use crate::findings::Code;
-use crate::plan::PlanError;
-use crate::run::RunReport;
-use crate::subject::servers::{MISSING_CALLS, SPENT};
-use crate::trace::history::reports::RequestCounts;
+use crate::model::findings::Code;
+use crate::model::plan::PlanError;
+use crate::simulator::subject::servers::{MISSING_CALLS, SPENT};
+use crate::simulator::trace::history::reports::RequestCounts;
 
 /// How long the runs that have begun may go on after `time`.
 fn grace(time: Duration) -> Duration {

@@ -1,0 +1,59 @@
+//! How thorough a campaign was: the abstract states that its runs reached.
+//!
+//! A [`State`] describes the whole cluster by a few facts, such as "a leader of an earlier term is still in office" and
+//! "a link is cut". It has no node ids, terms or indexes. So states that differ only in the names of the nodes are
+//! equal. [`Coverage`] counts the states of many runs, and estimates how often another run would reach a new one.
+//!
+//! ```
+//! # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> Result<(), sim::plan::PlanError> {
+//! let mut coverage = sim::states::Coverage::default();
+//! for seed in 0..1_000 {
+//!     let (_, states) = sim::states::of_seed(&scenario, seed)?;
+//!     coverage.add(seed, states);
+//! }
+//! println!("{} states; {} runs had one of their own", coverage.distinct(), coverage.seeds_with_own_states().len());
+//! # Ok(())
+//! # }
+//! ```
+
+mod coverage;
+
+pub use crate::simulator::world::search::abstraction::State;
+pub use coverage::Coverage;
+
+use crate::analysis::run::{AnyScenario, AnyWorld, RunReport, Scenario};
+use crate::model::plan::PlanError;
+use crate::simulator::subject::{AnyAdapter, Subject};
+
+/// Like [`run_seed`](crate::run::run_seed), and also returns the distinct states of the run.
+///
+/// # Errors
+/// If the plan of the scenario makes no sense.
+pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
+    of_any_seed(&scenario.erased(), seed)
+}
+
+pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
+    let (report, states) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
+    Ok((scenario.check_repeatable(report)?, states))
+}
+
+/// Runs `world` to its end, after which its nodes may be gone. Returns its report and its distinct states.
+pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (RunReport, Vec<State>) {
+    let mut states = Vec::new();
+    // A filter of 4,096 bits, with one bit set for each visited state. It spares most searches in `states`.
+    let mut filter = [0_u64; 64];
+    world.finish_for_good(adapter, &mut |world, adapter| {
+        while let Some(state) = world.run_to_next_state(adapter) {
+            // The highest 12 bits of a multiplicative hash.
+            let hash = state.0.wrapping_mul(0x9E37_79B1) as usize >> 20;
+            let word = &mut filter[hash / 64];
+            let bit = 1 << (hash % 64);
+            if *word & bit == 0 || states.iter().rev().all(|visited| *visited != state) {
+                *word |= bit;
+                states.push(state);
+            }
+        }
+    });
+    (RunReport::of(world, seed), states)
+}

@@ -1,0 +1,239 @@
+//! Checks that a campaign has met everything that its scenario is for. A simulator that no longer produces some fault
+//! finds no bugs with it, and looks as if all were well. So a campaign that is long enough must have met everything
+//! that its scenario names.
+
+use super::any_scenario::AnyScenario;
+use super::campaign::CampaignReport;
+use crate::base::static_name;
+use crate::model::plan::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError, class_of};
+use crate::simulator::subject::{AnyPlan, Subject};
+use crate::simulator::trace::{Mark, Totals};
+
+use super::scenario::Scenario;
+
+/// A campaign of at least this many runs must have met every fault and every feature of its scenario. Whatever is rarer
+/// is not really tested.
+pub const RUNS_THAT_MEET_ALL: u64 = 2_000;
+
+/// A campaign of at least this many runs must have reached every mark of its scenario.
+pub const RUNS_THAT_REACH_ALL: u64 = 20_000;
+
+/// The names of the classes of faults, features and marks of `scenario` that no run of `report` has met. Faults and
+/// features are included from [`RUNS_THAT_MEET_ALL`] runs on, and marks from [`RUNS_THAT_REACH_ALL`] runs on. Two runs are
+/// enough for [`sometimes`](crate::sometimes) assertions, and for the features of a [standard](Scenario::standard) scenario.
+///
+/// Faults of writes are left out if no node ever writes, and faults of messages if no node ever sends one.
+pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> Vec<&'static str> {
+    never_met_by(&scenario.erased(), report).iter().map(|name| static_name(name)).collect()
+}
+
+pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
+    let totals = &report.totals;
+    let is_long = report.runs >= RUNS_THAT_MEET_ALL;
+    // The goals of a scenario may need the nodes or the faults that the user has left out.
+    let is_whole = scenario.source.fixed.is_whole();
+    let needs_faults = is_long && (scenario.source.fixed.nodes.is_none() || scenario.source.fixed.class_bits.is_some());
+    let is_missing =
+        |class: &&FaultClass| needs_faults && totals.faults[**class] == 0 && !is_pointless(**class, totals);
+    let faults = scenario.faults.iter().filter(is_missing).map(|class| class.name());
+    let feature = |name: &str| scenario.subject().features.iter().position(|known| *known == name);
+    // A feature that the subject does not know counts as never exercised.
+    let exercised = |name: &str| feature(name).map_or(0, |feature| totals.features.of(feature));
+    let is_asserted = |name: &str| feature(name).is_some_and(|feature| totals.features.is_asserted(feature));
+    let is_needed =
+        |name: &str| is_long || report.runs > 1 && (scenario.source.needs_all_features || is_asserted(name));
+    let reached = |name: &str| match Mark::ALL.iter().find(|mark| mark.name() == name) {
+        Some(mark) => totals.marks[*mark],
+        None => exercised(name),
+    };
+    let features = scenario.features.iter().copied().filter(|name| is_whole && is_needed(name) && exercised(name) == 0);
+    let marks: &[_] = if report.runs < RUNS_THAT_REACH_ALL || !is_whole { &[] } else { &scenario.marks };
+    let is_unmet = |(_, count): &&(String, u64)| *count == 0 && report.runs > 1;
+    let named = totals.features.named.0.iter().filter(is_unmet).map(|(name, _)| name.clone());
+    let goals = totals.features.goals.0.iter().filter(is_unmet).map(|(name, _)| format!("the goal \"{name}\""));
+    let marks = marks.iter().copied().filter(|name| reached(name) == 0);
+    faults.chain(features).chain(marks).map(str::to_owned).chain(named).chain(goals).collect()
+}
+
+/// The warnings for the [expected](crate::subject::Deployment::expected) features that no run of `report` has had.
+pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
+    let (subject, mut warnings) = (scenario.subject(), Vec::new());
+    let is_missing = |name: &str| {
+        let feature = subject.features.iter().position(|known| *known == name);
+        feature.is_some_and(|feature| report.totals.features.of(feature) == 0)
+    };
+    // Servers that never start miss everything.
+    if cfg!(feature = "os")
+        && subject.platform.has_kernel
+        && report.totals.operations > 0
+        && let Some(deployment) = &scenario.plan(0).settings.deployment
+    {
+        for (name, needed, warning) in deployment.expected {
+            if (name.is_empty() || is_missing(name)) && !needed.is_some_and(is_missing) {
+                warnings.push((*warning).to_owned());
+            }
+        }
+    }
+    warnings
+}
+
+/// True if faults of this class could strike nothing in any of the runs, because the protocol has no disk or no messages.
+fn is_pointless(class: FaultClass, totals: &Totals) -> bool {
+    use FaultClass::{Clog, Duplication, Loss, Reordering, StaleReplay, SwizzleClog, UnevenLatency};
+    match class {
+        _ if totals.events == 0 => false,
+        Loss | Duplication | Reordering | StaleReplay | UnevenLatency | Clog | SwizzleClog => totals.deliveries == 0,
+        _ => needed_for(class) == Some("Outputs::write") && !is_supported(class, &totals.faults),
+    }
+}
+
+/// Stands in a report for a function that the adapter of a subject does not offer.
+pub(crate) const NOT_AVAILABLE: &str = "(not offered by the adapter)";
+
+/// From this many runs on, a class of faults that never happened is taken for one that the subject does not support.
+const RUNS_THAT_SHOW_SUPPORT: u64 = 100;
+
+/// Says which faults of `scenario` never happened because the subject does not support them, and what each needs. Empty if
+/// there are none.
+pub(crate) fn unsupported_faults(scenario: &AnyScenario, report: &CampaignReport) -> String {
+    if report.runs < RUNS_THAT_SHOW_SUPPORT {
+        return String::new();
+    }
+    let is_possible = |class: &&FaultClass| scenario.subject().has_disk || **class == FaultClass::RollingUpgrade;
+    let unmet =
+        scenario.faults.iter().filter(is_possible).filter(|class| !is_supported(**class, &report.totals.faults));
+    let lines = unmet.filter_map(|class| {
+        let needed = (scenario.subject().name_in_hints)(needed_for(*class)?);
+        Some(format!("\n  {:<30} {}", needed.as_deref().unwrap_or(NOT_AVAILABLE), class.name()))
+    });
+    let lines: String = lines.collect();
+    if lines.is_empty() {
+        return lines;
+    }
+    format!("\nSome faults of the scenario never happened. They need more from the subject:{lines}")
+}
+
+/// True if `class` has happened, or another class that needs the same from the subject.
+fn is_supported(class: FaultClass, counts: &FaultCounts) -> bool {
+    FaultClass::ALL.iter().any(|other| needed_for(*other) == needed_for(class) && counts[*other] > 0)
+}
+
+/// What a subject must have for faults of this class to happen. `None` if every subject has it.
+fn needed_for(class: FaultClass) -> Option<&'static str> {
+    match class {
+        FaultClass::TornWrite => Some("Disk::torn"),
+        FaultClass::BitRot => Some("Disk::rot"),
+        FaultClass::LostLog => Some("Disk::lose_log_after"),
+        FaultClass::ProcessCrash => Some("Disk::HAS_CACHE"),
+        FaultClass::RollingUpgrade => Some("Subject::upgraded"),
+        FaultClass::CrashInWrite
+        | FaultClass::LostWrite
+        | FaultClass::ReorderedWrites
+        | FaultClass::SlowDisk
+        | FaultClass::DiskStall
+        | FaultClass::IoError
+        | FaultClass::DiskFull
+        | FaultClass::LyingSync => Some("Outputs::write"),
+        _ => None,
+    }
+}
+
+/// So many plans are drawn to look for a class of faults.
+const DRAWN_PLANS: u64 = 2_000;
+
+/// Checks that the plans of `scenario` contain each class of faults that it names.
+///
+/// # Errors
+/// Where none of 2,000 plans contains some class. The scenario does then not test what it says.
+pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
+    scenario.off().map_err(|problem| format!("scenario {}: {problem}", scenario.name))?;
+    let mut missing = scenario.faults.clone();
+    for seed in 0..DRAWN_PLANS {
+        if missing.is_empty() {
+            break;
+        }
+        let plan = scenario.plan(seed);
+        missing.retain(|class| !contains(&plan, *class));
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let names = missing.into_iter().map(FaultClass::name).collect::<Vec<_>>().join(", ");
+    let why =
+        if scenario.source.long_one_in == 1 { ". All its runs are long: give `with_long_runs` 2 or more" } else { "" };
+    Err(format!("scenario {}: it names the faults {names}, but none of its plans contains them{why}", scenario.name))
+}
+
+/// True if faults of this class may happen in a run of `plan`.
+pub(crate) fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
+    let Plan { network, disk, .. } = plan;
+    let has = |is_meant| plan.has(is_meant);
+    let writes_take_time = disk.write_ns.1 > 0;
+    match class {
+        FaultClass::Loss => network.loss_ppm > 0,
+        FaultClass::Duplication => network.duplication_ppm > 0,
+        FaultClass::Reordering => network.reordering_ppm > 0,
+        FaultClass::StaleReplay => network.stale_ppm > 0,
+        FaultClass::UnevenLatency => !plan.links.is_empty(),
+        FaultClass::Clog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: false, .. })),
+        FaultClass::SwizzleClog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: true, .. })),
+        FaultClass::Partition => has(|effect| matches!(effect, Effect::Partition { .. })),
+        FaultClass::OneWayPartition => has(|effect| matches!(effect, Effect::OneWayPartition { .. })),
+        FaultClass::Isolation
+        | FaultClass::Bridge
+        | FaultClass::Ring
+        | FaultClass::LinkCut
+        | FaultClass::ScatteredCuts => {
+            plan.faults().any(|fault| matches!(fault.effect, Effect::Cut { shape, .. } if class_of(shape) == class))
+        }
+        FaultClass::ClientPartition => has(|effect| matches!(effect, Effect::ClientPartition)),
+        FaultClass::Crash => has(crashes),
+        FaultClass::CrashInWrite => has(crashes) && writes_take_time,
+        FaultClass::LostWrite => disk.loses,
+        FaultClass::TornWrite => disk.tears,
+        FaultClass::ReorderedWrites => disk.overtakes,
+        FaultClass::ShuffledRestart => plan.faults().any(|fault| match fault.effect {
+            Effect::Crash => fault.hosts.len() > 1,
+            effect => matches!(effect, Effect::CrashTogether { .. }),
+        }),
+        FaultClass::RollingUpgrade => has(|effect| matches!(effect, Effect::Upgrade)),
+        FaultClass::Wipe => has(|effect| matches!(effect, Effect::Wipe { .. })),
+        FaultClass::Pause => has(|effect| matches!(effect, Effect::Pause)),
+        FaultClass::ClockDrift => plan.clock_drift_ppm.iter().any(|drift| *drift != 0),
+        FaultClass::ClockForward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns > 0)),
+        FaultClass::ClockBackward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns < 0)),
+        FaultClass::ClockFreeze => has(|effect| matches!(effect, Effect::FreezeClock)),
+        FaultClass::SlowDisk => has(|effect| matches!(effect, Effect::SlowDisk { .. })),
+        FaultClass::DiskStall => has(|effect| matches!(effect, Effect::StallDisk)),
+        FaultClass::IoError => has(|effect| matches!(effect, Effect::FailWrites { error: WriteError::Io, .. })),
+        FaultClass::DiskFull => {
+            has(|effect| matches!(effect, Effect::FailWrites { error: WriteError::Full, .. } | Effect::FillDisk { .. }))
+        }
+        FaultClass::LyingSync => has(|effect| matches!(effect, Effect::LyingSync)),
+        FaultClass::BitRot => has(|effect| matches!(effect, Effect::BitRot)),
+        FaultClass::LostLog => has(|effect| matches!(effect, Effect::LoseLog)),
+        FaultClass::ProcessCrash => has(|effect| matches!(effect, Effect::Kill)),
+        FaultClass::ConnectionReset => has(|effect| matches!(effect, Effect::ResetConnections)),
+        FaultClass::AcceptError => has(|effect| matches!(effect, Effect::FailAccepts)),
+        FaultClass::Ambush => plan.steps.iter().any(|step| matches!(step.action, Action::OnMoment(..))),
+    }
+}
+
+fn crashes(effect: &Effect) -> bool {
+    use Effect::{Crash, CrashTogether, FailWrites, Kill, LoseLog, Upgrade};
+    matches!(effect, Crash | CrashTogether { .. } | FailWrites { .. } | LoseLog | Kill | Upgrade)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_fault_of_a_write_shows_that_the_subject_writes() {
+        let mut counts = FaultCounts::default();
+        counts[FaultClass::Crash] = 1;
+        assert!(!is_supported(FaultClass::LostWrite, &counts));
+        counts[FaultClass::DiskStall] = 1;
+        assert!(is_supported(FaultClass::LostWrite, &counts) && !is_supported(FaultClass::TornWrite, &counts));
+    }
+}

@@ -1,0 +1,282 @@
+//! Single runs: make one from a plan, a seed or a tape, and read what it did.
+//!
+//! [`run_seed`] is the usual way, and [`record_seed`] also keeps a record of every event. To look at a run while it
+//! goes on, step a [`World`] yourself.
+
+pub(crate) mod any_scenario;
+pub(crate) mod any_world;
+#[doc(hidden)]
+pub mod campaign;
+pub(crate) mod goals;
+pub(crate) mod growth;
+mod log_lines;
+mod repeating;
+pub(crate) mod scenario;
+pub(crate) mod supported;
+pub(crate) mod world;
+
+// What the files of this layer and of higher ones import.
+pub(crate) use self::any_scenario::AnyScenario;
+pub(crate) use self::any_world::AnyWorld;
+pub(crate) use self::campaign::{CampaignReport, Totals};
+pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested};
+pub(crate) use self::repeating::repeated_by;
+pub(crate) use self::scenario::Scenario;
+
+use std::sync::Arc;
+
+use self::repeating::repeated;
+use crate::base::IS_HERMETIC;
+use crate::base::logs::SingleRun;
+use crate::model::plan::decisions::Decisions;
+use crate::model::plan::{Plan, PlanError};
+use crate::simulator::checkers;
+use crate::simulator::subject::Subject;
+use crate::simulator::subject::adapter::{AnyPlan, SubjectInfo};
+use crate::simulator::trace::Divergence;
+use crate::simulator::world::tape::timetable::Timetable;
+use crate::stored::tape::{AnyTape, Tape, TapeError};
+
+pub use self::world::World;
+pub use crate::model::findings::{Failure, FailureKind};
+
+/// The result of one run.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RunReport {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The number of nodes in the cluster.
+    pub nodes: u8,
+    /// A hash of everything that happened. Equal runs have equal hashes.
+    pub trace_hash: u64,
+    /// Counts of what happened.
+    pub totals: Totals,
+    /// Why the run failed. `None` where it did not.
+    pub failure: Option<Failure>,
+    /// Where two runs of the same seed began to differ, if they did. The run then fails for that reason.
+    pub divergence: Option<Box<Divergence>>,
+}
+
+impl RunReport {
+    pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
+        let mut totals = world.totals();
+        totals.features.advice = world.observer.advice(seed);
+        totals.features.advice.extend(world.advice_on_repeated_work(seed));
+        totals.features.advice.extend(world.advice_on_missed_milestone(seed));
+        totals.features.raft_facts.iter_mut().for_each(|counts| counts.name_seed(seed));
+        totals.features.evidence.skipped_puts = world.observer.skipped_puts();
+        totals.features.evidence.runs_in_part =
+            (world.observer.has_missed_entries() && world.failure().is_none()).into();
+        Self {
+            seed,
+            nodes: world.plan().nodes,
+            trace_hash: world.trace_hash(),
+            totals,
+            failure: world.failure().cloned(),
+            divergence: None,
+        }
+    }
+}
+
+/// Runs `world` to its end. If a node panics, the run ends with [`FailureKind::Crash`].
+pub fn finish<S: Subject>(world: &mut World<S>) {
+    world.any.finish(&mut world.adapter);
+}
+
+/// Runs `plan` with `seed`.
+///
+/// # Errors
+/// Where the plan makes no sense.
+pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
+    let _single = SingleRun::begin();
+    run_any_plan(AnyPlan::of::<S>(plan), seed)
+}
+
+/// Like [`run_plan`], with only the checkers that every subject has. For comparisons of speed.
+///
+/// # Errors
+/// Where the plan makes no sense.
+#[doc(hidden)]
+pub fn run_plan_with_general_checkers<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
+    let _single = SingleRun::begin();
+    run_any_plan(Plan { without: own_checkers(SubjectInfo::of::<S>()), ..AnyPlan::of::<S>(plan) }, seed)
+}
+
+fn own_checkers(subject: &SubjectInfo) -> Vec<&'static str> {
+    checkers::all_of(subject).skip(checkers::ALL.len()).map(|about| about.name).collect()
+}
+
+fn run_any_plan(plan: AnyPlan, seed: u64) -> Result<RunReport, PlanError> {
+    let world = AnyWorld::new(plan, seed)?.finished();
+    world.within_limits().map(|()| RunReport::of(&world, seed))
+}
+
+/// Runs `plan` with `seed`, except for what `decisions` says.
+pub(crate) fn run_taped(
+    plan: &AnyPlan,
+    seed: u64,
+    decisions: &Arc<Decisions>,
+) -> Result<(AnyWorld, RunReport), PlanError> {
+    run_by_timetable(plan, seed, decisions, None)
+}
+
+/// Like [`run_taped`]. A `timetable` replaces what `decisions` say about messages and writes.
+pub(crate) fn run_by_timetable(
+    plan: &AnyPlan,
+    seed: u64,
+    decisions: &Arc<Decisions>,
+    timetable: Option<Timetable>,
+) -> Result<(AnyWorld, RunReport), PlanError> {
+    let world = AnyWorld::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?.finished();
+    world.within_limits()?;
+    let report = RunReport::of(&world, seed);
+    Ok((world, report))
+}
+
+/// Runs `tape`. A run that fails is repeated, and must then do the same again.
+///
+/// # Errors
+/// Where the plan of the tape makes no sense, or nothing that the tape decides happens: it then belongs to another
+/// version of the protocol.
+pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanError> {
+    let _single = SingleRun::begin();
+    AnyTape::of::<S>(tape).run()
+}
+
+/// Runs the tape in the text `json`. For tests: `replay_tape::<MyRaft>(include_str!("tape.json"))`.
+///
+/// # Errors
+/// Where `json` is not a tape of the subject `S`.
+pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
+    let _single = SingleRun::begin();
+    AnyTape::replay(SubjectInfo::of::<S>(), json)
+}
+
+/// Runs `tape` and keeps a record of every event, which [`World::records`] returns.
+///
+/// # Errors
+/// Where the plan of the tape makes no sense.
+pub fn record_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<(World<S>, RunReport), PlanError> {
+    Ok(finish_with_report(AnyTape::of::<S>(tape).world()?.recorded_with_log_lines(), tape.plan.clone(), tape.seed))
+}
+
+/// Runs `seed` with the plan that `scenario` makes from it. A run that fails is repeated, and must then do the same
+/// again. So is the run of every 64th seed.
+///
+/// # Errors
+/// Where the plan of the scenario makes no sense.
+pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunReport, PlanError> {
+    let _single = SingleRun::begin();
+    let scenario = scenario.erased();
+    repeated(scenario.run_once(seed)?, seed.is_multiple_of(SAMPLE), &|| scenario.world(seed))
+}
+
+/// Runs `seed` like [`run_seed`], but only once, and keeps a record of every event, which [`World::records`] returns.
+///
+/// With the feature `hermetic`, it runs twice: on a new thread for the record, and on this one for the nodes. If
+/// thread-local variables make the second run differ, the world has no nodes.
+///
+/// # Errors
+/// Where the plan of the scenario makes no sense.
+pub fn record_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(World<S>, RunReport), PlanError> {
+    Ok(finish_with_report(scenario.erased().world(seed)?.recorded_with_log_lines(), scenario.plan(seed), seed))
+}
+
+/// Makes a whole run, and keeps its nodes.
+fn finish_with_report<S: Subject>(any: AnyWorld, plan: Plan<S::Settings>, seed: u64) -> (World<S>, RunReport) {
+    // Nodes that the caller gets must run on its thread, where thread-local variables may make the run another one.
+    let on_new_thread = IS_HERMETIC.then(|| any.clone().finished());
+    let mut world = World::of_plan(any, plan.clone());
+    finish(&mut world);
+    if let Some(right) = on_new_thread.filter(|right| right.records() != world.records()) {
+        world = World::of_plan(right, plan);
+    }
+    let report = RunReport::of(&world.any, seed);
+    (world, report)
+}
+
+/// One in this many runs is repeated even if it did not fail, to check that the seed gives the same run again.
+const SAMPLE: u64 = 64;
+
+impl AnyScenario {
+    /// True if campaigns and replays repeat the run of `seed` even if it is clean.
+    pub(crate) fn is_sampled(&self, seed: u64) -> bool {
+        seed % SAMPLE == self.subject().platform.first_repeated
+    }
+
+    /// The run of `seed`, before its first event.
+    pub(crate) fn world(&self, seed: u64) -> Result<AnyWorld, PlanError> {
+        AnyWorld::new(self.checked_plan(seed)?, seed)
+    }
+
+    /// See [`run_seed`].
+    pub(crate) fn run(&self, seed: u64) -> Result<RunReport, PlanError> {
+        self.check_repeatable(self.run_once(seed)?)
+    }
+
+    pub(crate) fn run_once(&self, seed: u64) -> Result<RunReport, PlanError> {
+        run_any_plan(self.checked_plan(seed)?, seed)
+    }
+
+    /// Like [`run_once`](Self::run_once), with [`AnyWorld::finished_and`].
+    pub(crate) fn run_once_and(&self, seed: u64, look: any_world::Look<'_>) -> Result<RunReport, PlanError> {
+        let world = self.world(seed)?.finished_and(look);
+        world.within_limits().map(|()| RunReport::of(&world, seed))
+    }
+
+    /// See [`record_seed`].
+    pub(crate) fn record(&self, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
+        record(self.world(seed)?, seed)
+    }
+
+    /// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs
+    /// differ.
+    pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
+        let seed = report.seed;
+        repeated(report, self.is_sampled(seed), &|| self.world(seed))
+    }
+}
+
+impl AnyTape {
+    /// The run of the tape, before its first event.
+    pub(crate) fn world(&self) -> Result<AnyWorld, PlanError> {
+        AnyWorld::taped(self.plan.clone(), self.seed, Arc::new(self.decisions.clone()))
+    }
+
+    /// See [`run_tape`].
+    pub(crate) fn run(&self) -> Result<RunReport, PlanError> {
+        self.check_repeatable(self.run_once()?)
+    }
+
+    pub(crate) fn run_once(&self) -> Result<RunReport, PlanError> {
+        let decisions = Arc::new(self.decisions.clone());
+        let (world, report) = run_taped(&self.plan, self.seed, &decisions)?;
+        if report.failure.is_none() && world.ignores_tape() {
+            let problem = "none of the tape's decisions occurs in its run, so it may be for another protocol";
+            return Err(PlanError { field: "decisions", problem: problem.to_owned() });
+        }
+        Ok(report)
+    }
+
+    /// Repeats the run of `report` if it failed. The result is a failure if the two runs differ.
+    pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
+        repeated(report, false, &|| self.world())
+    }
+
+    /// See [`replay_tape`].
+    pub(crate) fn replay(subject: &SubjectInfo, json: &str) -> Result<RunReport, TapeError> {
+        Self::from_json(subject, json)?.run().map_err(|problem| TapeError::of_plan(&problem))
+    }
+
+    /// See [`record_tape`].
+    pub(crate) fn record(&self) -> Result<(AnyWorld, RunReport), PlanError> {
+        record(self.world()?, self.seed)
+    }
+}
+
+fn record(world: AnyWorld, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
+    let world = world.finished_for_timeline();
+    world.within_limits()?;
+    let report = RunReport::of(&world, seed);
+    Ok((world, report))
+}

@@ -1,0 +1,27 @@
+//! The faults and runs that a scenario gets because its subject supports them.
+
+use crate::base::{Choices, NodeId, NodeSet};
+use crate::model::plan::FaultClass::{Crash, LostWrite, ProcessCrash, RollingUpgrade, TornWrite};
+use crate::model::plan::Nemesis;
+use crate::simulator::subject::{AnySettings, Setup};
+use crate::simulator::world::nodes::machines::try_start;
+
+/// Adds the faults that go with those of `nemesis`, as far as a subject with these `settings` supports them. A torn
+/// write leaves nothing unless the disk says otherwise, so every disk can have those.
+pub(crate) fn add_supported_faults(nemesis: &mut Nemesis, settings: &AnySettings) {
+    let (subject, has) = (&settings.subject, |class| nemesis.faults.contains(&class));
+    let supported = [
+        (TornWrite, has(Crash) && has(LostWrite) && subject.has_disk),
+        (ProcessCrash, has(Crash) && subject.has_cache),
+        (RollingUpgrade, has(Crash) && settings.can_upgrade()),
+    ];
+    let missing = supported.map(|(class, is_supported)| (is_supported && !has(class)).then_some(class));
+    nemesis.faults.extend(missing.into_iter().flatten());
+}
+
+/// True if a node that has just started with these `settings` names a size.
+pub(super) fn names_sizes(settings: &AnySettings) -> bool {
+    let (node, jitter) = (NodeId(0), Choices::new(0).jitter(NodeId(0), 0, None));
+    let setup = Setup { node, nodes: 3, members: NodeSet::all(3), now_ns: 0, settings: &(), jitter };
+    try_start(settings, setup, 0) == Ok(true)
+}

@@ -1,0 +1,224 @@
+//! Runs seeds in `cargo test`.
+
+use std::cell::RefCell;
+use std::io::{self, Write};
+use std::ops::Range;
+
+use super::distinct::{Distinct, Results, Seeds};
+use super::failure::{self, headline, hint_on_order};
+use super::remembered::{Again, Remembered};
+use super::replay;
+use crate::analysis::report::active_checkers::{ActiveCheckers, Sample};
+use crate::analysis::report::conclusion::Verdict;
+use crate::analysis::report::ledger::{Ledger, open_verdicts, run_warnings};
+use crate::analysis::report::stages::stages_in_words;
+use crate::analysis::run::any_world::work_of_thread;
+use crate::analysis::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
+use crate::base::{Environment, IS_HERMETIC, SCREEN_WIDTH, wrapped, wrapped_within};
+use crate::interfaces::cargo_test;
+use crate::model::plan::{Engine, Pct, PlanError};
+use crate::simulator::subject::Subject;
+
+/// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.
+///
+/// By default it runs the seeds from 0 to `seeds`. The environment can change that: `RAFT_SIM_SEED=0x2a` runs one seed,
+/// and `RAFT_SIM_SEEDS=100000` runs that many. A single seed is shrunk only with `RAFT_SIM_SHRINK=1`.
+///
+/// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
+/// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
+/// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns
+/// does not include these runs. Real servers and scripts have no such runs.
+///
+/// After a failure, further seeds get as many events as finding and shrinking it take. The test lists the distinct
+/// failures, and shrinks the gravest.
+///
+/// The test remembers that failure: it stores a tape in the folder `raft-sim-failures` of your crate, for you to
+/// commit. Later runs play the stored tapes before the seeds, and try variations of them afterwards. A tape with
+/// settings or faults that the test no longer has gets a warning, and is not played.
+/// [`do_not_remember`](crate::do_not_remember) opts out.
+///
+/// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
+/// A test that passes prints which checkers were active, and what the subject would have to show for the others. It
+/// also names faults of the scenario that never happened because the subject does not support them. To see that, run `cargo test -- --show-output`.
+/// Warnings are always shown.
+///
+/// # Panics
+/// This is how the test fails:
+///
+/// - a run fails, and its failure is not [known](Scenario::with_known_failures);
+/// - `seeds` is 0, no run has an event, or none of several runs of a Raft elects a leader;
+/// - the subject has an [invariant](Subject::invariant) that is never asked, or shows what it has
+///   [decided](Subject::decided), and is never asked;
+/// - no client gets an answer, though the subject says what its commands do ([`Subject::access`]), and it shows nothing
+///   else that could be judged;
+/// - the scenario names a class of faults that none of 2,000 of its plans contains;
+/// - the campaign never meets a [`sometimes`](crate::sometimes) assertion, or something else that the scenario is for
+///   ([`never_met`](crate::campaign::never_met));
+/// - it has checked less than it seems, for example because every run has ended in a known failure. The text says what
+///   to change;
+/// - the plan of the scenario, or an environment variable, has a value that makes no sense.
+#[track_caller]
+pub fn check<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> CampaignReport {
+    match run(&scenario.erased(), seeds) {
+        Ok(report) => report,
+        Err(problem) => panic!("{problem}"),
+    }
+}
+
+fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
+    let in_plan = |problem: PlanError| format!("{}: {problem}", scenario.name);
+    let environment = Environment::read()?;
+    let _called = cargo_test::runs_seeds(&environment);
+    let seeds = environment.seeds_or(0..seeds);
+    if seeds.is_empty() {
+        return Err(format!("{}: no seed is run, so nothing is tested", scenario.name));
+    }
+    if let Some(seed) = environment.only_replayed() {
+        return run_one(scenario, seed, &environment);
+    }
+    // What one seed lacks says nothing about the scenario.
+    let is_replay = environment.seed.is_some();
+    if !is_replay {
+        check_faults(scenario)?;
+    }
+    let remembered = Remembered::read(scenario, &environment);
+    if let Some(again) = remembered.play() {
+        return Err(text_of(&again, seeds, &environment));
+    }
+    let work_before = work_of_thread();
+    let Results { report, known, sample, .. } =
+        passing(scenario, &mut seeds.clone(), Some(Sample::default()), None, &environment)?;
+    let mut checkers =
+        ActiveCheckers::with_sample(scenario, &mut seeds.clone(), sample.unwrap_or_default()).map_err(in_plan)?;
+    checkers.add_totals(&report.totals);
+    let known = &Vec::from_iter(known.iter().map(|one| (&one.failure, one.runs)));
+    let conclusion = Ledger { known, ..Ledger::of_test(scenario, &report, &checkers, is_replay) }.conclude();
+    conclusion.warnings.iter().for_each(|warning| warn(scenario, warning));
+    let name = format!("{} in the scenario {}", scenario.subject().name, scenario.name);
+    if conclusion.verdict() != Verdict::Passed {
+        return Err(conclusion.gaps.iter().map(|gap| format!("{name}: {}.\n", gap.text)).collect());
+    }
+    if let Some(by_priority) = by_priority(scenario) {
+        let mut seeds = first_half(seeds).filter(|seed| allows_any_order(&by_priority, *seed));
+        passing(&by_priority, &mut seeds, None, None, &environment)?;
+    }
+    if let Some(again) = remembered.vary(work_of_thread() - work_before) {
+        return Err(again.text(&environment));
+    }
+    let unsupported = unsupported_faults(scenario, &report);
+    if let Some(why) = checkers.without_progress.take() {
+        println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
+    }
+    println!("{name}: {}{}{unsupported}{UNCONTROLLED}", checkers.summary(true), stages_of(&report));
+    Ok(report)
+}
+
+/// The text for a remembered failure. While its seed fails too, that is the text of the seed, with all its files.
+fn text_of(again: &Again<'_>, seeds: Range<u64>, environment: &Environment) -> String {
+    let (scenario, first) = (&again.stored.scenario, again.stored.seed);
+    let is_run =
+        |seed: &u64| *seed != first && (scenario.engine() == Engine::Time || allows_any_order(scenario, *seed));
+    let mut seeds = [first].into_iter().chain(seeds.filter(is_run));
+    let of_seed = again.has_failing_seed().then(|| passing(scenario, &mut seeds, None, Some(again), environment).err());
+    of_seed.flatten().unwrap_or_else(|| again.text(environment))
+}
+
+/// Further lines with the stages of the recovery phase.
+fn stages_of(report: &CampaignReport) -> String {
+    let lines = stages_in_words(&report.totals.features.stages, false, |runs| runs.to_string());
+    let head = if lines.is_empty() { "" } else { "\nThe runs of each stage of the recovery:" };
+    lines.iter().fold(head.to_owned(), |text, line| format!("{text}\n  {}", wrapped_within(line, 2, SCREEN_WIDTH)))
+}
+
+/// Runs `seeds`, and adds the first runs to `sample`. An error is the text of the failing test.
+fn passing(
+    scenario: &AnyScenario,
+    seeds: &mut dyn Iterator<Item = u64>,
+    sample: Option<Sample>,
+    again: Option<&Again<'_>>,
+    environment: &Environment,
+) -> Result<Results, String> {
+    let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
+    let seeds = Seeds::run_to_first_failure(scenario, known, seeds, sample);
+    let seeds = RefCell::new(seeds.map_err(|problem| format!("{}: {problem}", scenario.name))?);
+    let found = loop {
+        let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };
+        let is_gravest = || seeds.borrow_mut().run_due().is_some_and(|gravest| gravest.seed == seed);
+        if let Some(found) = failure::of_seed(scenario, seed, &failure, again, environment, &is_gravest) {
+            break Some((seed, found));
+        }
+    };
+    let results = seeds.into_inner().results;
+    let (all, order) = (results.report.runs, if scenario.engine() == Engine::Time { "" } else { " under PCT" });
+    for Distinct { seed, failure, runs } in &results.known {
+        let signature = &failure.signature;
+        warn(
+            scenario,
+            &format!("a known failure has ended {runs} of {all} runs{order}, such as seed {seed:#x}: {signature}"),
+        );
+        known.iter().filter_map(|stored| failure.renamed_from(stored)).for_each(|warning| warn(scenario, &warning));
+    }
+    let Some((seed, found)) = found else { return Ok(results) };
+    run_warnings(&results.report.totals).for_each(|warning| warn(scenario, &warning));
+    let hints = results.hint(scenario.subject()) + hint_on_order(scenario);
+    Err(found.text(scenario.subject(), &headline(scenario, seed), &hints, &format!("\n\n{}", results.text())))
+}
+
+/// Replays `seed` in each order of events that a campaign has.
+fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<CampaignReport, String> {
+    let mut report = CampaignReport::default();
+    report.add(replay::run(scenario, seed, environment)?);
+    run_warnings(&report.totals).for_each(|warning| warn(scenario, &warning));
+    if report.unknown > 0 {
+        warn(scenario, &open_verdicts(scenario, report.unknown));
+    }
+    if let Some(by_priority) = by_priority(scenario).filter(|scenario| allows_any_order(scenario, seed)) {
+        println!("---- Seed {seed:#x} passes in the order of time. It now runs under PCT.");
+        replay::run(&by_priority, seed, environment)?;
+    }
+    println!("{} in the scenario {}: seed {seed:#x} passes.", scenario.subject().name, scenario.name);
+    Ok(report)
+}
+
+/// Unlike `eprintln`, this is shown for a test that passes.
+fn warn(scenario: &AnyScenario, warning: &str) {
+    let _ = writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", scenario.subject().name), 0));
+}
+
+/// The scenario under random priorities. `None` if a test makes no such further runs.
+fn by_priority(scenario: &AnyScenario) -> Option<AnyScenario> {
+    let has_them = scenario.engine() == Engine::Time && scenario.subject().platform.has_other_orders;
+    has_them.then(|| scenario.clone().under(Engine::Pct(Pct::USUAL)))
+}
+
+fn allows_any_order(scenario: &AnyScenario, seed: u64) -> bool {
+    scenario.plan(seed).allows_any_order()
+}
+
+/// The last lines that a passing test prints.
+const UNCONTROLLED: &str = match IS_HERMETIC {
+    true => "",
+    false => {
+        "\nNot controlled: the standard library's clock and randomness (Instant, SystemTime, HashMap order),\n\
+              threads and sockets. On Linux, the feature `hermetic` of `sim` controls them."
+    }
+};
+
+/// The first half of `seeds`, and at least one seed.
+pub(super) fn first_half(seeds: Range<u64>) -> Range<u64> {
+    seeds.start..seeds.start + (seeds.end - seeds.start).div_ceil(2)
+}
+
+/// The first of `seeds` that fails, of those whose plans allow any order of events.
+#[cfg(all(feature = "io", feature = "tokio"))]
+pub(super) fn first_failure(
+    scenario: &AnyScenario,
+    seeds: Range<u64>,
+) -> Result<Option<(u64, crate::model::findings::Failure)>, PlanError> {
+    for seed in seeds.filter(|seed| allows_any_order(scenario, *seed)) {
+        if let Some(failure) = scenario.run(seed)?.failure {
+            return Ok(Some((seed, failure)));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,145 @@
+//! Runs the seeds of a test, and sorts their failures.
+//!
+//! After the first failure, further seeds get as much work as the test has spent on finding and shrinking failures.
+//! They run between the tries of the shrinker, so that it turns to a graver failure early.
+
+use std::fmt::Write;
+
+use crate::analysis::report::active_checkers::Sample;
+use crate::analysis::report::connection::likely_mistake;
+use crate::analysis::run::any_world::work_of_thread;
+use crate::analysis::run::{AnyScenario, CampaignReport};
+use crate::base::{sort_by_key, wrapped};
+use crate::model::findings::{Class, Failure};
+use crate::model::plan::PlanError;
+use crate::simulator::subject::SubjectInfo;
+
+/// The list of failures has at most so many rows.
+const MAX_ROWS: usize = 4;
+/// Fewer runs do not show that nearly all fail.
+const FEW_RUNS: u64 = 3;
+
+/// The runs that have failed with one signature, and the first of them.
+#[derive(Clone)]
+pub(super) struct Distinct {
+    pub(super) seed: u64,
+    pub(super) failure: Failure,
+    pub(super) runs: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Results {
+    pub(super) report: CampaignReport,
+    /// The gravest comes first.
+    pub(super) failures: Vec<Distinct>,
+    pub(super) known: Vec<Distinct>,
+    /// `None` if nobody will ask which checkers were active.
+    pub(super) sample: Option<Sample>,
+}
+
+/// The seeds of a test, and the results of those that have run.
+pub(super) struct Seeds<'a> {
+    scenario: &'a AnyScenario,
+    /// The signatures that the test accepts.
+    known: &'a [String],
+    /// `None` once no further seed is to run.
+    rest: Option<&'a mut dyn Iterator<Item = u64>>,
+    /// The [work of this thread](work_of_thread) from which the next seed is due.
+    due_at: u64,
+    pub(super) results: Results,
+}
+
+impl<'a> Seeds<'a> {
+    pub(super) fn run_to_first_failure(
+        scenario: &'a AnyScenario,
+        known: &'a [String],
+        seeds: &'a mut dyn Iterator<Item = u64>,
+        sample: Option<Sample>,
+    ) -> Result<Self, PlanError> {
+        let (due_at, mut results) = (work_of_thread(), Results { sample, ..Results::default() });
+        while results.failures.is_empty()
+            && let Some(seed) = seeds.next()
+        {
+            results.run(scenario, known, seed)?;
+        }
+        Ok(Self { scenario, known, rest: Some(seeds), due_at, results })
+    }
+
+    /// Runs the seeds that are due, and returns the gravest failure so far.
+    pub(super) fn run_due(&mut self) -> Option<&Distinct> {
+        while self.due_at < work_of_thread()
+            && let Some(seed) = self.rest.as_mut().and_then(Iterator::next)
+        {
+            let (before, results) = (work_of_thread(), &mut self.results);
+            // Runs that do not repeat themselves show nothing, and a later error must not hide the failure.
+            let diverges = results.failures.iter().any(|one| one.failure.class() == Class::Divergence);
+            if diverges || results.run(self.scenario, self.known, seed).is_err() {
+                self.rest = None;
+            }
+            sort_by_key(&mut results.failures, |one| (one.failure.class(), !one.failure.code.shows_harm(), one.seed));
+            // The run itself, and as much other work.
+            self.due_at += 2 * (work_of_thread() - before);
+        }
+        self.results.failures.first()
+    }
+}
+
+impl Results {
+    fn run(&mut self, scenario: &AnyScenario, known: &[String], seed: u64) -> Result<(), PlanError> {
+        let mut run = match &mut self.sample {
+            Some(sample) => sample.run_for_campaign(scenario, seed)?,
+            None => scenario.run_once(seed)?,
+        };
+        if !run.failure.as_ref().is_some_and(|failure| self.count_again(failure)) {
+            run = scenario.check_repeatable(run)?;
+            if let Some(failure) = run.failure.clone().filter(|failure| !self.count_again(failure)) {
+                let is_known = known.iter().any(|signature| failure.has_signature(signature));
+                let list = if is_known { &mut self.known } else { &mut self.failures };
+                list.push(Distinct { seed, failure, runs: 1 });
+            }
+        }
+        self.report.add(run);
+        Ok(())
+    }
+
+    /// Returns false if no earlier run has had this `failure`.
+    fn count_again(&mut self, failure: &Failure) -> bool {
+        let mut all = self.failures.iter_mut().chain(&mut self.known);
+        all.find(|one| one.failure.signature == failure.signature).map(|one| one.runs += 1).is_some()
+    }
+
+    /// A paragraph on the mistake in the connection to the simulator that would explain nearly all runs, or nothing.
+    pub(super) fn hint(&self, subject: &SubjectInfo) -> String {
+        let mistake_of = |one: &Distinct| likely_mistake(subject, &one.failure, &self.report.totals);
+        let runs_with = |mistake: &&str| -> u64 {
+            self.failures.iter().filter(|one| mistake_of(one) == Some(mistake)).map(|one| one.runs).sum()
+        };
+        let (all, failed) = (self.report.runs, self.failures.iter().map(|one| one.runs).sum::<u64>());
+        let is_nearly_all = all >= FEW_RUNS && 4 * failed >= 3 * all;
+        let mut mistakes = self.failures.iter().filter_map(mistake_of);
+        let Some(mistake) = mistakes.find(|mistake| is_nearly_all && 2 * runs_with(mistake) > failed) else {
+            return String::new();
+        };
+        let cause = "which often means that the connection to the simulator is wrong";
+        wrapped(&format!("Hint: {failed} of {all} runs fail, {cause}. {mistake}"), 0) + "\n\n"
+    }
+
+    /// The list with which a failing test ends. It has one row for each signature, or for each `panic!`.
+    pub(super) fn text(&self) -> String {
+        let mut rows: Vec<(&Distinct, u64, String)> = Vec::new();
+        for one in &self.failures {
+            match rows.iter_mut().find(|(first, ..)| first.failure.is_same_panic(&one.failure)) {
+                Some((_, runs, pattern)) => (*runs, *pattern) = (*runs + one.runs, one.failure.pattern_with(pattern)),
+                None => rows.push((one, one.runs, one.failure.signature.clone())),
+            }
+        }
+        let (failed, runs) = (self.failures.iter().map(|one| one.runs).sum::<u64>(), self.report.runs);
+        let mut text = format!("{failed} of the first {runs} runs have failed. Their signatures, the gravest first:\n");
+        for (first, runs, signature) in rows.iter().take(MAX_ROWS) {
+            let _ = writeln!(text, "{runs:>5} like {:<6} {signature}", format!("{:#x}", first.seed));
+        }
+        let more = rows.len().saturating_sub(MAX_ROWS);
+        let more = if more == 0 { String::new() } else { format!("And {more} more. ") };
+        text + &more + "To accept one, name it in `Scenario::with_known_failures`."
+    }
+}

@@ -1,0 +1,215 @@
+//! What a test does with a failing seed: it saves the run, shrinks it, remembers it, and describes it.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use super::remembered::{self, Again};
+use super::screen::Screen;
+use crate::analysis::report::nearby::{Search, counts_in_words};
+use crate::analysis::run::{AnyScenario, AnyWorld, RunReport};
+use crate::analysis::shrink::claim::{Claim, keep_shorter};
+use crate::analysis::shrink::folder::{
+    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts,
+    write_original_text, write_run, write_tape,
+};
+use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
+use crate::base::Environment;
+use crate::base::outputs::Place;
+use crate::interfaces::cargo_test;
+use crate::model::findings::{Failure, FailureKind};
+use crate::model::plan::Engine;
+use crate::simulator::subject::SubjectInfo;
+use crate::simulator::trace::lines_only_in;
+use crate::stored::tape::{AnyTape, Evidence};
+
+/// Shrinking takes a while, and the user may stop it. So this first remembers the `whole` run, and prints the finding
+/// and the line on the `saved` tape.
+fn announce(scenario: &AnyScenario, seed: u64, failure: &Failure, whole: &AnyTape, saved: &str) {
+    // The report has the line on this.
+    remembered::store(scenario, seed, &[(whole, None)]);
+    // Unlike `eprintln`, this is shown while the test still runs.
+    let _ = writeln!(
+        io::stderr(),
+        "\n{} fails with seed {seed:#x} ({}).\n\n{}\n\nLooking for a short run that fails in the same way.\n\
+         replay: {}\n{saved}",
+        scenario.subject().name,
+        failure.checker_in_words(),
+        failure.paragraph(),
+        replay_command(seed),
+    );
+}
+
+pub(crate) fn replay_command(seed: u64) -> String {
+    cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref())
+}
+
+/// The folder for the files of a failing seed, and a line with a warning if it is not the usual one.
+pub(super) fn folder_of(
+    scenario: &AnyScenario,
+    seed: u64,
+    failure: &Failure,
+    environment: &Environment,
+) -> (PathBuf, String) {
+    let usual = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
+    let place = Claim::of_failure(scenario, failure).folder(&usual);
+    (place.path, cargo_test::warning_line(place.warning))
+}
+
+/// Writes the tape of a whole run into `folder`. Returns a line that says where it is.
+pub(super) fn save_original(tape: &AnyTape, folder: &Path) -> String {
+    match write_tape(folder, ORIGINAL_TAPE, tape.to_json()) {
+        Ok(file) => format!("tape:   {}", cargo_test::shown(&file)),
+        Err(problem) => format!("warning: this run has no tape: {problem}"),
+    }
+}
+
+/// The first line of a failing test.
+pub(super) fn headline(scenario: &AnyScenario, seed: u64) -> String {
+    let order = if scenario.engine() == Engine::Time { "" } else { " under PCT" };
+    format!("scenario {} of {} fails with seed {seed:#x}{order}", scenario.name, scenario.subject().name)
+}
+
+/// A paragraph on the order of events, if it is not that of time.
+pub(super) fn hint_on_order(scenario: &AnyScenario) -> &'static str {
+    match scenario.engine() {
+        Engine::Time => "",
+        Engine::Pct(_) => {
+            "PCT reorders events, so a timer can fire at any time. If your protocol relies on clocks,\n\
+             as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n"
+        }
+    }
+}
+
+/// What a test knows of a failure once it has shrunk the run and written its files.
+pub(crate) struct Found {
+    failure: Failure,
+    /// The failure of the shrunk run, and how far it was shrunk.
+    shrunk: Option<(Failure, String)>,
+    hints: String,
+    /// The shrunk run, or else the whole one.
+    world: Option<AnyWorld>,
+    log_lines: String,
+    /// The commands and files.
+    foot: String,
+}
+
+impl Found {
+    /// The text of the failing test. `hints` come before those of the run, and the text ends with `end`.
+    pub(crate) fn text(&self, subject: &SubjectInfo, head: &str, hints: &str, end: &str) -> String {
+        let shrunk = self.shrunk.as_ref().map(|(failure, summary)| (failure, summary.as_str()));
+        let (hints, foot) = (&[hints, &self.hints].concat(), &[&self.foot, end].concat());
+        let (world, more) = (self.world.as_ref(), &self.log_lines);
+        Screen { shrunk, hints, world, more, foot, ..Screen::new(subject, head, &self.failure) }.text()
+    }
+}
+
+/// Shrinks the run of a failing seed, writes its files, and remembers it. `is_gravest` is called between the tries of
+/// the shrinker. Once it is false, the result is `None`. `again` is a remembered failure that is still there.
+pub(super) fn of_seed(
+    scenario: &AnyScenario,
+    seed: u64,
+    failure: &Failure,
+    again: Option<&Again<'_>>,
+    environment: &Environment,
+    is_gravest: &dyn Fn() -> bool,
+) -> Option<Found> {
+    let (folder, mut warnings) = folder_of(scenario, seed, failure, environment);
+    let original = scenario.failing_tape(seed, &failure.signature);
+    let saved = save_original(&original, &folder);
+    let (mut shrunk, mut remembered) = (None, None);
+    if let Some((again, (known, evidence))) = again.and_then(|again| Some((again, again.as_shrunk(failure)?))) {
+        (shrunk, remembered) = (Some(known), Some((evidence, again.stored_line())));
+    } else if failure.kind != FailureKind::Divergence {
+        // Otherwise the run cannot be shrunk, because two runs of its seed differ.
+        announce(scenario, seed, failure, &original, &saved);
+        let how = Effort { may_go_on: is_gravest, ..Effort::of(small_budget(scenario.subject())) };
+        shrunk = shrink_any_seed(scenario, seed, &how).ok().flatten();
+    }
+    if !is_gravest() {
+        return None;
+    }
+    // A test whose budget was enough prints the same text, whatever earlier runs have left.
+    if let Some(shrunk) = shrunk.as_mut().filter(|shrunk| shrunk.is_cut) {
+        warnings += &cargo_test::warning_line(keep_shorter(&folder, shrunk));
+    }
+    let whole = scenario.record(seed).ok();
+    Some(Saved { scenario, seed, original, folder, saved, warnings, remembered }.finish(failure, whole, shrunk))
+}
+
+/// The same for the `whole` run of a seed that only `tape` repeats.
+pub(crate) fn of_tape(
+    scenario: &AnyScenario,
+    tape: AnyTape,
+    whole: (AnyWorld, RunReport),
+    failure: &Failure,
+    environment: &Environment,
+) -> Found {
+    let seed = whole.1.seed;
+    let usual = cargo_test::run_folder(environment, tape.subject().name, &tape.label(), seed);
+    let Place { path: folder, warning } = Claim::of_tape(&tape).folder(&usual);
+    let (saved, warnings) = (save_original(&tape, &folder), cargo_test::warning_line(warning));
+    announce(scenario, seed, failure, &tape, &saved);
+    let how = Effort::of(small_budget(tape.subject()));
+    let shrunk = shrink_tape_to(tape.clone(), Sizes::default(), &how).ok().flatten();
+    Saved { scenario, seed, original: tape, folder, saved, warnings, remembered: None }.finish(
+        failure,
+        Some(whole),
+        shrunk,
+    )
+}
+
+/// A failing run whose tape is in its folder.
+struct Saved<'a> {
+    scenario: &'a AnyScenario,
+    seed: u64,
+    original: AnyTape,
+    folder: PathBuf,
+    /// The line that names the tape.
+    saved: String,
+    warnings: String,
+    /// If the shrunk run is a remembered one: the counts of its variations, and the line that names its file.
+    remembered: Option<(Evidence, String)>,
+}
+
+impl Saved<'_> {
+    /// Writes the other files, and remembers the failure.
+    fn finish(self, failure: &Failure, whole: Option<(AnyWorld, RunReport)>, shrunk: Option<AnyShrunk>) -> Found {
+        let Self { scenario, seed, ref original, ref folder, saved, warnings, remembered } = self;
+        let (replay, failure) = (replay_command(seed), failure.clone());
+        let foot = format!("{warnings}replay: {replay}");
+        let text = whole.as_ref().and_then(|(world, _)| write_original_text(folder, world, &failure).ok());
+        let Some(shrunk) = shrunk else {
+            let more = text.map_or_else(String::new, |file| format!("\nmore:   {}", cargo_test::shown(&file)));
+            let (world, foot) = (whole.map(|(world, _)| world), format!("{foot}\n{saved}{more}"));
+            return Found { failure, shrunk: None, hints: String::new(), world, log_lines: String::new(), foot };
+        };
+        let world = shrunk.tape.record().ok().map(|(world, _)| world);
+        let both = whole.as_ref().zip(world.as_ref());
+        let log_lines =
+            both.map_or_else(String::new, |((whole, _), short)| lines_only_in(whole.records(), short.records()));
+        let page = whole.and_then(|run| original_page(run, &scenario.label(), &replay));
+        let written = write_run(folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
+        // The failure is remembered even if its other files cannot be written.
+        let (known, stored) = remembered.unzip();
+        let evidence = written.and_then(|()| match known {
+            Some(known) => write_counts(folder, &shrunk, known),
+            None => record_variations(folder, &shrunk, Search::USUAL),
+        });
+        let files = match &evidence {
+            Ok(_) => format!(
+                "\nlook:   open {} in a browser\nfiles:  {}",
+                cargo_test::shown(&folder.join(PAGE)),
+                cargo_test::shown(folder),
+            ),
+            Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
+        };
+        let evidence = evidence.ok().filter(|evidence| evidence.counts.tried > 0);
+        let counts =
+            evidence.as_ref().map_or_else(String::new, |it| format!("\n        {}", counts_in_words(it.counts)));
+        let tapes = [(&shrunk.tape, evidence.as_ref()), (original, None)];
+        let stored = stored.unwrap_or_else(|| remembered::store(scenario, seed, &tapes));
+        let summary = summary_of(&shrunk) + if shrunk.is_cut { ". Shrinking has used up its budget." } else { "" };
+        let (hints, foot) = (warnings_of(&shrunk.tape, &shrunk.failure), [foot, files, counts, stored].concat());
+        Found { failure, shrunk: Some((shrunk.failure, summary)), hints, world, log_lines, foot }
+    }
+}

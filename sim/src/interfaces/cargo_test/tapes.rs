@@ -1,0 +1,81 @@
+//! Plays tapes in `cargo test`.
+
+use std::io::{self, Write};
+
+use super::screen::{Screen, files_of};
+use crate::analysis::report::conclusion::Cause;
+use crate::analysis::report::nearby::{Doubts, Search};
+use crate::analysis::run::AnyWorld;
+use crate::analysis::shrink::folder::warnings_of;
+use crate::base::{Environment, wrapped};
+use crate::interfaces::cargo_test;
+use crate::model::findings::Failure;
+use crate::simulator::subject::{Subject, SubjectInfo};
+use crate::stored::tape::{self, AnyTape, Evidence};
+
+/// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
+///
+/// A test of seeds [remembers](crate::check) its failures by itself. This is for other tapes, such as those of the
+/// command line.
+///
+/// A small change of the protocol can make a tape miss its bug. So if the run is clean and the tape
+/// [expects](crate::tape::Tape::expects) a failure, variations of it are tried: with other times, more messages, writes
+/// and deadlines, other held tasks, another order, and other random numbers. They are the same each time. Only the
+/// failure that the tape expects counts in them. The tape [records](tape::Variations) how many failed with the bug, and
+/// that sets how many are tried. If they are too few to show a fix, the test passes with a warning.
+///
+/// If the run does not come to all decisions of the tape, the test prints a warning, even if it passes.
+///
+/// # Panics
+/// If the run fails, a nearby run fails as the tape expects, or `json` is not a tape of the subject `S`.
+#[track_caller]
+pub fn check_tape<S: Subject>(json: &str) {
+    check_any_tape(SubjectInfo::of::<S>(), json);
+}
+
+#[track_caller]
+fn check_any_tape(subject: &SubjectInfo, json: &str) {
+    let _called = cargo_test::plays_tape();
+    if let Err(problem) = play(subject, json) {
+        panic!("{problem}");
+    }
+}
+
+fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
+    let tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
+    tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
+    let recorded = Evidence::read(json).map_err(|problem| problem.to_string())?;
+    let doubts = Doubts::of(&tape, recorded.as_ref(), Search::USUAL).map_err(|problem| problem.to_string())?;
+    let conclusion = doubts.conclusion(&tape);
+    conclusion.warnings.iter().for_each(|warning| warn(warning));
+    if let Some(failure) = &doubts.own_failure {
+        let world = tape.record().ok().map(|(world, _)| world);
+        return Err(failure_text(&tape, failure, world.as_ref(), &warnings_of(&tape, failure)));
+    }
+    if let Some(nearby) = &doubts.results.nearby {
+        return Err(failure_text(&tape, &nearby.failure, nearby.record().as_ref(), &(nearby.differences() + "\n\n")));
+    }
+    match conclusion.gaps.first() {
+        // A tape from `Tape::write` has no counts, and a warning in each run of its test would not give it any.
+        Some(gap) if gap.cause == Cause::FewVariations && recorded.is_none() => println!("{}.", gap.text),
+        Some(gap) => warn(&gap.text),
+        None if tape.expects_failure() => println!("{}.", doubts.evidence()),
+        None => {}
+    }
+    Ok(())
+}
+
+/// The text for the `failure` of `world`, which is the run of `tape` or one near it.
+fn failure_text(tape: &AnyTape, failure: &Failure, world: Option<&AnyWorld>, hints: &str) -> String {
+    let (subject, environment) = (tape.subject(), Environment::read().unwrap_or_default());
+    let head = format!("the tape of {} in the scenario {} fails", subject.name, tape.label());
+    let folder = cargo_test::run_folder(&environment, subject.name, "tape", tape.seed);
+    let files = world.map_or_else(String::new, |world| files_of(world, failure, &head, &folder));
+    Screen { hints, world, foot: files.trim_start(), ..Screen::new(subject, &head, failure) }.text()
+}
+
+/// Unlike `eprintln`, this is shown for a test that passes.
+pub(crate) fn warn(warning: &str) {
+    let test = cargo_test::name().map_or_else(String::new, |name| name + ": ");
+    let _ = writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {test}{warning}."), 0));
+}

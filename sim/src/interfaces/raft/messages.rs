@@ -1,0 +1,161 @@
+//! What the messages of a Raft mean, and what the checkers learn from that.
+
+use super::Feature;
+use crate::base::NodeId;
+use crate::simulator::subject::{Candidacy, Claim, LeadershipMessage, Promise};
+
+/// What a [message](super::Raft::meaning) means.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Meaning {
+    /// Asks for a pre-vote. It has the term and the index of the sender's last entry.
+    AsksPreVote(u64, u64),
+    /// Grants a pre-vote.
+    GrantsPreVote,
+    /// Asks for a vote. It has the term and the index of the sender's last entry.
+    AsksVote(u64, u64),
+    /// The same from a server to which a leader has handed over. Sticky voters do not ignore it.
+    AsksVoteAsSuccessor(u64, u64),
+    /// Grants a vote.
+    GrantsVote,
+    /// Refuses a vote, or tells a leader that its term is over. Its receiver must adopt a later term.
+    Refuses,
+    /// Comes from a leader: the entries after this index, or none of them.
+    Appends(u64),
+    /// Comes from a leader: a heartbeat that does not compare the logs.
+    Leads,
+    /// Comes from a leader: a snapshot, or a part of one.
+    SendsSnapshot,
+    /// Comes from a leader, and asks its receiver to campaign at once.
+    HandsOver,
+    /// Tells a leader that the sender's durable log matches its own up to this index.
+    Acknowledges(u64),
+    /// Any other answer of a follower to its leader: to a heartbeat, or that entries do not fit.
+    Follows,
+    /// Anything else, such as a forwarded request. Its term is not used.
+    Other,
+    /// Tells a leader only the term and the index of the sender's last durable entry. That acknowledges the entry if
+    /// the leader has it too.
+    EndsAt(u64, u64),
+    /// Grants a pre-vote, and carries the voter's own term in place of that of the election. Its receiver may count it
+    /// for its next election.
+    GrantsPreVoteInOwnTerm,
+    /// Refuses a pre-vote. Its receiver may ignore its term.
+    RefusesPreVote,
+}
+
+/// By [`Meaning::kind`]. Tapes have these names.
+pub(super) const KINDS: &[&str] = &[
+    "AsksPreVote",
+    "GrantsPreVote",
+    "AsksVote",
+    "GrantsVote",
+    "Refuses",
+    "Appends",
+    "Leads",
+    "SendsSnapshot",
+    "HandsOver",
+    "Acknowledges",
+    "Follows",
+    "Other",
+];
+
+impl Meaning {
+    pub(super) const fn kind(self) -> u8 {
+        match self {
+            Self::AsksPreVote(..) => 0,
+            Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => 1,
+            Self::AsksVote(..) | Self::AsksVoteAsSuccessor(..) => 2,
+            Self::GrantsVote => 3,
+            Self::Refuses | Self::RefusesPreVote => 4,
+            Self::Appends(_) => 5,
+            Self::Leads => 6,
+            Self::SendsSnapshot => 7,
+            Self::HandsOver => 8,
+            Self::Acknowledges(_) | Self::EndsAt(..) => 9,
+            Self::Follows => 10,
+            Self::Other => 11,
+        }
+    }
+
+    /// The message in the terms of the Raft paper. `None` if its meaning says nothing.
+    pub(super) fn in_words(self, term: u64) -> Option<String> {
+        let with_last = |name, last_term, last| (name, format!(", last entry {last} of t{last_term}"));
+        let plain = |name| (name, String::new());
+        let (name, fields) = match self {
+            Self::AsksPreVote(last_term, last) => with_last("PreVote", last_term, last),
+            Self::AsksVote(last_term, last) | Self::AsksVoteAsSuccessor(last_term, last) => {
+                with_last("RequestVote", last_term, last)
+            }
+            Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => plain("pre-vote granted"),
+            Self::RefusesPreVote => plain("pre-vote refused"),
+            Self::GrantsVote => plain("vote granted"),
+            Self::Refuses => plain("refusal"),
+            Self::Appends(after) => ("AppendEntries", format!(", after index {after}")),
+            Self::Leads => plain("heartbeat"),
+            Self::SendsSnapshot => plain("InstallSnapshot"),
+            Self::HandsOver => plain("TimeoutNow"),
+            Self::Acknowledges(index) => ("acknowledgement", format!(", up to index {index}")),
+            Self::EndsAt(last_term, last) => with_last("reply", last_term, last),
+            Self::Follows => plain("reply"),
+            Self::Other => return None,
+        };
+        Some(format!("{name} t{term}{fields}"))
+    }
+
+    pub(super) fn claim(self, term: u64, to: NodeId) -> Option<Claim> {
+        match self {
+            Self::GrantsPreVote => Some(Claim::WouldVote { term, candidate: to }),
+            Self::GrantsVote => Some(Promise::Vote { term, candidate: to }.into()),
+            Self::HandsOver => Some(Claim::HandsOver { term, to }),
+            Self::Acknowledges(index) => Some(Promise::Log { term, index }.into()),
+            _ => None,
+        }
+    }
+
+    pub(super) fn leadership(self, term: u64) -> Option<LeadershipMessage> {
+        let candidacy = |last_term, last_index| Candidacy { term, last: (last_term, last_index) };
+        match self {
+            Self::AsksPreVote(last_term, index) => Some(LeadershipMessage::WouldCampaign(candidacy(last_term, index))),
+            Self::AsksVote(last_term, index) => Some(LeadershipMessage::Campaigns(candidacy(last_term, index))),
+            Self::AsksVoteAsSuccessor(last_term, index) => {
+                Some(LeadershipMessage::HandsOver(candidacy(last_term, index)))
+            }
+            Self::Appends(_) | Self::Leads | Self::SendsSnapshot => Some(LeadershipMessage::Leads(term)),
+            _ => None,
+        }
+    }
+
+    pub(super) fn follows(self) -> bool {
+        matches!(self, Self::Acknowledges(_) | Self::EndsAt(..) | Self::Follows)
+    }
+
+    /// True if its receiver must adopt its term, if that is later. A sticky one may ignore a candidate all the same.
+    pub(super) fn passes_term(self) -> bool {
+        use Meaning::{AsksPreVote, GrantsPreVote, GrantsPreVoteInOwnTerm, Other, RefusesPreVote};
+        !matches!(self, AsksPreVote(..) | GrantsPreVote | GrantsPreVoteInOwnTerm | RefusesPreVote | Other)
+    }
+
+    /// What such a message shows of the connection.
+    #[inline]
+    pub(super) fn sign(self) -> Option<Feature> {
+        match self {
+            Self::AsksPreVote(..) => Some(Feature::AsksPreVote),
+            Self::AsksVote(..) => Some(Feature::AsksVote),
+            Self::GrantsVote => Some(Feature::GrantsVote),
+            Self::Appends(_) => Some(Feature::Appends),
+            Self::Acknowledges(_) | Self::EndsAt(..) => Some(Feature::Acknowledges),
+            _ => None,
+        }
+    }
+
+    /// The feature that a run has used if it sends such a message.
+    pub(super) fn feature(self) -> Option<Feature> {
+        match self {
+            Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => Some(Feature::PreVote),
+            Self::SendsSnapshot => Some(Feature::Snapshots),
+            Self::HandsOver => Some(Feature::Transfers),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! A small interface for a Raft without I/O. `docs/tutorial.md` connects one step by step.
+//!
+//! 1. Implement [`Log`] and [`Disk`] for what your Raft stores.
+//! 2. Implement [`Raft`] for one server. Its [`Rules`] declare its features.
+//! 3. Call [`check`] with [`Node<YourRaft>`](Node).
+//!
+//! Clients that put and get are included. Every check is on that a run gives the means for. To opt out of one, call
+//! [`Rules::without`].
+//!
+//! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
+//! yourself for leases, for your own commands, or for a disk with a page cache.
+
+mod backtracking;
+mod features;
+mod log;
+mod messages;
+mod node;
+mod relays;
+mod rules;
+mod steps;
+mod stickiness;
+mod testing;
+mod view;
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub(crate) use self::features::Feature;
+pub use self::log::{Disk, Entry, Log};
+pub use self::messages::Meaning;
+pub use self::node::Node;
+pub use self::rules::Rules;
+pub use self::steps::{Input, Outputs, Reply, Start};
+#[cfg(feature = "proptest")]
+pub use self::testing::any_plan;
+pub use self::testing::{Connected, check, scenario};
+use crate::base::Choice;
+#[doc(no_inline)]
+pub use crate::simulator::subject::{ChangeOutcome, Membership, NodeId, NodeSet, RequestId, Role};
+
+/// One server of a Raft. It has no clock, threads, I/O or random numbers of its own.
+///
+/// Its state machine maps keys to values. Log indexes count from 1.
+pub trait Raft: Sized {
+    /// What tests can configure, the same on all servers. Usually `()`. They can
+    /// [vary with the seed](crate::Scenario::with_settings).
+    type Settings: Clone + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
+    /// What servers send each other.
+    type Message: Clone + Debug;
+    /// What a server still has after a crash.
+    type Disk: Disk;
+
+    /// The name in reports and tapes.
+    const NAME: &'static str = "raft";
+    /// Its election timeouts and its features.
+    const RULES: Rules;
+
+    /// Makes a server from its disk: at the start of a run, when the disk is the default, and after each crash.
+    fn start(start: Start<'_, Self::Settings>, disk: &Self::Disk) -> Self;
+
+    /// Lets a server that has just started write and send before its first input. A lone voter may elect itself here.
+    fn after_start(&mut self, now: Duration, out: &mut Outputs<Self>) {
+        let _ = (now, out);
+    }
+
+    /// Handles one input. `now` is the time on the server's own clock, which may drift, stop or jump.
+    fn step(&mut self, now: Duration, input: Input<Self::Message>, out: &mut Outputs<Self>);
+
+    /// When the server gets [`Input::Deadline`], on its own clock. A step that handles the deadline must move it.
+    fn deadline(&self) -> Option<Duration>;
+
+    /// The term that `message` carries, and what it means. For a pre-vote, that is the term of the possible election.
+    fn meaning(message: &Self::Message) -> (u64, Meaning);
+
+    /// Its term, vote and log in memory, with what is not durable yet.
+    fn log(&self) -> &impl Log;
+
+    /// Its role, its commit index, and the last index that its state machine has applied.
+    ///
+    /// A commit counts as soon as it is shown here. Only a lone voter may commit ahead of its writes, as long as no
+    /// client, operator or other server learns of that.
+    fn status(&self) -> (Role, u64, u64);
+
+    /// The value that its state machine has for `key`.
+    fn value(&self, key: u8) -> Option<u64>;
+
+    /// The configuration that it uses. Required if it [changes members](Rules::changes_members), and otherwise `None`.
+    fn members(&self) -> Option<Membership> {
+        None
+    }
+
+    /// For a leader: the match index of each follower.
+    fn match_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        std::iter::empty()
+    }
+
+    /// For a leader: the next index of each follower. It is advice to keep that above the match index.
+    fn next_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        std::iter::empty()
+    }
+
+    /// The sizes of its tables, such as `("open reads", 2)`. They must level off in
+    /// [long runs](crate::Scenario::with_long_runs), which a test has if a server names a size at its start, and some must [come down to 0](Rules::empty_when_idle).
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
+    /// Other settings, with which one server restarts in a [rolling upgrade](crate::FaultClass::RollingUpgrade).
+    fn upgraded(settings: &Self::Settings, random: &mut Choice) -> Option<Self::Settings> {
+        let _ = (settings, random);
+        None
+    }
+
+    /// The size of `message`, for the slow link in the [calm](crate::checkers::CALM) time. It is enough to count entries and
+    /// snapshots. By default, messages take no bandwidth.
+    fn message_bytes(message: &Self::Message) -> u64 {
+        let _ = message;
+        0
+    }
+
+    /// All its unfinished writes have failed. Returns true if it goes on. By default it stops, and restarts from its
+    /// disk when writes succeed again.
+    fn write_failed(&mut self, now: Duration, out: &mut Outputs<Self>) -> bool {
+        let _ = (now, out);
+        false
+    }
+}
+
+/// The length of `duration`, or the largest number if that does not fit.
+pub(crate) const fn nanos(duration: Duration) -> u64 {
+    if duration.as_nanos() > u64::MAX as u128 { u64::MAX } else { duration.as_nanos() as u64 }
+}

@@ -1,0 +1,239 @@
+//! What a Raft declares about itself.
+
+use std::time::Duration;
+
+use super::backtracking::BACKTRACKING;
+use super::features::{DECLARED, Feature, SIGNS};
+use super::messages::{KINDS, Meaning};
+use super::nanos;
+use crate::base::About;
+use crate::model::plan::{Nemesis, OperationClass, Outside};
+use crate::simulator::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use crate::simulator::subject::{Options, Silence};
+
+/// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares something that no run can
+/// show by itself. A declared feature must do its job, and must occur in a test of 100 seeds.
+///
+/// PreVote, ReadIndex, torn writes and upgrades need no declaration.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use sim::raft::Rules;
+/// const RULES: Rules = Rules::new(Duration::from_millis(150), Duration::from_millis(300)).snapshots().changes_members();
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Rules {
+    pub(crate) election_timeout_ns: (u64, u64),
+    pub(super) heartbeat_ns: Option<u64>,
+    check_quorum_ns: Option<u64>,
+    /// One bit for each [`Feature`].
+    features: u8,
+    pub(crate) is_sticky: bool,
+    pub(super) has_fast_backtracking: bool,
+    /// What the methods say of the options of its subject. [`subject_options`](Self::subject_options) adds the rest.
+    pub(crate) options: Options,
+}
+
+impl Rules {
+    /// A Raft with the rules of Figure 2, whose election timeouts lie between these two.
+    #[must_use]
+    pub const fn new(shortest: Duration, longest: Duration) -> Self {
+        Self {
+            election_timeout_ns: (nanos(shortest), nanos(longest)),
+            heartbeat_ns: None,
+            check_quorum_ns: None,
+            features: 0,
+            is_sticky: false,
+            has_fast_backtracking: false,
+            options: Options {
+                has_exact_timer: false,
+                has_leader_hints: false,
+                has_learners: false,
+                advice: Some(&[BACKTRACKING.name, CALM.name]),
+                ..Options::new()
+            },
+        }
+    }
+
+    /// A leader ignores candidates, and so does a server that has heard from a leader within the shortest election
+    /// timeout. They grant neither votes nor pre-votes (dissertation §4.2.3). Any Raft may do so; with this rule it must.
+    ///
+    /// Removed servers may then [stay connected](Outside::Connected) after the faults, and be added as voters again.
+    /// With [CheckQuorum](Self::check_quorum) and PreVote, a server may also [stay deaf](Outside::Deaf).
+    #[must_use]
+    pub const fn sticky_leaders(self) -> Self {
+        Self { is_sticky: true, ..self }
+    }
+
+    /// A leader steps down if it has not heard from a quorum for `timeout`, and not sooner. It may take nearly as long
+    /// again to notice that (dissertation §6.2).
+    #[must_use]
+    pub const fn check_quorum(self, timeout: Duration) -> Self {
+        Self { check_quorum_ns: Some(nanos(timeout)), ..self.with(Feature::CheckQuorum) }
+    }
+
+    /// Servers compact their logs, and leaders send snapshots (§7). Those are tested without this rule too. With it, a
+    /// test in which none is sent is inconclusive. A [knob](crate::knob) makes the threshold small.
+    #[must_use]
+    pub const fn snapshots(self) -> Self {
+        self.with(Feature::Snapshots)
+    }
+
+    /// An operator may [ask](super::Input::ChangeMembers) for any set of voters. The leader gets there through a joint
+    /// configuration (§6), or by steps of its own. A configuration takes effect when it is in the log.
+    #[must_use]
+    pub const fn changes_members(self) -> Self {
+        self.with(Feature::Members)
+    }
+
+    /// Like [`changes_members`](Self::changes_members), but each request adds, removes, promotes or demotes at most one
+    /// server (dissertation §4.1).
+    #[must_use]
+    pub const fn changes_one_member(self) -> Self {
+        Self { options: Options { changes_one_member: true, ..self.options }, ..self.changes_members() }
+    }
+
+    /// For a Raft that [changes members](Self::changes_members): a configuration takes effect only when its entry is
+    /// applied, as in etcd. Show the whole configuration in [`Entry::members`](super::Entry::members), even if the
+    /// entry stores only a difference.
+    #[must_use]
+    pub const fn members_when_applied(self) -> Self {
+        Self { options: Options { applies_members: true, ..self.options }, ..self }
+    }
+
+    /// An operator who changes members may also ask for learners, which get the log and have no vote.
+    #[must_use]
+    pub const fn learners(self) -> Self {
+        Self { options: Options { has_learners: true, ..self.options }, ..self.with(Feature::Learners) }
+    }
+
+    /// An operator may [ask](super::Input::Transfer) a leader to hand over to another voter (dissertation §3.10).
+    #[must_use]
+    pub const fn transfers_leadership(self) -> Self {
+        self.with(Feature::Transfers)
+    }
+
+    /// A follower that knows its leader names it in [`NotLeader`](super::Reply::NotLeader). By default it may leave the
+    /// search to the client (dissertation §6.2).
+    #[must_use]
+    pub const fn leader_hints(self) -> Self {
+        Self { options: Options { has_leader_hints: true, ..self.options }, ..self }
+    }
+
+    /// If a follower rejects entries, its leader goes back by a whole term or more, or searches by halves (§5.3).
+    #[must_use]
+    pub const fn fast_backtracking(self) -> Self {
+        Self { has_fast_backtracking: true, ..self }
+    }
+
+    /// A leader sends each member a message at least this often, also while it writes. Under
+    /// [`Synchronous`](crate::subject::Synchronous), the time in which it waits for its disk is excused.
+    #[must_use]
+    pub const fn heartbeats(self, interval: Duration) -> Self {
+        Self { heartbeat_ns: Some(nanos(interval)), ..self }
+    }
+
+    /// A follower restarts its election timer only when it hears from its leader or grants a vote, as in Figure 2. By
+    /// default it may do so at any input, such as a later term, but not when it refuses a candidate within a term.
+    #[must_use]
+    pub const fn exact_timer(self) -> Self {
+        Self { options: Options { has_exact_timer: true, ..self.options }, ..self }
+    }
+
+    /// A server measures its timeouts in ticks of this `length`, and [reports](super::Outputs::tick) each one. It may
+    /// lose ticks in a pause, or catch up on them. So its election timeouts, CheckQuorum and leader stickiness are
+    /// judged by its ticks, and not by its clock.
+    #[must_use]
+    pub const fn reports_ticks(self, length: Duration) -> Self {
+        Self { options: self.options.reports_ticks(length), ..self }
+    }
+
+    /// The [sizes](super::Raft::sizes) with these `names` measure work in progress. Each must
+    /// [come down to 0](Options::empty_when_idle) once the cluster has recovered and is idle.
+    #[must_use]
+    pub const fn empty_when_idle(self, names: &'static [&'static str]) -> Self {
+        Self { options: self.options.empty_when_idle(names), ..self }
+    }
+
+    /// Its seeds, stories and property tests opt out of these `names`, as [`Scenario::without`](crate::Scenario::without)
+    /// describes. Further calls add to them.
+    #[must_use]
+    pub const fn without(self, names: &'static [&'static str]) -> Self {
+        Self { options: self.options.without(names), ..self }
+    }
+
+    /// Advice fails a run too. By default, a deviation that can cost only time, such as a split vote, is counted
+    /// and shown once, and the run goes on.
+    #[must_use]
+    pub const fn strict(self) -> Self {
+        Self { options: Options { advice: None, ..self.options }, ..self }
+    }
+
+    const fn with(self, feature: Feature) -> Self {
+        Self { features: self.features | 1 << feature as u8, ..self }
+    }
+
+    // ---- What follows for the simulator ----
+
+    pub(crate) const fn has(self, feature: Feature) -> bool {
+        self.features & 1 << feature as u8 != 0
+    }
+
+    /// Each declared feature that a run can be seen to use, with the checker that tests it.
+    pub(super) fn declared_features(self) -> Vec<(&'static str, &'static str)> {
+        let declared = DECLARED.iter().filter(|(feature, _)| self.has(*feature));
+        declared.map(|(feature, checker)| (feature.name(), *checker)).collect()
+    }
+
+    /// `nemesis` with the operations of these rules, and with all else that they allow.
+    pub(crate) fn fit(self, mut nemesis: Nemesis) -> Nemesis {
+        if nemesis.nodes == Nemesis::network().nodes {
+            nemesis.nodes = Nemesis::raft().nodes;
+        }
+        // These servers would depose a leader that is not sticky. A deaf leader must step down by itself.
+        if self.is_sticky && nemesis.outside == Nemesis::raft().outside {
+            nemesis.outside.extend(self.has(Feature::Members).then_some(Outside::Connected));
+            nemesis.outside.extend(self.has(Feature::CheckQuorum).then_some(Outside::Deaf));
+        }
+        let operations_ppm = nemesis.operations_ppm.max(Nemesis::raft().operations_ppm);
+        Nemesis { operations: self.operations(), operations_ppm, message_kinds: KINDS.len() as u8, ..nemesis }
+    }
+
+    fn operations(self) -> Vec<OperationClass> {
+        let transfers = self.has(Feature::Transfers).then_some(OperationClass::TransferLeadership);
+        transfers.into_iter().chain(self.has(Feature::Members).then_some(OperationClass::ChangeMembership)).collect()
+    }
+
+    pub(super) const fn checkers(self) -> &'static [About] {
+        const ALL: &[About] =
+            &[CHANGES_END, CALM, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, BACKTRACKING];
+        let (_, rest) = ALL.split_at(!self.has(Feature::Members) as usize);
+        rest.split_at(rest.len() - !self.has_fast_backtracking as usize).0
+    }
+
+    /// Its options, with those that every Raft on this interface has.
+    pub(super) const fn subject_options(self) -> Options {
+        Options {
+            infers_pre_vote: true,
+            signs: if self.has(Feature::Members) { SIGNS.split_at(1).1 } else { SIGNS },
+            shows_start: true,
+            shows_applied_index: true,
+            snapshot_kind: Some(Meaning::SendsSnapshot.kind()),
+            has_busy_operator: true,
+            has_plain_puts: true,
+            ..self.options.relays_reads().keeps_next_above_match()
+        }
+    }
+
+    /// A leader that looks back once in each timeout notices silence after up to two of them. `steady_leader` lets it
+    /// step down after half of this time, which must be less than its timeout.
+    pub(super) fn patience_ns(self) -> Option<u64> {
+        self.check_quorum_ns.map(|timeout_ns| timeout_ns.saturating_mul(2).max(2) - 2)
+    }
+
+    pub(super) fn stickiness(self) -> Option<Silence> {
+        let for_ns = self.election_timeout_ns.0;
+        self.is_sticky.then_some(Silence { for_ns, outlives_restart: false })
+    }
+}

@@ -1,0 +1,108 @@
+//! What a server gets at its start and in each step, and what it can do.
+
+use std::fmt;
+use std::time::Duration;
+
+use super::{Disk, Raft};
+use crate::base::{Choice, Membership, NodeId, NodeSet, RequestId};
+use crate::simulator::subject::ChangeOutcome;
+
+/// What a server gets at its start, apart from its disk.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Start<'a, Settings> {
+    /// Its own id. Ids count from 0, and reports call the first server n1.
+    pub id: NodeId,
+    /// The voters at the start of the run. If members change, a server may not be among them, and its disk may hold a
+    /// later configuration.
+    pub voters: NodeSet,
+    /// The time on its own clock.
+    pub now: Duration,
+    /// The settings of the test.
+    pub settings: &'a Settings,
+    /// The source of all its random numbers. [`Choice::duration`] draws a timeout.
+    pub random: Choice,
+}
+
+/// What happens to a server in one step.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Input<Message> {
+    /// A message has arrived from this server.
+    Message(NodeId, Message),
+    /// Its clock has reached its [deadline](Raft::deadline).
+    Deadline,
+    /// Its oldest unfinished write is durable now.
+    Written,
+    /// A client asks it to set this key to this value. No two puts of a run have the same value.
+    Put(RequestId, u8, u64),
+    /// A client asks for the value of this key.
+    Get(RequestId, u8),
+    /// An operator asks for these voters and learners. Report the result with [`Outputs::end_change`].
+    ChangeMembers(Membership),
+    /// An operator asks it to hand over to this server. That may be itself, or no voter. It reports no result.
+    Transfer(NodeId),
+}
+
+/// How a put or a get ends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Reply {
+    /// The put is committed.
+    Stored,
+    /// The value that the get has found.
+    Value(Option<u64>),
+    /// The request will never take effect. The server may [name the leader](super::Rules::leader_hints).
+    NotLeader(Option<NodeId>),
+    /// The server cannot find out whether the request takes effect, for example because it was deposed.
+    Unknown,
+}
+
+/// What a server does in a step. It happens in the order of the calls.
+pub struct Outputs<R: Raft> {
+    /// Ticks come before all else. Most steps have nothing but a tick, and so need no list.
+    pub(super) ticks: u32,
+    pub(super) list: Vec<Output<R::Message, <R::Disk as Disk>::Write>>,
+}
+
+#[derive(Debug)]
+pub(super) enum Output<Message, Write> {
+    Send(NodeId, Message),
+    Write(Write),
+    Reply(RequestId, Reply),
+    EndChange(ChangeOutcome),
+}
+
+impl<R: Raft> Outputs<R> {
+    /// Sends `message`. It may be lost, delayed or duplicated.
+    pub fn send(&mut self, to: NodeId, message: R::Message) {
+        self.list.push(Output::Send(to, message));
+    }
+
+    /// Starts a write. Until its [`Input::Written`], a crash can lose it. Writes complete in order.
+    pub fn write(&mut self, write: <R::Disk as Disk>::Write) {
+        self.list.push(Output::Write(write));
+    }
+
+    /// Ends a put or a get. Each must end once, unless the server crashes.
+    pub fn reply(&mut self, id: RequestId, reply: Reply) {
+        self.list.push(Output::Reply(id, reply));
+    }
+
+    /// Ends a change of members. Each must end once, unless the server crashes.
+    pub fn end_change(&mut self, outcome: ChangeOutcome) {
+        self.list.push(Output::EndChange(outcome));
+    }
+
+    /// Says that it counts one tick, if it [reports ticks](super::Rules::reports_ticks). That can happen only in a step
+    /// for [`Input::Deadline`].
+    pub fn tick(&mut self) {
+        self.ticks += 1;
+    }
+}
+
+impl<R: Raft> fmt::Debug for Outputs<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries((0..self.ticks).map(|_| format_args!("Tick"))).entries(&self.list).finish()
+    }
+}

@@ -1,0 +1,144 @@
+//! Turns the state of a server into what the checkers see.
+//!
+//! This runs after every step. Nothing here is generic, so it is optimised with `sim` even if the user's crate is not.
+
+use super::log::{LogCopy, entry_at, term_and_vote};
+use super::{Entry, Log};
+use crate::base::{MAX_NODES, Membership, NodeId};
+use crate::simulator::subject::{LogEntry, Observation, Role};
+
+/// What a server has shown and written so far.
+pub(super) struct View {
+    /// True if the server has run since the last observation. If not, its log and its members are still the same.
+    pub(super) is_stale: bool,
+    /// Its configuration at the last observation.
+    pub(super) members: Option<Membership>,
+    /// Its log at that observation.
+    shown: LogCopy,
+    /// That observation has read the entries from this index on. It has only assumed that the others are the same.
+    read_from: u64,
+    /// The snapshot index of that observation.
+    shown_snapshot: u64,
+    /// The log of its disk after all writes that it has started, and the compacted entries that no observation had.
+    written: LogCopy,
+    /// The term and the index of the snapshot on that disk. Zero once a write has failed.
+    written_snapshot: (u64, u64),
+}
+
+impl View {
+    /// The view of a server that has started from `disk`, and has `log` in memory.
+    pub(super) fn new(log: &dyn Log, disk: &dyn Log) -> Self {
+        Self {
+            is_stale: true,
+            members: None,
+            shown: LogCopy::of(log),
+            read_from: u64::MAX,
+            shown_snapshot: log.snapshot().1,
+            written: LogCopy::of(disk),
+            written_snapshot: disk.snapshot(),
+        }
+    }
+
+    /// The server starts a write, which will lead to `disk`. Returns the first log index that the write changes, and
+    /// whether it stores a snapshot.
+    pub(super) fn write(&mut self, disk: &dyn Log) -> (Option<u64>, bool) {
+        let before = std::mem::replace(&mut self.written_snapshot, disk.snapshot());
+        (self.written.follow(disk, self.written_snapshot.1), self.written_snapshot != before)
+    }
+
+    pub(super) fn write_failed(&mut self) {
+        self.written_snapshot = (0, 0);
+    }
+
+    /// `status` is the result of [`Raft::status`](super::Raft::status). Update [`members`](Self::members) first.
+    #[expect(clippy::unnecessary_wraps, reason = "unoptimised code would copy the result to wrap it")]
+    pub(super) fn observe(&mut self, log: &dyn Log, status: (Role, u64, u64)) -> Option<Observation> {
+        let ((role, commit_index, applied_index), (term, index)) = (status, log.snapshot());
+        // A lone voter can append, commit and compact an entry in one step. The checkers must see the entry, so they
+        // get it from the writes, and learn of the snapshot one observation later.
+        let hides_entries = role == Role::Leader
+            && index > self.shown.last_index()
+            && self.written.get(self.shown_snapshot + 1).is_some()
+            && self.written.get(index).is_some_and(|last| last.entry.term == term);
+        self.shown_snapshot = if hides_entries { self.shown_snapshot } else { index };
+        let mut log_changed_from = None;
+        if std::mem::replace(&mut self.is_stale, false) {
+            log_changed_from = self.shown.follow(log, index);
+            self.read_from = log_changed_from.map_or(self.shown.last_index(), |from| from - 1);
+        }
+        self.shown.forget_up_to(index);
+        self.written.forget_up_to(self.shown_snapshot.min(self.written_snapshot.1));
+        Some(Observation {
+            term_and_vote: term_and_vote(log),
+            role,
+            commit_index,
+            applied_index,
+            applied: None,
+            last_index: self.shown.last_index(),
+            log_changed_from,
+            snapshot_index: self.shown_snapshot,
+            membership: self.members,
+        })
+    }
+
+    pub(super) fn log_entry(&self, log: &dyn Log, index: u64) -> Option<LogEntry> {
+        Some(self.entry(log, index)?.entry)
+    }
+
+    pub(super) fn log_membership(&self, log: &dyn Log, index: u64) -> Option<Membership> {
+        self.entry(log, index)?.members
+    }
+
+    fn entry(&self, log: &dyn Log, index: u64) -> Option<Entry> {
+        if !self.is_stale
+            && index >= self.read_from
+            && let Some(entry) = self.shown.get(index)
+        {
+            return Some(entry);
+        }
+        match self.shown_snapshot < index && index <= log.snapshot().1 {
+            true => self.written.get(index).filter(|_| self.shown.last_index() >= index),
+            false => entry_at(log, index),
+        }
+    }
+}
+
+/// Joins the match indexes of a leader with its next indexes, and yields each follower with both.
+pub(super) struct Followers {
+    /// The id, the match index, and the next index if the leader has one.
+    all: Vec<(NodeId, u64, Option<u64>)>,
+    /// The number of followers without a next index.
+    pub(super) incomplete: usize,
+    yielded: usize,
+}
+
+impl Followers {
+    pub(super) fn new() -> Self {
+        Self { all: Vec::with_capacity(MAX_NODES), incomplete: 0, yielded: 0 }
+    }
+
+    pub(super) fn add(&mut self, follower: NodeId, match_index: u64) {
+        self.all.push((follower, match_index, None));
+        self.incomplete += 1;
+    }
+
+    /// Only the first call for a follower counts. Other nodes are ignored.
+    pub(super) fn set_next(&mut self, node: NodeId, next_index: u64) {
+        for (follower, _, next) in &mut self.all {
+            if *follower == node && next.is_none() {
+                *next = Some(next_index);
+                self.incomplete -= 1;
+            }
+        }
+    }
+}
+
+impl Iterator for Followers {
+    type Item = (NodeId, u64, u64);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let &(follower, match_index, next_index) = self.all.get(self.yielded)?;
+        self.yielded += 1;
+        Some((follower, match_index, next_index.unwrap_or(match_index.saturating_add(1))))
+    }
+}

@@ -1,0 +1,119 @@
+//! Stories: scripts that say what happens to a Raft, step by step. `docs/stories.md` is the guide.
+//!
+//! ```
+//! use sim::raft::{Connected, Role};
+//! use sim::story::Story;
+//!
+//! fn a_leader_is_deposed<MyRaft: Connected<Settings: Default>>() {
+//!     Story::of::<MyRaft>().play(|s| {
+//!         s.elect("n1", "n2");
+//!         s.elect("n2", "n3");
+//!         s.catch_up("n2", "n1");
+//!         assert_eq!(s.role("n1"), Role::Follower);
+//!     });
+//! }
+//! ```
+//!
+//! A story runs in the simulator, so all checkers apply. [`check_classics`] plays the well-known ones.
+
+mod attempts;
+mod classics;
+mod goals;
+mod messages;
+mod playing;
+mod reading;
+mod running;
+mod script;
+mod seeds;
+mod steps;
+mod transcript;
+
+use std::panic::Location;
+
+pub use self::classics::{Verdict, check_classics};
+pub use self::messages::Messages;
+pub use self::reading::Answer;
+pub use self::script::{Request, Script};
+pub use self::transcript::Transcript;
+use crate::interfaces::raft::{Connected, Rules};
+use crate::model::plan::Nemesis;
+use crate::simulator::subject::{AnySettings, Subject};
+
+/// The cluster on which scripts are played: three servers, unless you ask for [others](Self::servers).
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Story {
+    settings: AnySettings,
+    rules: Rules,
+    servers: u8,
+    /// `None` if all servers vote.
+    voters: Option<u8>,
+    has_small_knobs: bool,
+    without: Vec<String>,
+    nemesis: Nemesis,
+}
+
+impl Story {
+    /// For a Raft with the [small interface](crate::raft) and its default settings.
+    #[must_use]
+    pub fn of<S: Connected<Settings: Default>>() -> Self {
+        Self::new::<S>(S::Settings::default(), S::RULES)
+    }
+
+    /// For any [`Subject`] that [shows](Subject::observe) the state of a Raft. `rules` have its election timeouts and
+    /// its features with these `settings`.
+    #[must_use]
+    pub fn new<S: Subject>(settings: S::Settings, rules: Rules) -> Self {
+        Self::with(AnySettings::of::<S>(settings), rules)
+    }
+
+    fn with(settings: AnySettings, rules: Rules) -> Self {
+        let nemesis = Nemesis::raft();
+        Self { settings, rules, servers: 3, voters: None, has_small_knobs: false, without: Vec::new(), nemesis }
+    }
+
+    /// So many servers, from one to seven. Their names are `n1`, `n2` and so on.
+    #[must_use]
+    pub fn servers(self, servers: u8) -> Self {
+        Self { servers, ..self }
+    }
+
+    /// Only the first `voters` servers are members at the start. The others wait to be
+    /// [added](Script::change_members).
+    #[must_use]
+    pub fn voters(self, voters: u8) -> Self {
+        Self { voters: Some(voters), ..self }
+    }
+
+    /// All [knobs](crate::knob) have their small values, so that a few entries fill a batch or a snapshot.
+    #[must_use]
+    pub fn small_knobs(self) -> Self {
+        Self { has_small_knobs: true, ..self }
+    }
+
+    /// Opts out of these `names`, as [`Scenario::without`](crate::Scenario::without) describes. `small_clusters` and
+    /// `retry` also leave out the classics that need them.
+    #[must_use]
+    pub fn without(mut self, names: &[&str]) -> Self {
+        self.without.extend(names.iter().map(|name| (*name).to_owned()));
+        self
+    }
+
+    /// The faults after [`Script::try_seeds`]. By default they are those of [`Nemesis::raft`].
+    #[must_use]
+    pub fn faults(self, nemesis: Nemesis) -> Self {
+        Self { nemesis, ..self }
+    }
+
+    /// Plays `script`. It is called once, and once more for each seed that it [tries](Script::try_seeds).
+    ///
+    /// # Panics
+    /// If a step cannot happen, an assertion of the script is false, or a checker fails. The text names the line.
+    #[track_caller]
+    pub fn play(&self, script: impl Fn(&mut Script<'_>) + Sync) -> Transcript {
+        match self.play_in_test(Location::caller(), &script) {
+            Ok(transcript) => transcript,
+            Err(text) => panic!("{text}"),
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Lets the features of a Raft meet: an operator who asks for something every few round trips.
+//!
+//! Most bugs of mature Rafts need two things at once, such as a change of members and a snapshot, or a transfer and a
+//! late apply. The usual operations are timeouts apart, and many find no leader. So such a plan also has fewer faults,
+//! small knobs, and fault points that fire as an operation begins.
+
+use super::fault_points::draw_calls;
+use super::operations::{draw_change, next_voters};
+use crate::base::{Choice, HostSet, NodeId, NodeSet};
+use crate::model::plan::{Effect, Fault, MAX_PLANNED, Operation, Plan, Step, TimedOperation};
+
+/// One plan in so many has a busy operator, if it has operations at all.
+pub(crate) const BUSY_ONE_IN: u64 = 3;
+/// Each plan draws its longest gap between two operations: between these fractions of the longest election timeout.
+const GAPS_IN_TIMEOUT: (u64, u64) = (64, 4);
+/// Each plan draws one of these as the share of transfers, in a million operations.
+const TRANSFERS_PPM: [u32; 2] = [100_000, 400_000];
+/// So many of a million faults stay in the plan.
+const KEPT_FAULTS_PPM: u32 = 400_000;
+/// So many of a million operations come with fault points.
+const FAULT_POINTS_PPM: u32 = 300_000;
+/// So many of a million goals with fewer than three voters get more. Few voters are soon all down.
+const REFILL_PPM: u32 = 700_000;
+
+/// Replaces the operations of `plan` by many more of the same classes. `timeout_ns` is the longest election timeout.
+pub(crate) fn add_busy_operator<S>(plan: &mut Plan<S>, timeout_ns: u64, has_fault_points: bool, choice: &mut Choice) {
+    if plan.operations.is_empty() {
+        return;
+    }
+    let is_change = |timed: &TimedOperation| matches!(timed.operation, Operation::ChangeMembership { .. });
+    let transfers_ppm = match (plan.operations.iter().any(is_change), plan.operations.iter().all(is_change)) {
+        (_, true) => 0,
+        (true, _) => *choice.pick(&TRANSFERS_PPM),
+        _ => 1_000_000,
+    };
+    // What begins with the run may choose its knobs.
+    plan.retain_steps(&mut |step| step.at_ns == 0 || choice.chance_ppm(KEPT_FAULTS_PPM));
+    if has_fault_points {
+        let groups = choice.below(u64::MAX) | choice.below(u64::MAX);
+        plan.small_knobs |= groups;
+    }
+    let longest_gap_ns = choice.within((timeout_ns / GAPS_IN_TIMEOUT.0, timeout_ns / GAPS_IN_TIMEOUT.1));
+    let (nodes, mut voters, mut at_ns) = (plan.groups(), plan.members, choice.within((1, longest_gap_ns)));
+    plan.operations.clear();
+    // A very long plan leaves room for what else it has.
+    while at_ns < plan.duration_ns && plan.operations.len() + plan.steps.len() < MAX_PLANNED / 2 {
+        let operation = if choice.chance_ppm(transfers_ppm) {
+            // Many changes are refused, so the target may still be no voter.
+            let to = voters.iter().nth(choice.below(voters.len() as u64) as usize).unwrap_or(NodeId(0));
+            Operation::TransferLeadership { to }
+        } else {
+            voters = next_voters(choice, voters, nodes);
+            if voters.len() < 3 && choice.chance_ppm(REFILL_PPM) {
+                voters = voters.union(NodeSet(choice.below(1 << nodes) as u8));
+            }
+            draw_change(choice, voters, nodes)
+        };
+        plan.operations.push(TimedOperation { at_ns, operation });
+        if has_fault_points && choice.chance_ppm(FAULT_POINTS_PPM) {
+            let (groups, calls) = (choice.below(u64::MAX), draw_calls(choice));
+            plan.steps.push(Step::at(at_ns, Fault::new(HostSet::NONE, Effect::FaultPoints { groups, calls }, 0)));
+        }
+        at_ns += choice.within((1, longest_gap_ns));
+    }
+}

@@ -1,0 +1,80 @@
+//! What each checker is called, and which property it checks.
+
+use crate::base::{About, GROWTH};
+use crate::histories::workload;
+use crate::model::findings::{Code, Failure};
+use crate::simulator::subject::SubjectInfo;
+use crate::simulator::world::recovery::{CALM, CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
+
+/// The checkers of `sim`, then that of the subject's workload if it has one, and then the subject's own.
+pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static About> + use<> {
+    let of_workload = subject.workload.map(|_| &workload::CHECKER);
+    // The subject also lists the optional checkers of `sim` that it enables. `ALL` has those already.
+    let is_own = |listed: &&About| super::ALL.iter().all(|about| about.name != listed.name);
+    let own = subject.checkers.iter().filter(is_own);
+    super::ALL.iter().chain(of_workload).chain(own)
+}
+
+/// The property that `failure` violates. `None` if no checker has found it.
+pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'static str> {
+    // A rule of the subject may have the same name as a checker of `sim`, so look there first.
+    let own = subject.checkers.iter().filter(|_| failure.code == Code::OwnRule);
+    let mut checkers = own.chain(all_of(subject));
+    let property = checkers.find(|about| about.name == failure.checker)?.property;
+    // The property of `liveness` has a part for any protocol, and then one for a Raft. These failures break the first.
+    if failure.code.is_failure_to_recover() { property.split("; a Raft").next() } else { Some(property) }
+}
+
+/// The properties that the simulator itself checks.
+pub(super) const OF_SIMULATOR: &[About] = &[
+    About {
+        name: "runaway",
+        property: "no timer fires endlessly at one instant, no node reconnects endlessly without a pause, and the \
+                   number of messages stays bounded",
+    },
+    About {
+        name: "liveness",
+        property: "after the faults end, clients get replies and any condition that the test declares becomes true; a \
+                   Raft with a healthy quorum also elects a leader, commits on all its members, and keeps that leader",
+    },
+    MEMBERS_SERVE,
+    CHANGES_END,
+    LEFTOVERS,
+    SPLIT_VOTES,
+    CALM,
+    About {
+        name: GROWTH,
+        property: "under steady load on a fixed set of keys, the memory and the disk of a node level off",
+    },
+    About { name: "limits", property: "no message is larger than the settings of its sender allow" },
+    About { name: "honest_peers", property: "no server rejects a message from a peer as invalid" },
+];
+
+/// Concatenates the lists in `parts` at compile time. `COUNT` must be their total length: see [`count`].
+pub(super) const fn joined<const COUNT: usize>(parts: &[&[About]]) -> [About; COUNT] {
+    let mut all = [About { name: "", property: "" }; COUNT];
+    let mut filled = 0;
+    let mut part = 0;
+    while part < parts.len() {
+        let mut index = 0;
+        while index < parts[part].len() {
+            all[filled] = parts[part][index];
+            filled += 1;
+            index += 1;
+        }
+        part += 1;
+    }
+    debug_assert!(filled == COUNT, "no placeholder is left");
+    all
+}
+
+/// The total length of the lists in `parts`.
+pub(super) const fn count(parts: &[&[About]]) -> usize {
+    let mut count = 0;
+    let mut part = 0;
+    while part < parts.len() {
+        count += parts[part].len();
+        part += 1;
+    }
+    count
+}

@@ -1,0 +1,53 @@
+//! A leader commits by counting replicas only entries of its own term (§5.4.2, Figure 8).
+//!
+//! Entries of earlier terms are committed together with the first entry of its own term. So the entry at a leader's new
+//! commit index is always one of its own term, unless the subject sets
+//! [`Options::learns_commits_while_leading`](crate::Options::learns_commits_while_leading).
+
+use super::About;
+use crate::base::NodeId;
+use crate::model::findings::Finding;
+use crate::simulator::subject::Role;
+use crate::simulator::world::facts::Change;
+use crate::simulator::world::{Checked, Cluster, Observer};
+
+const NAME: &str = "commit_rule";
+
+pub(super) const ABOUT: &[About] =
+    &[About { name: NAME, property: "a leader commits by counting replicas only for entries of its current term" }];
+
+/// Checks that a leader moves its commit index only to entries of its own term. `node`, which leads `term`, has moved
+/// its commit index to `index`. The entry there is of `entry_term`.
+///
+/// # Errors
+/// If the entry is of another term than `term`.
+#[inline]
+pub(super) fn check_leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) -> Checked {
+    if entry_term == term {
+        return Ok(());
+    }
+    Err(Finding::CommitsEarlierTerm { node, term, index, entry_term }.boxed())
+}
+
+/// The checker. It remembers nothing.
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
+pub(super) struct Checker;
+
+impl Observer for Checker {
+    #[inline]
+    fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Checked {
+        if change.now.role != Role::Leader {
+            return Ok(());
+        }
+        let index = change.now.commit_index;
+        let log = &cluster.view.nodes[change.node].log;
+        let Some(entry) = index.checked_sub(1).and_then(|offset| log.get(offset as usize)) else { return Ok(()) };
+        // The leader may have learned of this commit from another node, and not counted replicas. A new leader can have
+        // done so as a follower, earlier in the same step.
+        let may_have_learned = change.is_elected || cluster.subject.options.learns_commits_while_leading;
+        if may_have_learned && cluster.view.committed.at(index) == Some(*entry) {
+            return Ok(());
+        }
+        check_leader_committed(change.node, change.term(), index, entry.term)
+    }
+}

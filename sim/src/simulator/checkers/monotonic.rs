@@ -1,0 +1,107 @@
+//! A server's term never falls, not even across a crash. Its commit index and the last entry that it has applied do not
+//! fall while the server runs.
+
+use super::About;
+use crate::base::NodeId;
+use crate::model::findings::Finding;
+use crate::simulator::subject::TermAndVote;
+use crate::simulator::world::facts::Change;
+use crate::simulator::world::{Checked, Cluster, Observer, Start};
+
+pub(super) const ABOUT: &[About] = &[
+    About { name: "monotonic_term", property: "a server's term never decreases, even across a crash" },
+    About { name: "monotonic_commit", property: "a server's commit index never decreases between restarts" },
+    About { name: "monotonic_applied", property: "a server's last applied index never decreases between restarts" },
+];
+
+/// Checks that the term of `node` never falls while it runs. It has changed from `before` to `now`.
+///
+/// # Errors
+/// If the term has fallen.
+pub(super) fn check_term(node: NodeId, before: u64, now: u64) -> Checked {
+    if now >= before {
+        return Ok(());
+    }
+    Err(Finding::TermFalls { node, before, now }.boxed())
+}
+
+/// Checks that the term on the disk of `node` never falls. It has changed from `before` to `now`.
+///
+/// # Errors
+/// If the term has fallen.
+pub(super) fn check_term_on_disk(node: NodeId, before: u64, now: u64) -> Checked {
+    if now >= before {
+        return Ok(());
+    }
+    Err(Finding::DurableTermFalls { node, before, now }.boxed())
+}
+
+/// Checks that `node` restarts in the term on its disk, or a later one. It restarts in the term `found`, and its disk
+/// has `durable`.
+///
+/// # Errors
+/// If the term on the disk is higher.
+pub(super) fn check_term_after_restart(node: NodeId, durable: u64, found: u64) -> Checked {
+    if found >= durable {
+        return Ok(());
+    }
+    Err(Finding::RestartsInEarlierTerm { node, found, durable }.boxed())
+}
+
+/// Checks that the commit index of `node` never falls while it runs. It has changed from `before` to `now`.
+///
+/// # Errors
+/// If the commit index has fallen.
+#[inline]
+pub(super) fn check_commit(node: NodeId, before: u64, now: u64) -> Checked {
+    if now >= before {
+        return Ok(());
+    }
+    Err(Finding::CommitFalls { node, before, now }.boxed())
+}
+
+/// Checks that the index up to which `node` has applied entries never falls while it runs. It has changed from `before`
+/// to `now`.
+///
+/// # Errors
+/// If the index has fallen.
+#[inline]
+pub(super) fn check_applied(node: NodeId, before: u64, now: u64) -> Checked {
+    if now >= before {
+        return Ok(());
+    }
+    Err(Finding::AppliedFalls { node, before, now }.boxed())
+}
+
+/// The checker. It remembers nothing.
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
+pub(super) struct Checker;
+
+impl Observer for Checker {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
+        match (start.disk.state().term_and_vote, &start.found) {
+            (Some(durable), Some(found)) => {
+                check_term_after_restart(start.node, durable.term, found.term_and_vote.term)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Checked {
+        check_term(change.node, change.before.term_and_vote.term, change.term())
+    }
+
+    #[inline]
+    fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Checked {
+        check_commit(change.node, change.before.commit_index, change.now.commit_index)
+    }
+
+    #[inline]
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
+        check_applied(change.node, change.before.applied_index, change.now.applied_index)
+    }
+
+    fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
+        check_term_on_disk(node, cluster.view.nodes[node].durable.term, durable.term)
+    }
+}

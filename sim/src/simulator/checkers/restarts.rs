@@ -1,0 +1,130 @@
+//! Every committed entry stays with a quorum, whatever crashes: [durability](super::durability) for subjects whose disk
+//! does not show its log ([`Disk::log_entry`](crate::Disk::log_entry)).
+//!
+//! Only the protocol itself can read such a disk. So the checker starts a copy of each node from its disk, as after a
+//! crash at this moment, and reads the log of the copy. In the same way, a node that [promises](super::promises) its
+//! vote must still know the term.
+
+use super::About;
+use crate::base::logs::OutsideNodes;
+use crate::base::{Aside, Choices, NodeId, NodeSet, PerNode, ignore_panic};
+use crate::model::findings::Finding;
+use crate::model::plan::Effect;
+use crate::simulator::context::RunContext;
+use crate::simulator::subject::{AnyAdapter, AnyNode, Claim, Promise, Role};
+use crate::simulator::world::facts::Change;
+use crate::simulator::world::{Checked, Cluster, Observer};
+
+/// The property has the name `durability`, and is listed there.
+pub(super) const ABOUT: &[About] = &[];
+
+/// Remembers how much of the committed log each node would still have after a restart.
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
+pub(super) struct Checker {
+    /// By node: the last index up to which a copy had the committed log. A node never loses what it has of that log, so
+    /// this never falls.
+    held: PerNode<u64>,
+}
+
+impl Observer for Checker {
+    #[inline]
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
+        let Change { before, now, .. } = change;
+        // A follower that only repeats a known commit says nothing new about the disks.
+        let decides_commit = change.moves_commit && (change.commits_first || now.role == Role::Leader);
+        if !decides_commit || !is_needed(cluster, change.adapter) {
+            return Ok(());
+        }
+        let latest = now.membership.unwrap_or(cluster.view.everyone);
+        let under = [latest, before.membership.unwrap_or(latest)];
+        // A lone voter that crashes shows at once what it has lost.
+        if latest.voters.len() < 2 {
+            return Ok(());
+        }
+        let mut holders = NodeSet::default();
+        let mut has_any_log = false;
+        // Starting a copy is slow, so stop as soon as a quorum has the entry.
+        for node in NodeId::all(cluster.view.servers) {
+            if self.held[node] < now.commit_index
+                && let Some(copy) = AfterRestart::of(cluster, change.adapter, node)
+            {
+                has_any_log |= copy.last_index > 0;
+                self.held[node] = self.held[node].max(copy.held);
+            }
+            has_any_log |= self.held[node] > 0;
+            if self.held[node] >= now.commit_index {
+                holders = holders.with(node);
+            }
+            if under.iter().any(|membership| membership.is_quorum(holders)) {
+                return Ok(());
+            }
+        }
+        // A protocol without a disk restarts empty, as a new server.
+        if !has_any_log {
+            return Ok(());
+        }
+        let holders = holders.intersection(latest.voters).len() as u64;
+        let voters = latest.voters.len() as u64;
+        Err(Finding::LostInCrash { index: now.commit_index, holders, voters }.boxed())
+    }
+
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
+        let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
+        if !is_needed(cluster, adapter) {
+            return Ok(());
+        }
+        let Some(copy) = AfterRestart::of(cluster, adapter, node) else { return Ok(()) };
+        // If the copy has no log, the protocol may have no disk.
+        if copy.last_index == 0 || copy.term >= term {
+            return Ok(());
+        }
+        Err(Finding::VoteLostInCrash { node, candidate, term, known: copy.term }.boxed())
+    }
+}
+
+/// True if nodes may restart, and only a copy of a node can read its disk.
+fn is_needed(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
+    !cluster.is_searched && !cluster.shows_disks(adapter) && (cluster.plan.disk.loses || cluster.plan.has(loses_memory))
+}
+
+/// True if a node starts again from its disk after this effect.
+fn loses_memory(effect: &Effect) -> bool {
+    matches!(effect, Effect::Crash | Effect::CrashTogether { .. } | Effect::Kill)
+}
+
+/// What a node would know if it had crashed just now.
+struct AfterRestart {
+    term: u64,
+    /// The last index of its log.
+    last_index: u64,
+    /// The last index up to which its log is the committed one.
+    held: u64,
+}
+
+impl AfterRestart {
+    /// Starts a copy of `node` from its disk, and reads its state. `None` if it does not start, or shows no log.
+    fn of(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> Option<Self> {
+        // The run goes on without the copy, so it must use up no random numbers or faults, and show no log lines.
+        let _isolation = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
+        let setup = cluster.setup(node, Choices::new(0).plan());
+        let mut copy = Some(adapter.start_copy(setup).ok()?);
+        let known = copy.as_deref_mut().and_then(|copy| Self::read_from(cluster, copy));
+        // Drop the copy here, so that a panic in its destructor does not end the run.
+        ignore_panic(&mut || copy = None);
+        known
+    }
+
+    /// Compares the log of `copy` with the committed log. `None` if it shows no state.
+    fn read_from(cluster: &Cluster, copy: &mut dyn AnyNode) -> Option<Self> {
+        let shown = copy.observe()?;
+        let committed = cluster.view.committed.log();
+        let mut held = shown.snapshot_index.min(committed.len() as u64);
+        while let Some(entry) = committed.get(held as usize)
+            && held < shown.last_index
+            && copy.log_entry(held + 1) == Some(*entry)
+        {
+            held += 1;
+        }
+        Some(Self { term: shown.term_and_vote.term, last_index: shown.last_index, held })
+    }
+}

@@ -1,0 +1,201 @@
+//! The context of a run: what the simulator and the code inside its nodes tell each other.
+//!
+//! Such code has no handle of the simulator. So the simulator lends the context to the thread that executes its events.
+
+mod assertions;
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+pub(crate) mod carried;
+mod fault_points;
+mod orders;
+mod processes;
+mod remarks;
+
+use std::any::Any;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+pub(crate) use self::assertions::{Assertions, Named};
+pub use self::assertions::{count_feature, sometimes};
+use self::fault_points::FaultPoints;
+pub(crate) use self::fault_points::is_small;
+pub use self::fault_points::{buggify, knob};
+pub(crate) use self::orders::{LinkSetting, Order};
+pub(crate) use self::processes::{ProcessFaults, Signal, TaskHold};
+pub(crate) use self::remarks::{Remark, RemarkKind};
+use crate::base::{NodeId, RequestId};
+use crate::model::plan::Milestone;
+
+/// A `World` holds these, and must stay `UnwindSafe`.
+type RunValue = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
+
+/// Functions without `self` work on the context that is lent to this thread. Outside a run, that is an empty one.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RunContext {
+    pub(crate) fault_points: FaultPoints,
+    pub(crate) assertions: Assertions,
+    /// By node. May be empty.
+    processes: Vec<ProcessFaults>,
+    /// What scripts have asked for, the oldest first.
+    orders: VecDeque<Order>,
+    /// What scripts have set for links, the oldest first. Unlike an order, it counts for the messages of the same step.
+    pub(crate) link_settings: Vec<LinkSetting>,
+    /// The values that a test has made for this run, each with the address of its `PerRun`. Those that machines share
+    /// have 0.
+    pub(crate) values: Vec<(usize, RunValue)>,
+    /// What the current event has to add to a timeline. `None` unless the run is recorded.
+    remarks: Option<Vec<Remark>>,
+    pub(crate) stall: Stall,
+    /// What machines are to report, with the number of the entry that waits for it. `None` once they have.
+    pub(crate) milestone: Option<(usize, Milestone)>,
+    /// True once a power failure of a machine has lost a write whose sync had failed.
+    pub(crate) has_lost_failed_sync: bool,
+    /// The number of system calls that real processes have made.
+    pub(crate) system_calls: u64,
+    /// The number of their syncs.
+    pub(crate) syncs: u64,
+    /// The number of steps in which the user's commands have worked.
+    pub(crate) steps_of_commands: u64,
+    pub(crate) busy_waits: BusyWaits,
+    /// The server that leads, by the facts in its log lines.
+    pub(crate) stated_leader: Option<NodeId>,
+    /// See [`ask_for_obstacles`](crate::__private::ask_for_obstacles).
+    pub(crate) obstacles_ppm: u32,
+    /// True while a follower meets obstacles.
+    pub(crate) has_slow_link: bool,
+    /// True while no check of a received snapshot may end.
+    pub(crate) holds_snapshot_checks: bool,
+    /// True if blocking work was aborted after it had begun.
+    pub(crate) has_aborted_thread: bool,
+    /// The words that name the functions and files in which real processes have crashed.
+    pub(crate) crash_sites: Vec<String>,
+    /// The values that real servers have returned in this step and that no client can have written, with their texts.
+    pub(crate) foreign_values: Vec<(crate::histories::linearizability::Value, String)>,
+    /// See [`session_of_request`](crate::__private::session_of_request).
+    pub(crate) sessions: BTreeMap<RequestId, u64>,
+}
+
+/// Whether skipping the busy waits of real threads may explain a stall.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum BusyWaits {
+    #[default]
+    NotSkipped,
+    /// One was skipped since the last progress.
+    Skipped,
+    /// A stall has followed that. Threads now run at their real speed, each for a limited number of polls.
+    InDoubt,
+}
+
+impl BusyWaits {
+    /// Notes that one is skipped, and returns true, unless that is in doubt.
+    pub(crate) fn may_skip(&mut self) -> bool {
+        self.replace(Self::NotSkipped, Self::Skipped);
+        *self == Self::Skipped
+    }
+
+    /// Called after progress.
+    pub(crate) fn forget(&mut self) {
+        self.replace(Self::Skipped, Self::NotSkipped);
+    }
+
+    /// Called at a stall. Returns true if that puts skipping in doubt.
+    pub(crate) fn stop_skipping(&mut self) -> bool {
+        self.replace(Self::Skipped, Self::InDoubt)
+    }
+
+    fn replace(&mut self, old: Self, new: Self) -> bool {
+        let is_old = *self == old;
+        if is_old {
+            *self = new;
+        }
+        is_old
+    }
+}
+
+/// What the tasks of a stalled run wait for. Empty unless the run is recorded.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stall {
+    /// The lines of the report.
+    pub(crate) waits: Vec<String>,
+    /// The number of polls so far, on all nodes.
+    pub(crate) polls: u64,
+    /// The number of the last poll of each task that waits.
+    pub(crate) last_polls: Vec<u64>,
+    /// The `last_polls` of the same run, if it is made again to take backtraces in them.
+    pub(crate) traced_polls: Vec<u64>,
+}
+
+thread_local! {
+    static LENT: RefCell<RunContext> = RefCell::default();
+}
+
+impl RunContext {
+    /// `features` are those of the subject.
+    pub(crate) fn new(features: &'static [&'static str], small_knobs: u64) -> Self {
+        let assertions = Assertions { features: Some(features), ..Assertions::default() };
+        Self { fault_points: FaultPoints::new(small_knobs), assertions, ..Self::default() }
+    }
+
+    /// Lets the code on this thread use the context, until the loan ends.
+    pub(crate) fn lend(&mut self) -> Loan {
+        Loan(Some(LENT.replace(std::mem::take(self))))
+    }
+
+    /// Until the loan is dropped, code on this thread has the knobs of the run, but meets no fault and leaves no trace.
+    pub(crate) fn set_aside() -> Loan {
+        Self::with(|run| Self::new(run.assertions.features.unwrap_or_default(), run.fault_points.small_knobs)).lend()
+    }
+
+    /// `action` must not call code of the subject.
+    #[inline]
+    pub(crate) fn with<T>(action: impl FnOnce(&mut Self) -> T) -> T {
+        LENT.with_borrow_mut(action)
+    }
+
+    /// Like [`with`](Self::with), for functions that users may call while their thread ends. It returns `None` then.
+    #[inline]
+    fn try_with<T>(action: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        LENT.try_with(|context| action(&mut context.borrow_mut())).ok()
+    }
+
+    /// True if the context of a run is lent to this thread.
+    pub(crate) fn is_lent() -> bool {
+        Self::try_with(|context| context.assertions.features.is_some()) == Some(true)
+    }
+
+    /// Called on the thread of the run, once that is over.
+    pub(crate) fn drop_values(&mut self) {
+        while !self.values.is_empty() {
+            crate::base::ignore_panic(&mut || drop(self.values.pop()));
+        }
+    }
+
+    /// Called when the faults end. No fault point returns true from now on, and no fault hits a process.
+    pub(crate) fn end_faults() {
+        Self::with(|context| {
+            context.fault_points.disable();
+            context.processes.iter_mut().for_each(ProcessFaults::end);
+        });
+    }
+}
+
+/// Holds the context that the thread had before, and restores it.
+pub(crate) struct Loan(Option<RunContext>);
+
+impl Loan {
+    /// Returns the context that was lent.
+    pub(crate) fn end(mut self) -> RunContext {
+        LENT.replace(self.0.take().unwrap_or_default())
+    }
+}
+
+impl Drop for Loan {
+    /// Discards the context that was lent, as after the panic of a node.
+    fn drop(&mut self) {
+        if let Some(outer) = self.0.take() {
+            // Destructors of the user's values may use the context.
+            LENT.replace(outer).drop_values();
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! What the script of a test asks the simulator for.
+
+use super::RunContext;
+use crate::base::{HostSet, NodeId};
+use crate::model::plan::Fault;
+
+#[derive(Clone, Debug)]
+#[cfg_attr(not(all(feature = "io", feature = "tokio")), allow(dead_code))]
+pub(crate) enum Order {
+    /// The client gets [`Signal::GoOn`](super::Signal::GoOn) once the hosts are idle.
+    Waits(NodeId),
+    /// The script of the client has ended.
+    Ends(NodeId),
+    /// Injects faults, which last until a script undoes them. A timeline `says` that in the terms of the script.
+    Inject { faults: Vec<Fault>, says: String },
+    /// Undoes these effects on these hosts, whichever orders have caused them.
+    Undo { faults: Vec<Fault>, says: String },
+}
+
+/// The latency or the loss of the links between two sides, in both directions.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LinkSetting {
+    pub(crate) sides: (HostSet, HostSet),
+    pub(crate) latency_ns: Option<u64>,
+    pub(crate) loss_ppm: Option<u32>,
+}
+
+impl LinkSetting {
+    pub(crate) fn covers(&self, from: NodeId, to: NodeId) -> bool {
+        let (one, other) = self.sides;
+        one.contains(from) && other.contains(to) || one.contains(to) && other.contains(from)
+    }
+}
+
+impl RunContext {
+    /// Leaves an order for the simulator, which takes it after the current event.
+    #[cfg(all(feature = "io", feature = "tokio"))]
+    pub(crate) fn order(order: Order) {
+        Self::with(|context| context.orders.push_back(order));
+    }
+
+    /// Removes the oldest order.
+    pub(crate) fn take_order() -> Option<Order> {
+        Self::with(|context| context.orders.pop_front())
+    }
+}

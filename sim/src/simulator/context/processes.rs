@@ -1,0 +1,94 @@
+//! The faults inside the process of a program. The simulator sets them, and `program/` carries them out.
+
+use std::mem::take;
+
+use super::RunContext;
+use crate::base::{HostSet, NodeId};
+use crate::model::plan::HoldPoint;
+
+/// What the faults ask of one node.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(not(all(feature = "io", feature = "tokio", tokio_unstable)), allow(dead_code))]
+pub(crate) struct ProcessFaults {
+    /// `None` if no further task is to be held.
+    pub(crate) hold: Option<TaskHold>,
+    /// The `operations` and `each_ns` of [`Effect::DelayFiles`](crate::faults::Effect::DelayFiles).
+    pub(crate) file_delay: Option<(u64, u64)>,
+    /// The bytes by which files can still grow. `None` unless the disk is full.
+    pub(crate) room_bytes: Option<u64>,
+    /// One bit for each of the next appends to files, the lowest first: 1 if it fails.
+    pub(crate) failing_appends: u64,
+    /// Those of them that first write half of their bytes.
+    pub(crate) partial_appends: u64,
+    /// The number of faults in force that make `accept` fail.
+    pub(crate) accept_faults: u32,
+    /// `Some` until the process has taken it.
+    pub(crate) signal: Option<Signal>,
+    /// True if a script has ended the process. The node then starts without its program.
+    pub(crate) is_stopped: bool,
+    /// True if a fault has let the process exit. Its call of `Outputs::stop` then restarts the node, and is no failure.
+    pub(crate) has_exited: bool,
+    /// True while a script waits for the node to start. No task is held then, and no operation on a file is delayed.
+    pub(crate) is_hurried: bool,
+    /// How far scripts have set `SystemTime` back.
+    pub(crate) wall_lag_ns: u64,
+}
+
+/// What a process is told in a step for a deadline.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Signal {
+    /// See [`Effect::Terminate`](crate::faults::Effect::Terminate).
+    Terminate,
+    Kill,
+    /// What a script or a condition waits for has happened.
+    GoOn,
+    /// Its connections with these hosts are reset.
+    Reset(HostSet),
+}
+
+/// What [`Effect::HoldTasks`](crate::faults::Effect::HoldTasks) asks of one node.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(not(all(feature = "tokio", tokio_unstable)), allow(dead_code))]
+pub(crate) struct TaskHold {
+    pub(crate) polls: u64,
+    pub(crate) after: u8,
+    pub(crate) at: HoldPoint,
+    pub(crate) each_ns: u64,
+    /// The number of holds that are still to come.
+    pub(crate) times: u32,
+}
+
+impl ProcessFaults {
+    /// Ends the faults of the seed. What a script has done lasts.
+    pub(super) fn end(&mut self) {
+        let Self { is_stopped, has_exited, wall_lag_ns, .. } = *self;
+        *self = Self { is_stopped, has_exited, wall_lag_ns, ..Self::default() };
+    }
+}
+
+impl RunContext {
+    /// The faults inside the process of `node`.
+    #[inline]
+    pub(crate) fn process(node: NodeId) -> ProcessFaults {
+        let faults = Self::with(|context| context.processes.get(node.index()).copied().unwrap_or_default());
+        if faults.is_hurried { ProcessFaults { hold: None, file_delay: None, ..faults } } else { faults }
+    }
+
+    /// Changes those faults.
+    pub(crate) fn change_process(node: NodeId, change: impl FnOnce(&mut ProcessFaults)) {
+        Self::with(|Self { processes, .. }| {
+            processes.resize(processes.len().max(node.index() + 1), ProcessFaults::default());
+            change(&mut processes[node.index()]);
+        });
+    }
+
+    /// Returns true once after the process of `node` has exited.
+    pub(crate) fn take_exit(node: NodeId) -> bool {
+        Self::with(|context| context.processes.get_mut(node.index()).is_some_and(|it| take(&mut it.has_exited)))
+    }
+
+    /// Returns the signal that `node` was sent, once.
+    pub(crate) fn take_signal(node: NodeId) -> Option<Signal> {
+        Self::with(|context| context.processes.get_mut(node.index())?.signal.take())
+    }
+}

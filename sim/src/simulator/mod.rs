@@ -1,0 +1,11 @@
+//! One run: the subject that it steps, the event loop, what it records, and the checkers that watch it.
+
+pub(crate) mod context;
+
+pub mod subject;
+
+pub mod trace;
+
+pub(crate) mod world;
+
+pub mod checkers;

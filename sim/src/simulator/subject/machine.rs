@@ -1,0 +1,181 @@
+//! What a subject needs whose node is a whole machine with real processes, as that of `sim-exec` is.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use super::Subject;
+use crate::base::{NodeId, RequestId};
+use crate::histories::raft_facts::Patterns;
+use crate::histories::workload::Workload;
+use crate::model::findings::Failure;
+use crate::model::plan::{CallTrigger, Fault};
+use crate::simulator::context::{RemarkKind, RunContext};
+
+/// The value of [`Subject::MACHINE`].
+///
+/// Such a node stays up when a fault kills, pauses or upgrades its processes, sets its clock or fails its writes: it is told, and
+/// carries the fault out itself. Its runs are slow, so only their plans are shrunk.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Machine<S: Subject> {
+    pub(super) notify: fn(&mut S, MachineEvent),
+    pub(super) report: fn(&mut S) -> (u64, Option<String>),
+    pub(super) export: fn(&S::Disk, &Path) -> io::Result<()>,
+    pub(super) describe: fn(&S::Settings) -> Deployment,
+    pub(super) prepare: fn(&S::Settings) -> Result<(), Failure>,
+    pub(super) begin: fn(&mut S),
+    pub(super) awaited_call: fn(&mut S) -> Option<(u32, String)>,
+    pub(super) locate: Locate<S::Settings>,
+}
+
+type Locate<Settings> = fn(&Settings, Option<&Path>, Option<&Path>) -> Result<Settings, String>;
+
+/// The arguments for [`Machine::with_tapes`].
+#[derive(Clone, Copy, Default)]
+pub(crate) struct TapePaths<'a> {
+    pub(crate) tape: Option<&'a Path>,
+    /// The file that the user has named with the option of the subject.
+    pub(crate) cluster: Option<&'a Path>,
+}
+
+impl<S: Subject> Machine<S> {
+    /// - `notify` tells a node of an event. A step with [`Input::DeadlineReached`](super::Input::DeadlineReached) follows.
+    /// - `report` is called after each step. It returns a digest of what the processes have done, for the trace hash, and
+    ///   the limit of the simulator that they have met, if any. That ends the run.
+    /// - `export` writes the files of a disk into a new folder.
+    #[must_use]
+    pub const fn new(
+        notify: fn(&mut S, MachineEvent),
+        report: fn(&mut S) -> (u64, Option<String>),
+        export: fn(&S::Disk, &Path) -> io::Result<()>,
+    ) -> Self {
+        Self {
+            notify,
+            report,
+            export,
+            describe: |_| Deployment::default(),
+            prepare: |_| Ok(()),
+            begin: |_| {},
+            awaited_call: |_| None,
+            locate: |settings, _, _| Ok(settings.clone()),
+        }
+    }
+
+    /// For a cluster whose settings say how it is deployed.
+    ///
+    /// - `describe` returns what the simulator must know of that.
+    /// - `prepare` is called before each run, on a thread of its own. It may make other runs. An error is the failure of this run.
+    /// - `begin` tells each node that the cluster is [ready](Deployment::ready_within). A step with
+    ///   [`Input::DeadlineReached`](super::Input::DeadlineReached) follows.
+    #[must_use]
+    pub const fn with_deployment(
+        self,
+        describe: fn(&S::Settings) -> Deployment,
+        prepare: fn(&S::Settings) -> Result<(), Failure>,
+        begin: fn(&mut S),
+    ) -> Self {
+        Self { describe, prepare, begin, ..self }
+    }
+
+    /// For settings that name real files. `locate` is called for each tape that is read. It gets the settings, the path
+    /// of the tape if that is known, and the file that the user has named with the subject's option, if any. It returns
+    /// the settings for this machine, or one line that says what is missing.
+    ///
+    /// The key `origin` of such settings may describe the machine. The shards of a campaign may differ in it.
+    #[must_use]
+    pub const fn with_tapes(self, locate: Locate<S::Settings>) -> Self {
+        Self { locate, ..self }
+    }
+
+    /// For machines that count calls when they are told of a [`CallTrigger`]. `awaited_call` is called after each step. If the
+    /// step has ended with the call that the fault waits for, it returns a number for the kind of that call, and what the machine
+    /// did, such as `syncs /data/log`.
+    #[must_use]
+    pub const fn with_awaited_call(self, awaited_call: fn(&mut S) -> Option<(u32, String)>) -> Self {
+        Self { awaited_call, ..self }
+    }
+}
+
+/// How a cluster of [machines](Machine) is deployed.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Deployment {
+    /// The names of all machines. If there are none, they are `n1`, `n2` and so on.
+    pub names: Vec<String>,
+    /// So many of the last machines run only clients. They get all requests, and only faults of the network reach them.
+    pub client_hosts: u8,
+    /// If this is set, faults and clients begin once [`Subject::EVENTUALLY`] is true, and the times of the plan count from then. The run
+    /// fails if that takes longer.
+    pub ready_within: Option<Duration>,
+    /// Ends the first line of each failure.
+    pub remark: &'static str,
+    /// Takes the place of [`Subject::WORKLOAD`], which only converts commands and answers.
+    pub workload: Option<Workload>,
+    /// True if the polls of a log are watches. Some clients then keep theirs for long, or wait far ahead of the log.
+    pub has_watches: bool,
+    /// True if machines are to be told [`MachineEvent::Recovered`].
+    pub has_checks: bool,
+    /// The processes that a kill or a pause can hit [one by one](Fault::role): the name of each, and its machines.
+    pub roles: Vec<(String, Vec<NodeId>)>,
+    /// The name of the file that describes the cluster, for the titles and the folders of reports.
+    pub file: Option<String>,
+    /// Each entry is `(feature, condition, warning)`. A campaign prints the warning if no run has the feature. If the
+    /// condition names another feature, it does so only if some run has that one. No run has the feature `""`.
+    pub expected: &'static [(&'static str, Option<&'static str>, &'static str)],
+    /// What the seed has chosen among the alternatives of that file, in words. Each failure ends with it.
+    pub choices: Vec<String>,
+    /// All that any seed can have among its `choices`. A campaign counts the runs with each.
+    pub alternatives: Vec<String>,
+    /// The hashes of programs that commands start through another, such as a shell. If one changes, a campaign does not
+    /// continue its earlier runs.
+    pub wrapped_programs: Vec<String>,
+    /// `None` unless the servers must state facts of Raft.
+    pub(crate) raft_patterns: Option<Patterns>,
+    /// The stages that the keys of a stored cluster file opt out of.
+    pub(crate) skipped_stages: Vec<&'static str>,
+    /// True if clients ask only some of the servers.
+    pub(crate) has_unasked_servers: bool,
+    /// So many packets and syncs that nothing explains may be a livelock. `None` if the run looks for none.
+    pub(crate) needless_messages: Option<u64>,
+}
+
+/// What a [`Machine`] is told.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum MachineEvent {
+    /// A fault strikes the machine. If it has a [role](Fault::role), it hits only that process.
+    Begins(Fault),
+    /// A fault is over. The machine may have started after it began.
+    Ends(Fault),
+    /// A step begins to wait for a system call.
+    CountCalls(CallTrigger),
+    /// All faults are over.
+    Healed,
+    /// The cluster has done all that it must after the faults. [`Subject::EVENTUALLY`] must become true once more.
+    Recovered,
+    /// All faults are over, but the machine must send no request until it is told [`Healed`](Self::Healed).
+    Quiet,
+}
+
+/// Like [`sometimes`](crate::sometimes), with a name that need not be among the features.
+pub fn sometimes_named(condition: bool, name: &str) {
+    RunContext::with(|context| context.assertions.named.add(name, condition.into()));
+}
+
+/// Counts a process that has ended without being killed. The summary of a campaign has a row for each `cause`.
+pub fn count_exit(cause: &str) {
+    RunContext::with(|context| context.assertions.exits.add_cause(cause, 1));
+}
+
+/// Tells reports which server a client machine asks for the request that has just arrived.
+pub fn note_asked_server(name: &dyn Fn() -> String) {
+    if let Some(server) = RunContext::is_recorded().then(name).as_deref().and_then(crate::base::host_named) {
+        RunContext::remark(RemarkKind::AskedServer(server), &String::new);
+    }
+}
+
+/// Gives reports what a client has noted about the request `id`.
+pub fn note_on_request(id: RequestId, note: &str) {
+    RunContext::remark(RemarkKind::OnRequest(id), &|| note.to_owned());
+}

@@ -1,0 +1,335 @@
+//! What happened in a run: a hash of everything, and on request a record of every event with its cause.
+//!
+//! A normal run computes only the hash. A recorded run keeps a [`Record`] for each event. It also remembers for
+//! everything that is still to happen, such as a message under way, which event caused it.
+
+pub(crate) mod advice;
+mod brief;
+mod causes;
+pub(crate) mod current;
+mod decisive;
+pub(crate) mod divergence;
+pub(crate) mod evidence;
+mod gaps;
+#[doc(hidden)]
+pub mod history;
+mod log_lines;
+pub(crate) mod marks;
+mod mentions;
+mod mermaid;
+mod named;
+#[cfg(feature = "command-line")]
+mod perfetto;
+mod record;
+mod shiviz;
+mod slice;
+pub(crate) mod stages;
+mod stall;
+mod standstill;
+mod timeline;
+pub(crate) mod totals;
+
+// What the files of this layer and of higher ones import.
+pub(crate) use self::history::{History, Judgement, Puzzle, ShownRequest, Stamp};
+pub(crate) use self::marks::{Mark, MarkCounts};
+pub(crate) use self::totals::{FeatureCounts, Totals};
+
+pub(crate) use brief::brief_events;
+pub(crate) use causes::Source;
+pub(crate) use decisive::decisive_events;
+pub use divergence::{Difference, Divergence};
+pub(crate) use log_lines::lines_only_in;
+pub use mermaid::mermaid;
+pub(crate) use named::Named;
+#[cfg(feature = "command-line")]
+pub(crate) use perfetto::perfetto;
+pub use record::{Change, Message, Record, Request, Sent, StateChange, What};
+pub(crate) use record::{Details, LogDetails, STALLED_WRITE, ShownFault};
+pub use shiviz::{SHIVIZ_PARSER, shiviz};
+pub use slice::Slice;
+pub(crate) use slice::concerns_of;
+pub use timeline::{Length, MAX_ON_A_PAGE, timeline};
+pub(crate) use timeline::{with_all_ticks, with_legend};
+
+use causes::Causes;
+use record::Found;
+
+use crate::base::logs::{self, Route};
+use crate::base::{Names, NodeId};
+use crate::model::findings::Finding;
+use crate::simulator::context::{Remark, RemarkKind};
+
+/// The names of the hosts in a recorded run.
+pub(crate) fn names_in(records: &[Record]) -> Names {
+    records.first().map(|start| start.details.names.clone()).unwrap_or_default()
+}
+
+/// True if the roles and logs in a recorded run come from facts in log lines.
+pub(crate) fn has_raft_facts(records: &[Record]) -> bool {
+    records.first().is_some_and(|start| start.details.has_raft_facts)
+}
+
+/// The hash of a run and, where the run is recorded, its records.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Trace {
+    hash: u64,
+    pub(crate) events: u64,
+    recorder: Option<Box<Recorder>>,
+    /// Where the log lines of nodes go.
+    pub(crate) log_route: Route,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Recorder {
+    /// The record of event k is at index k.
+    records: Vec<Record>,
+    causes: Causes,
+    /// The links that were blocked after the last event.
+    blocked: Vec<(NodeId, NodeId)>,
+    lines: log_lines::Store,
+}
+
+impl Trace {
+    /// A trace that keeps only the hash.
+    pub(crate) fn new() -> Self {
+        Self { log_route: Route::of_new_run(), ..Self::default() }
+    }
+
+    /// A trace that keeps a record of every event.
+    pub(crate) fn recording() -> Self {
+        Self { recorder: Some(Box::default()), ..Self::default() }
+    }
+
+    pub(crate) fn hash(&self) -> u64 {
+        // The low bits of the rolling hash are weak. One more multiplication spreads them.
+        let mixed = (self.hash ^ self.hash >> 32).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+        mixed ^ mixed >> 29
+    }
+
+    #[inline]
+    pub(crate) fn fold(&mut self, value: u64) {
+        self.hash = (self.hash.rotate_left(5) ^ value).wrapping_mul(0x517C_C1B7_2722_0A95);
+    }
+
+    #[inline]
+    pub(crate) fn is_recording(&self) -> bool {
+        self.recorder.is_some()
+    }
+
+    /// Starts the record of the current event, which happens to `node` and was caused by `source`. Any further call
+    /// during the same event adds a remark instead.
+    #[inline]
+    pub(crate) fn note(&mut self, at_ns: u64, node: Option<NodeId>, source: Source, what: impl FnOnce() -> What) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.note(self.events, at_ns, node, source, what);
+        }
+    }
+
+    /// Adds a change to the record of the current event.
+    #[inline]
+    pub(crate) fn note_change(&mut self, change: impl FnOnce() -> Change) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(|record| record.changes.push(change()));
+        }
+    }
+
+    pub(crate) fn remark(&mut self, says: impl FnOnce() -> String) {
+        self.note_change(|| Change::Remark { says: says() });
+    }
+
+    /// Like [`remark`](Self::remark), for an event that even a short timeline shows.
+    pub(crate) fn turning_point(&mut self, says: impl FnOnce() -> String) {
+        self.note_details(|details| details.is_turning_point = true);
+        self.remark(says);
+    }
+
+    /// Adds a sent message to the record of the current event.
+    #[inline]
+    pub(crate) fn note_sent(&mut self, sent: impl FnOnce() -> Sent) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(|record| record.sent.push(sent()));
+        }
+    }
+
+    /// Adds a remark from inside a node to the record of the current event.
+    pub(crate) fn note_remark(&mut self, Remark { kind, says }: Remark) {
+        self.note_details(|details| details.has_inner_fault |= kind == RemarkKind::Fault);
+        match kind {
+            RemarkKind::Fault | RemarkKind::Other => self.remark(|| says),
+            RemarkKind::AskedServer(node) => self.note_details(|details| _ = details.asked_server.get_or_insert(node)),
+            RemarkKind::OnRequest(id) => self.note_details(|details| details.notes.push((id, says))),
+        }
+    }
+
+    /// Keeps the finding of the failure with this `signature`, for its [slice](Slice).
+    pub(crate) fn note_finding(&mut self, signature: &str, finding: Finding) {
+        if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
+            start.details.finding =
+                Found { signed: Some(Box::new((signature.to_owned(), finding))), ..Found::default() };
+        }
+    }
+
+    /// Called after [`note_finding`](Self::note_finding), with the lines of a contradiction.
+    pub(crate) fn note_quotes(&mut self, quotes: &[std::sync::Arc<crate::histories::raft_facts::Quote>]) {
+        if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
+            start.details.finding.quotes = quotes.into();
+        }
+    }
+
+    /// Changes the details in the record of the current event.
+    #[inline]
+    pub(crate) fn note_details(&mut self, change: impl FnOnce(&mut Details)) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(|record| change(&mut record.details));
+        }
+    }
+
+    /// Adds the log of a node to the record of the current event.
+    pub(crate) fn note_log(&mut self, log: LogDetails) {
+        self.note_details(|details| details.logs.push(log));
+    }
+
+    /// Adds the start of a write to the record of the current event.
+    #[inline]
+    pub(crate) fn note_write(&mut self, node: NodeId) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(|record| record.details.writes.push(node));
+        }
+    }
+
+    /// Adds what a node says that it is doing to the record of the current event.
+    pub(crate) fn note_status(&mut self, node: NodeId, status: String) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(|record| {
+                record.changes.push(Change::Remark { says: format!("{node}: {status}") });
+                record.details.statuses.push((node, status));
+            });
+        }
+    }
+
+    /// Adds the blocked links to the record of the current event, if they have changed.
+    #[cold]
+    pub(crate) fn note_blocked(&mut self, blocked: Vec<(NodeId, NodeId)>) {
+        if let Some(recorder) = self.recorder.as_mut().filter(|recorder| recorder.blocked != blocked) {
+            recorder.blocked.clone_from(&blocked);
+            recorder.add(|record| record.details.blocked = Some(blocked));
+        }
+    }
+
+    /// Called before `node` is started or stepped. Log lines come from it, until the event ends or another node is entered.
+    #[inline]
+    pub(crate) fn enter_node(&self, node: NodeId) {
+        if self.is_recording() && matches!(self.log_route, Route::Timeline) {
+            logs::enter_node(node);
+        }
+    }
+
+    /// Adds what nodes have logged to the record of the current event, if a panic has kept that from ending.
+    pub(crate) fn note_log_lines(&mut self) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.note_log_lines();
+        }
+    }
+
+    /// True if a node has evaluated the arguments of a log line or a span for the timeline.
+    pub(crate) fn has_logged(&self) -> bool {
+        self.recorder.as_ref().is_some_and(|recorder| recorder.lines.is_used)
+    }
+
+    /// Remembers that the current event causes whatever comes from `source` later.
+    #[inline]
+    pub(crate) fn leads_to(&mut self, source: Source) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.causes.set(source, self.events);
+        }
+    }
+
+    /// Forgets the causes of the unfinished writes of `node`, after a crash or a failed write.
+    pub(crate) fn writes_are_over(&mut self, node: NodeId) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.causes.writes_are_over(node);
+        }
+    }
+
+    /// Ends the record of the current event.
+    #[inline]
+    pub(crate) fn end_event(&mut self, at_ns: u64) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.end_event(self.events, at_ns, self.hash);
+        }
+    }
+
+    /// Says in the record of the start why the run has no log lines.
+    pub(crate) fn note_missing_log_lines(&mut self, why: &'static str) {
+        self.note_in_start(&|details| details.lines.why_missing = Some(why));
+    }
+
+    pub(crate) fn note_in_start(&mut self, change: &dyn Fn(&mut Details)) {
+        if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
+            change(&mut start.details);
+        }
+    }
+
+    /// The latest change of the current event.
+    pub(crate) fn last_change(&mut self) -> Option<&mut Change> {
+        self.recorder.as_mut()?.records.last_mut()?.changes.last_mut()
+    }
+
+    pub(crate) fn records(&self) -> &[Record] {
+        self.recorder.as_ref().map_or(&[], |recorder| &recorder.records)
+    }
+}
+
+impl Recorder {
+    #[cold]
+    fn note(&mut self, event: u64, at_ns: u64, node: Option<NodeId>, source: Source, what: impl FnOnce() -> What) {
+        self.start_record(event, at_ns, node, source, what());
+    }
+
+    // Apart from `note`, which is compiled anew for each closure.
+    #[inline(never)]
+    fn start_record(&mut self, event: u64, at_ns: u64, node: Option<NodeId>, source: Source, what: What) {
+        let cause = self.causes.take(source);
+        if self.records.len() as u64 > event {
+            if let Some(record) = self.records.last_mut() {
+                record.details.is_turning_point |= what.is_turning_point();
+                record.changes.push(Change::Remark { says: what.to_string() });
+            }
+            return;
+        }
+        current::event_begins(event, at_ns);
+        self.records.push(Record {
+            event,
+            at_ns,
+            node,
+            what,
+            cause,
+            changes: Vec::new(),
+            sent: Vec::new(),
+            details: Details::default(),
+            hash: 0,
+        });
+    }
+
+    #[cold]
+    fn add(&mut self, to: impl FnOnce(&mut Record)) {
+        self.records.last_mut().map(to);
+    }
+
+    #[cold]
+    fn end_event(&mut self, event: u64, at_ns: u64, hash: u64) {
+        if self.records.len() as u64 <= event {
+            self.note(event, at_ns, None, Source::Plan, || What::Lapses);
+        }
+        if let Some(record) = self.records.last_mut() {
+            record.hash = hash;
+        }
+        self.note_log_lines();
+    }
+
+    fn note_log_lines(&mut self) {
+        if let Some(lines) = logs::take() {
+            self.lines.add(lines, &mut self.records);
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! Events and operations as lines of JSON, with requests named as in timelines and tapes.
+
+use serde::Serialize;
+
+use super::Record;
+use super::history::ClientOp;
+use crate::simulator::subject::RequestId;
+
+/// An event or an operation, and the name of its request. The fields `client` and `number` count from 0. The name counts
+/// from 1, like all that people read.
+#[derive(Serialize)]
+pub(crate) struct Named<T> {
+    #[serde(flatten)]
+    item: T,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<String>,
+}
+
+impl<'a> Named<&'a Record> {
+    pub(crate) fn record(item: &'a Record) -> Self {
+        Self { item, request: item.request().map(RequestId::name) }
+    }
+}
+
+impl<'a> Named<&'a ClientOp> {
+    pub(crate) fn operation(item: &'a ClientOp) -> Self {
+        Self { item, request: Some(RequestId { client: item.client, number: item.number }.name()) }
+    }
+}

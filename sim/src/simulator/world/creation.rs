@@ -1,0 +1,238 @@
+//! Makes a run from its plan and its seed, and reseeds a run that is under way.
+
+use super::network::connections::Connections;
+use super::recovery::{Recovery, Responders};
+use super::script::Script;
+use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
+use crate::model::plan::{Clients, Effect, Engine, FaultClass, FaultCounts, LONGEST_NS, PlanError};
+use crate::simulator::context::RunContext;
+use crate::simulator::subject::AnyPlan;
+use crate::simulator::trace::{FeatureCounts, History, Trace};
+use crate::simulator::world::{
+    Alarms, Ambushes, ByPriority, Client, Cluster, DamageBudget, EARLY_NS, Event, Growth, Host, Links, Observer,
+    Simulator, TapedRun, Unfinished, View,
+};
+
+impl<O: Observer> Simulator<O> {
+    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
+    ///
+    /// # Errors
+    /// If the plan is invalid, or the subject does not allow it.
+    pub(crate) fn new(plan: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
+        Self::with_choices(plan, Choices::new(seed), None, observer)
+    }
+
+    /// Like [`new`](Self::new), but with these random numbers, and with a tape if `taped` is given.
+    pub(super) fn with_choices(
+        mut plan: AnyPlan,
+        choices: Choices,
+        taped: Option<Box<TapedRun>>,
+        observer: O,
+    ) -> Result<Self, PlanError> {
+        plan.validate()?;
+        check_against_subject(&plan)?;
+        plan.clients = plan.subject().possible_clients(plan.clients);
+        let nodes = plan.nodes;
+        plan.members = plan.members.intersection(plan.subject().servers(nodes));
+        let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
+        let history = History::new(plan.subject().workload);
+        let mut entries = Vec::with_capacity(plan.entry_count());
+        plan.for_entries(&mut |_, entry| entries.push(entry));
+        let ends_ns = match ready_within {
+            Some(time) => time.as_nanos().clamp(1, LONGEST_NS.into()) as u64,
+            None => plan.duration_ns,
+        };
+        let mut simulator = Self {
+            choices,
+            queue: Queue::new(),
+            alarms: Alarms::new(nodes),
+            hosts: PerHost::from_fn(nodes, |node| Host::new(choices, node)),
+            machines: super::Machines::new(choices.seed(), nodes),
+            paused: HostSet::NONE,
+
+            links: Links::of(&plan, choices),
+            connections: plan.network.keeps_order.then(|| Connections::new(nodes)),
+            held_messages: Vec::new(),
+            holds: Vec::new(),
+            clients: Client::all(choices, plan.clients),
+            unfinished: Unfinished::default(),
+            entries,
+            causes_of_exits: Vec::new(),
+            ambushes: Ambushes::default(),
+            awaited_call: None,
+            lull: Default::default(),
+            fast_forward: Default::default(),
+            damage_budget: DamageBudget::default(),
+            write_ns: plan.disk.write_ns,
+            slowed_by_ns: 0,
+            origin_ns: ready_within.is_none().then_some(0),
+            ends_ns,
+            are_faults_over: false,
+            recovery: Recovery::default(),
+            stage: None,
+            traffic: None,
+            member_changes: super::MemberChanges::default(),
+            shows_heard_terms: false,
+            responders: Responders::default(),
+            earlier_requests: None,
+            history,
+            is_undecided: false,
+            script: plan.settings.layout().map(|layout| Script::new(layout, plan.entry_count())),
+            stated: super::stated::Stated::of(&plan),
+            context: RunContext::new(plan.subject().features, plan.small_knobs),
+            growth: Growth::new(plan.subject().platform.has_kernel, nodes),
+            trace: Trace::new(),
+            counts: FaultCounts::default(),
+            features: FeatureCounts::default(),
+            furthest: Default::default(),
+            deliveries: 0,
+            torn_writes_found: 0,
+            pause_after: 0,
+            is_started: false,
+            failure: None,
+            by_priority: ByPriority::new(plan.engine, nodes, choices),
+            turn: None,
+            cluster: new_cluster(plan, if taped.is_some() { EARLY_NS } else { 0 }),
+            taped,
+            observer,
+        };
+        let drifting = simulator.cluster.plan.clock_drift_ppm.iter().filter(|drift| **drift != 0).count();
+        simulator.counts[FaultClass::ClockDrift] = drifting as u64;
+        match simulator.origin_ns {
+            Some(origin_ns) => simulator.schedule_plan(origin_ns),
+            // The plan begins when the cluster is ready. Until then, the network has no faults.
+            None => simulator.links.calm(HostSet::all(nodes)),
+        }
+        Ok(simulator)
+    }
+
+    /// Schedules the faults and operations of the plan, and the first request of each client. Their times count from
+    /// `origin_ns`.
+    pub(super) fn schedule_plan(&mut self, origin_ns: u64) {
+        let mut fault = 0;
+        self.cluster.plan.for_entries(&mut |at_ns, _| {
+            self.queue.push(at_ns.saturating_add(origin_ns), Event::FaultStarts { fault });
+            fault += 1;
+        });
+        for (operation, timed) in self.cluster.plan.operations.iter().enumerate() {
+            self.queue.push(timed.at_ns.saturating_add(origin_ns), Event::OperatorAsks { operation });
+        }
+        let has_tape = self.has_taped_requests();
+        for (client, state) in (0..).zip(&mut self.clients) {
+            let first_ns = match self.cluster.plan.clients {
+                // Drawn even if a tape says when the client asks: the numbers after it must stay the same.
+                Clients::Closed { think_ns, .. } => state.choice.within(think_ns),
+                Clients::Stream { every_ns, .. } | Clients::Open { every_ns } => every_ns,
+            };
+            let bursts = &self.cluster.plan.bursts;
+            let first_ns = if bursts.is_empty() { first_ns } else { state.pause_ns(bursts, 0, first_ns) };
+            if !has_tape {
+                self.queue.push(origin_ns + first_ns, Event::ClientWakes { client });
+            }
+        }
+        if has_tape {
+            self.schedule_taped_requests();
+        }
+    }
+
+    /// Makes the run keep a record of every event. Call it before the run begins.
+    pub(crate) fn record(&mut self) {
+        self.trace = Trace::recording();
+        self.context.record();
+    }
+
+    /// The trace: its hash, its records, and the state for capturing the log lines of nodes.
+    pub(crate) fn trace_mut(&mut self) -> &mut Trace {
+        &mut self.trace
+    }
+
+    /// Prepares the run for [`reroll`](Self::reroll), so that this can also change the random numbers that nodes draw
+    /// themselves.
+    pub(crate) fn prepare_reroll(&mut self) {
+        self.turn = Some(Turn::default());
+    }
+
+    /// Reseeds all random choices that the run has not made yet. Messages under way and the timers that nodes have set
+    /// stay as they are. The same `salt` always gives the same numbers.
+    pub(crate) fn reroll(&mut self, salt: u64) {
+        if let Some(turn) = &self.turn {
+            turn.take(salt);
+            self.machines.reroll(salt);
+        }
+        self.choices = self.choices.rerolled(salt);
+        let choices = self.choices;
+        self.links.reroll(choices);
+        self.clients.iter_mut().for_each(|client| client.reroll(choices));
+        for (node, host) in NodeId::all(self.cluster.plan.nodes).zip(&mut self.hosts.0) {
+            host.reroll(choices, node);
+        }
+    }
+}
+
+/// Refuses a plan in which something may happen that the subject does not allow.
+fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
+    if plan.settings.trusts_clocks() && plan.has(Effect::breaks_clocks) {
+        let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
+        return Err(PlanError { field: "faults", problem });
+    }
+    if !plan.subject().platform.has_other_orders && plan.engine != Engine::Time {
+        let who = if plan.subject().has_scripts {
+            "scripts"
+        } else if plan.settings.layout().is_some() {
+            "tests with `after`"
+        } else {
+            "real servers"
+        };
+        return Err(PlanError { field: "engine", problem: format!("{who} run only in the order of time") });
+    }
+    if usize::from(plan.nodes) > MAX_NODES && plan.settings.promises_timing(plan.nodes) {
+        let problem =
+            format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", plan.nodes);
+        return Err(PlanError { field: "nodes", problem });
+    }
+    if let Some(hosts) = plan.settings.layout().map(|layout| layout.names.all().len())
+        && hosts != usize::from(plan.nodes)
+    {
+        return Err(PlanError {
+            field: "nodes",
+            problem: format!("{} nodes, but the test has {hosts} hosts", plan.nodes),
+        });
+    }
+    if plan.nodes <= plan.subject().client_hosts {
+        let problem = format!(
+            "{} nodes leave no server, since the last {} are client hosts",
+            plan.nodes,
+            plan.subject().client_hosts
+        );
+        return Err(PlanError { field: "nodes", problem });
+    }
+    let roles = plan.settings.roles();
+    if let Some(role) = plan.faults().filter_map(|fault| fault.role).find(|role| usize::from(*role) >= roles.len()) {
+        let known: Vec<String> = roles.iter().enumerate().map(|(role, (name, _))| format!("{role} ({name})")).collect();
+        let known = if known.is_empty() { "has no roles".to_owned() } else { format!("has {}", known.join(", ")) };
+        return Err(PlanError { field: "faults", problem: format!("there is no role {role}; the cluster {known}") });
+    }
+    if plan.disk.overtakes && !plan.subject().options.writes_may_overtake {
+        let problem = format!("writes that overtake each other, which {} does not allow", plan.subject().name);
+        return Err(PlanError { field: "disk.overtakes", problem });
+    }
+    Ok(())
+}
+
+/// The cluster at the start of a run: no node is started. `early_ns` is how much earlier than
+/// its deadline a node may be woken.
+fn new_cluster(plan: AnyPlan, early_ns: u64) -> Cluster {
+    let drift_ppm = |node: NodeId| plan.clock_drift_ppm.get(node.index()).copied().unwrap_or_default();
+    Cluster {
+        now_ns: 0,
+        subject: plan.subject().clone(),
+        running: HostSet::NONE,
+        clocks: PerHost::from_fn(plan.nodes, |node| Clock::new(drift_ppm(node))),
+        rules: PerNode::default(),
+        view: View::new(plan.nodes, plan.subject()),
+        keeps_time: !plan.has(Effect::breaks_clocks),
+        is_searched: false,
+        early_ns,
+        plan,
+    }
+}

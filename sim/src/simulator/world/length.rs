@@ -1,0 +1,46 @@
+//! Ends runs that would have more events than time and memory allow. Virtual time says little about that: a day has a
+//! thousand events with one protocol, and a billion with another.
+
+use crate::model::findings::Finding;
+use crate::simulator::world::{Observer, Simulator};
+
+/// The largest number of events in a run.
+const MAX_EVENTS: u64 = 100_000_000;
+/// The same for a run that plays a tape. It keeps about 250 bytes for each event.
+pub(super) const MAX_TAPED: u64 = 8_000_000;
+/// The same for a run that keeps a record of each event, of about 900 bytes.
+pub(crate) const MAX_RECORDED: u64 = 2_000_000;
+
+/// The number of events between two checks of a run's length.
+pub(super) const CHECKED_EVERY: u64 = 250_000;
+/// A recovery phase usually ends long before the recovery deadline. The estimate of a run's length assumes that it
+/// lasts until the deadline only once the run has this many events.
+const STUCK_AFTER: u64 = 2_000_000;
+
+impl<O: Observer> Simulator<O> {
+    /// Ends the run if it has too many events, or would have too many at its rate so far.
+    pub(super) fn check_length(&mut self) {
+        let events = self.trace.events;
+        let now_ns = self.cluster.now_ns;
+        let (max, kind) = if self.taped.is_some() { (MAX_TAPED, "a tape") } else { (MAX_EVENTS, "a run") };
+        let ends_ns = if self.are_faults_over && events < STUCK_AFTER { now_ns } else { self.ends_ns };
+        let expected = u128::from(events) * u128::from(ends_ns) / u128::from(now_ns.max(1));
+        let why = if expected > max.into() {
+            let (end, field) = match self.are_faults_over {
+                true => ("has not recovered, and the deadline for that is", "recovery.catch_up_ns"),
+                false => ("ends", "duration_ns"),
+            };
+            format!(
+                "the run has {events} events after {} ms. It {end} at {} ms, after about {expected} events. The limit \
+                 for {kind} is {max}; lower {field}",
+                now_ns / 1_000_000,
+                ends_ns / 1_000_000
+            )
+        } else if self.trace.is_recording() && events > MAX_RECORDED {
+            format!("the run has more than {MAX_RECORDED} events, which is the limit for a timeline")
+        } else {
+            return;
+        };
+        self.fail(Finding::TooLong { why });
+    }
+}
