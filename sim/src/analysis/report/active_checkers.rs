@@ -10,66 +10,16 @@ use litemap::LiteMap;
 use super::adapter_hints::{hints_at, hints_in};
 use crate::analysis::run::growth::{counts_memory, is_long};
 use crate::analysis::run::{AnyScenario, AnyWorld, NOT_AVAILABLE, RunReport, Totals};
-use crate::base::{Choices, GROWTH, HostSet, NodeId, PerNode, SCREEN_WIDTH, catch_panic, wrapped_within};
+use crate::base::{Choices, HostSet, NodeId, PerNode, SCREEN_WIDTH, catch_panic, wrapped_within};
 use crate::histories::raft_facts::RULES;
 use crate::model::plan::{Engine, Operation, PlanError};
-use crate::simulator::checkers::{
-    CALM, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, NEED_ALL_ENTRIES, SPLIT_VOTES,
-    STRANDED_REQUESTS, all_of,
-};
+use crate::simulator::checkers::{Definition, Part, all_of};
 use crate::simulator::subject::{
     AnyAdapter, AnyNode, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant,
 };
-use crate::simulator::world::recovery::LEFTOVERS;
 use crate::simulator::world::recovery::kinds::Goal;
 
 use super::second_run;
-
-/// Something that a subject can show.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Part {
-    State,
-    Disks,
-    AppliedIndex,
-    Applied,
-    Decided,
-    Snapshots,
-    Membership,
-    /// The nodes show their members, but no operator asks for others.
-    Changes,
-    Digest,
-    Progress,
-    Leases,
-    Invariant,
-    Claims,
-    Leadership,
-    Stickiness,
-    PreVote,
-    CheckQuorum,
-    Following,
-    Limits,
-    Timeout,
-    Access,
-    ReadsByState,
-    Once,
-    ConfirmedReads,
-    Heal,
-    /// The commands are of several kinds, or of known ones.
-    Kinds,
-    Heartbeats,
-    HeardTerms,
-    /// The checker of this name, which a subject must ask for.
-    Asked(&'static str),
-    Leftovers,
-    LongRuns,
-    /// The scenario has long runs, but these seeds have none.
-    MoreSeeds,
-    Sizes,
-}
-
-/// These checkers compare a request with the state of the server that has got it. Client hosts hide which one that is.
-const NEED_REQUESTS_AT_SERVERS: [&str; 4] =
-    ["leader_hints", "linearizable_reads", "read_confirmation", STRANDED_REQUESTS.name];
 
 impl Part {
     /// How the author of `subject` shows it. `None` if its adapter offers no way.
@@ -145,78 +95,12 @@ impl Part {
     }
 }
 
+/// Each part that some checker needs or uses, with repetitions.
+fn wanted_parts() -> impl Iterator<Item = &'static Part> {
+    Definition::all().flat_map(|definition| definition.needs.iter().chain(definition.uses))
+}
+
 const CHANGES: &str = "Nemesis::operations";
-
-/// What each checker needs. Those that are not here always judge.
-const NEEDS: &[(Part, &[&str])] = &[
-    (
-        Part::State,
-        &[
-            "monotonic_term",
-            "monotonic_commit",
-            "monotonic_applied",
-            "one_vote",
-            "election_safety",
-            "leader_append_only",
-            "log_matching",
-            "state_machine_safety",
-            "commit_rule",
-            "leader_completeness",
-            "durability",
-            "leader_hints",
-        ],
-    ),
-    (Part::Applied, &["applied"]),
-    (Part::Decided, &["decided"]),
-    (Part::Snapshots, &["snapshots"]),
-    (Part::Membership, &["membership"]),
-    (Part::Digest, &["same_state"]),
-    (Part::Progress, &["progress_order"]),
-    (Part::Leases, &["leases"]),
-    (Part::Invariant, &["invariant"]),
-    (Part::Claims, &["promises", "election_quorum", "handovers"]),
-    (Part::Leadership, &["election_restriction"]),
-    (Part::Stickiness, &["silence"]),
-    (Part::PreVote, &["pre_vote"]),
-    (Part::CheckQuorum, &["check_quorum"]),
-    (Part::Following, &["steady_leader"]),
-    (Part::Limits, &["limits"]),
-    (Part::Timeout, &["election_timeout"]),
-    (Part::Access, &["linearizability"]),
-    (Part::ReadsByState, &["linearizable_reads"]),
-    (Part::Once, &["exactly_once"]),
-    (Part::ConfirmedReads, &["read_confirmation"]),
-    (Part::Heal, &["liveness"]),
-    (Part::Heartbeats, &["heartbeats"]),
-    (Part::Asked(LEADER_DUTIES.name), &[LEADER_DUTIES.name]),
-    (Part::Asked(STRANDED_REQUESTS.name), &[STRANDED_REQUESTS.name]),
-    (Part::Asked(MEMBERS_SERVE.name), &[MEMBERS_SERVE.name]),
-    (Part::Asked(CHANGES_END.name), &[CHANGES_END.name]),
-    (Part::Asked(SPLIT_VOTES.name), &[SPLIT_VOTES.name]),
-    (Part::Asked(LATER_TERMS.name), &[LATER_TERMS.name]),
-    (Part::HeardTerms, &[LATER_TERMS.name]),
-    (Part::Asked(HUNG_DISKS.name), &[HUNG_DISKS.name]),
-    (Part::PreVote, &[HUNG_DISKS.name]),
-    (Part::Timeout, &[HUNG_DISKS.name]),
-    (Part::Leftovers, &[LEFTOVERS.name]),
-    (Part::State, &[CALM.name]),
-    (Part::Membership, &[CHANGES_END.name]),
-    (Part::Heal, &[MEMBERS_SERVE.name, CHANGES_END.name, SPLIT_VOTES.name, LEFTOVERS.name, CALM.name]),
-    (Part::LongRuns, &[GROWTH]),
-    (Part::Sizes, &[GROWTH]),
-];
-
-/// What checkers need for some of their rules. Without it, they are active only in part.
-const USES: &[(Part, &[&str])] = &[
-    (Part::Disks, &["monotonic_term", "one_vote", "election_safety", "durability", "promises", "snapshots"]),
-    (Part::AppliedIndex, &["monotonic_applied"]),
-    (Part::Kinds, &["liveness"]),
-    (Part::Decided, &["acknowledged"]),
-    (Part::Claims, &["one_vote", "election_restriction", "pre_vote", "silence", "steady_leader", "leases"]),
-    (Part::Leadership, &["election_timeout", "silence"]),
-    (Part::Stickiness, &["steady_leader"]),
-    (Part::CheckQuorum, &["steady_leader"]),
-];
 
 /// The checkers of a campaign: those that judged its runs, and those that could not.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -343,7 +227,7 @@ impl Sample {
 
     /// True if the subject has shown all that any checker uses.
     fn is_complete(&self) -> bool {
-        NEEDS.iter().chain(USES).all(|(part, _)| self.shown.contains(part))
+        wanted_parts().all(|part| self.shown.contains(part))
     }
 }
 
@@ -406,14 +290,13 @@ impl ActiveCheckers {
                     .to_owned(),
             );
         }
-        let missing =
-            |checker| NEEDS.iter().find(|(part, checkers)| !shown.contains(part) && checkers.contains(&checker));
         let mut idle: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
         let settings = scenario.plan(with_workload.unwrap_or(last_seed)).settings;
         let (mut active, is_test) = (Vec::new(), settings.layout().is_some());
         for checker in all_of(&settings.subject).map(|about| about.name).filter(|name| !off.contains(name)) {
-            match missing(checker).map(|(part, _)| part) {
-                _ if subject.client_hosts > 0 && NEED_REQUESTS_AT_SERVERS.contains(&checker) => {}
+            let definition = Definition::named(checker);
+            match definition.needs.iter().find(|part| !shown.contains(part)) {
+                _ if subject.client_hosts > 0 && definition.needs_requests_at_servers => {}
                 None => active.push(checker),
                 Some(Part::Decided | Part::Invariant) if has_log => {}
                 Some(Part::Access) if settings.subject.workload.is_some() => {}
@@ -436,8 +319,8 @@ impl ActiveCheckers {
             Part::Kinds => !has_log && !is_test && subject.has_clients && subject.platform.has_long_recovery,
             _ => part.is_of_raft() && has_log || idle.contains_key(part),
         };
-        for (part, checkers) in USES.iter().filter(|(part, _)| !shown.contains(part) && can_show(part)) {
-            for checker in checkers.iter().filter(|checker| active.contains(checker)) {
+        for checker in &active {
+            for part in Definition::named(checker).uses.iter().filter(|part| !shown.contains(part) && can_show(part)) {
                 partial.entry(*part).or_default().push(checker);
             }
         }
@@ -489,7 +372,7 @@ impl ActiveCheckers {
     pub(crate) fn add_totals(&mut self, totals: &Totals) {
         self.add_raft_facts(totals);
         if totals.features.evidence.runs_in_part > 0 {
-            let skipped = self.active.iter().copied().filter(|checker| NEED_ALL_ENTRIES.contains(checker));
+            let skipped = self.active.iter().copied().filter(|checker| Definition::named(checker).needs_all_entries);
             self.partial.push(("snapshots and log_matching on".to_owned(), skipped.collect()));
         }
     }
@@ -634,9 +517,9 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::HeardTerms, view.shows_roles && world.shows_heard_terms());
     add(Part::Leftovers, view.shows_roles && !subject.options.empty_when_idle.is_empty());
-    for checker in [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS, HUNG_DISKS]
-    {
-        add(Part::Asked(checker.name), view.shows_roles && subject.asks_for(checker));
+    for Definition { about, needs, .. } in Definition::all() {
+        let part = Part::Asked(about.name);
+        add(part, view.shows_roles && needs.contains(&part) && subject.asks_for(*about));
     }
     add(Part::LongRuns, is_long(plan));
     add(Part::Sizes, counts_memory());
@@ -693,20 +576,12 @@ fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulator::checkers::ALL;
-
-    /// These have no part in [`NEEDS`]: the simulator itself checks them, or what they need is always there.
-    const ALWAYS: &[&str] = &["acknowledged", "runaway", "honest_peers"];
 
     #[test]
-    fn every_checker_is_known_here() {
-        let mut named: Vec<&str> = NEEDS.iter().flat_map(|(_, checkers)| checkers.iter().copied()).collect();
-        named.extend(ALWAYS);
-        named.sort_unstable();
-        named.dedup();
-        let mut all: Vec<&str> = ALL.iter().map(|about| about.name).collect();
-        all.sort_unstable();
-        assert_eq!(named, all);
+    fn only_the_checkers_that_need_nothing_are_always_active() {
+        let always = Definition::all().filter(|definition| definition.needs.is_empty());
+        let names: Vec<&str> = always.map(|definition| definition.about.name).collect();
+        assert_eq!(names, ["acknowledged", "runaway", "honest_peers"]);
     }
 
     #[test]
@@ -733,7 +608,7 @@ mod tests {
             fn draw_command((): &(), _: u16, _: u32, _: &mut crate::Choice) {}
         }
 
-        for (part, _) in NEEDS.iter().chain(USES) {
+        for part in wanted_parts() {
             let name = <Process<Idle>>::name_in_hints(part.item()).expect("a program can show everything");
             let (source, function) = match name.split_once("::") {
                 Some(("Program", function)) => (include_str!("../../interfaces/program/mod.rs"), function),

@@ -6,7 +6,7 @@ use super::unchecked::{RUNS_THAT_SHOW_ALL, absences, is_about_copy, mistakes};
 use crate::analysis::run::{AnyScenario, CampaignReport, Totals, never_met_by, untested};
 use crate::histories::raft_facts::FactCounts;
 use crate::model::findings::{Class, Failure};
-use crate::simulator::checkers::NEED_ALL_ENTRIES;
+use crate::simulator::checkers::Definition;
 use crate::simulator::subject::SubjectInfo;
 use crate::simulator::trace::history::reports::RequestCounts;
 
@@ -208,9 +208,10 @@ pub(crate) fn run_warnings(totals: &Totals) -> impl Iterator<Item = String> {
 
 pub(crate) fn checked_in_part(totals: &Totals) -> Option<String> {
     let count = Some(totals.features.evidence.runs_in_part).filter(|count| *count > 0)?;
+    let skipped: Vec<&str> = Definition::all().filter(|it| it.needs_all_entries).map(|it| it.about.name).collect();
     Some(format!(
         "runs that were checked only in part: {count}. With `snapshots` or `log_matching` off, they went on with \
          entries that no checker has seen. From there on, these checkers were skipped: {}",
-        NEED_ALL_ENTRIES.join(", ")
+        skipped.join(", ")
     ))
 }

@@ -5,7 +5,7 @@
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
 use crate::base::static_name;
-use crate::model::plan::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError, class_of};
+use crate::model::plan::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError};
 use crate::simulator::subject::{AnyPlan, Subject};
 use crate::simulator::trace::{Mark, Totals};
 
@@ -83,7 +83,7 @@ fn is_pointless(class: FaultClass, totals: &Totals) -> bool {
     match class {
         _ if totals.events == 0 => false,
         Loss | Duplication | Reordering | StaleReplay | UnevenLatency | Clog | SwizzleClog => totals.deliveries == 0,
-        _ => needed_for(class) == Some("Outputs::write") && !is_supported(class, &totals.faults),
+        _ => class.needs() == Some("Outputs::write") && !is_supported(class, &totals.faults),
     }
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn unsupported_faults(scenario: &AnyScenario, report: &CampaignReport
     let unmet =
         scenario.faults.iter().filter(is_possible).filter(|class| !is_supported(**class, &report.totals.faults));
     let lines = unmet.filter_map(|class| {
-        let needed = (scenario.subject().name_in_hints)(needed_for(*class)?);
+        let needed = (scenario.subject().name_in_hints)(class.needs()?);
         Some(format!("\n  {:<30} {}", needed.as_deref().unwrap_or(NOT_AVAILABLE), class.name()))
     });
     let lines: String = lines.collect();
@@ -115,27 +115,7 @@ pub(crate) fn unsupported_faults(scenario: &AnyScenario, report: &CampaignReport
 
 /// True if `class` has happened, or another class that needs the same from the subject.
 fn is_supported(class: FaultClass, counts: &FaultCounts) -> bool {
-    FaultClass::ALL.iter().any(|other| needed_for(*other) == needed_for(class) && counts[*other] > 0)
-}
-
-/// What a subject must have for faults of this class to happen. `None` if every subject has it.
-fn needed_for(class: FaultClass) -> Option<&'static str> {
-    match class {
-        FaultClass::TornWrite => Some("Disk::torn"),
-        FaultClass::BitRot => Some("Disk::rot"),
-        FaultClass::LostLog => Some("Disk::lose_log_after"),
-        FaultClass::ProcessCrash => Some("Disk::HAS_CACHE"),
-        FaultClass::RollingUpgrade => Some("Subject::upgraded"),
-        FaultClass::CrashInWrite
-        | FaultClass::LostWrite
-        | FaultClass::ReorderedWrites
-        | FaultClass::SlowDisk
-        | FaultClass::DiskStall
-        | FaultClass::IoError
-        | FaultClass::DiskFull
-        | FaultClass::LyingSync => Some("Outputs::write"),
-        _ => None,
-    }
+    FaultClass::ALL.iter().any(|other| other.needs() == class.needs() && counts[*other] > 0)
 }
 
 /// So many plans are drawn to look for a class of faults.
@@ -167,7 +147,6 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
 /// True if faults of this class may happen in a run of `plan`.
 pub(crate) fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
     let Plan { network, disk, .. } = plan;
-    let has = |is_meant| plan.has(is_meant);
     let writes_take_time = disk.write_ns.1 > 0;
     match class {
         FaultClass::Loss => network.loss_ppm > 0,
@@ -175,20 +154,8 @@ pub(crate) fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
         FaultClass::Reordering => network.reordering_ppm > 0,
         FaultClass::StaleReplay => network.stale_ppm > 0,
         FaultClass::UnevenLatency => !plan.links.is_empty(),
-        FaultClass::Clog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: false, .. })),
-        FaultClass::SwizzleClog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: true, .. })),
-        FaultClass::Partition => has(|effect| matches!(effect, Effect::Partition { .. })),
-        FaultClass::OneWayPartition => has(|effect| matches!(effect, Effect::OneWayPartition { .. })),
-        FaultClass::Isolation
-        | FaultClass::Bridge
-        | FaultClass::Ring
-        | FaultClass::LinkCut
-        | FaultClass::ScatteredCuts => {
-            plan.faults().any(|fault| matches!(fault.effect, Effect::Cut { shape, .. } if class_of(shape) == class))
-        }
-        FaultClass::ClientPartition => has(|effect| matches!(effect, Effect::ClientPartition)),
-        FaultClass::Crash => has(crashes),
-        FaultClass::CrashInWrite => has(crashes) && writes_take_time,
+        FaultClass::Crash => plan.has(crashes),
+        FaultClass::CrashInWrite => plan.has(crashes) && writes_take_time,
         FaultClass::LostWrite => disk.loses,
         FaultClass::TornWrite => disk.tears,
         FaultClass::ReorderedWrites => disk.overtakes,
@@ -196,26 +163,14 @@ pub(crate) fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
             Effect::Crash => fault.hosts.len() > 1,
             effect => matches!(effect, Effect::CrashTogether { .. }),
         }),
-        FaultClass::RollingUpgrade => has(|effect| matches!(effect, Effect::Upgrade)),
-        FaultClass::Wipe => has(|effect| matches!(effect, Effect::Wipe { .. })),
-        FaultClass::Pause => has(|effect| matches!(effect, Effect::Pause)),
+        // The other effects of these two classes are added by scenarios, and not drawn for the class.
+        FaultClass::Pause => plan.has(|effect| matches!(effect, Effect::Pause)),
+        FaultClass::DiskFull => plan.has(|effect| {
+            matches!(effect, Effect::FailWrites { error: WriteError::Full, .. } | Effect::FillDisk { .. })
+        }),
         FaultClass::ClockDrift => plan.clock_drift_ppm.iter().any(|drift| *drift != 0),
-        FaultClass::ClockForward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns > 0)),
-        FaultClass::ClockBackward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns < 0)),
-        FaultClass::ClockFreeze => has(|effect| matches!(effect, Effect::FreezeClock)),
-        FaultClass::SlowDisk => has(|effect| matches!(effect, Effect::SlowDisk { .. })),
-        FaultClass::DiskStall => has(|effect| matches!(effect, Effect::StallDisk)),
-        FaultClass::IoError => has(|effect| matches!(effect, Effect::FailWrites { error: WriteError::Io, .. })),
-        FaultClass::DiskFull => {
-            has(|effect| matches!(effect, Effect::FailWrites { error: WriteError::Full, .. } | Effect::FillDisk { .. }))
-        }
-        FaultClass::LyingSync => has(|effect| matches!(effect, Effect::LyingSync)),
-        FaultClass::BitRot => has(|effect| matches!(effect, Effect::BitRot)),
-        FaultClass::LostLog => has(|effect| matches!(effect, Effect::LoseLog)),
-        FaultClass::ProcessCrash => has(|effect| matches!(effect, Effect::Kill)),
-        FaultClass::ConnectionReset => has(|effect| matches!(effect, Effect::ResetConnections)),
-        FaultClass::AcceptError => has(|effect| matches!(effect, Effect::FailAccepts)),
         FaultClass::Ambush => plan.steps.iter().any(|step| matches!(step.action, Action::OnMoment(..))),
+        _ => plan.faults().any(|fault| fault.effect.class() == Some(class)),
     }
 }
 

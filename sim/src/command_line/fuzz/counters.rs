@@ -7,6 +7,7 @@ use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::run::campaign::Mark;
 use crate::analysis::run::{AnyScenario, CampaignReport, Totals};
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
+use crate::model::plan::Family;
 use crate::model::plan::{FaultClass, FaultCounts};
 use crate::simulator::subject::SubjectInfo;
 
@@ -30,27 +31,20 @@ pub(in crate::command_line) const DEFINITIONS: &[(&str, &str)] = &[
 /// The width of a name with its count, if a row has two.
 const COLUMN: usize = 31;
 
-/// The families of faults, in the order of the summary.
-const FAMILIES: [&str; 7] =
-    ["crashes", "partitions", "pauses", "message faults", "connection faults", "disk faults", "clock faults"];
+/// The families of faults and their names, in the order of the summary.
+const FAMILIES: [(Family, &str); 7] = [
+    (Family::Crashes, "crashes"),
+    (Family::Partitions, "partitions"),
+    (Family::Pauses, "pauses"),
+    (Family::Messages, "message faults"),
+    (Family::Connections, "connection faults"),
+    (Family::Disks, "disk faults"),
+    (Family::Clocks, "clock faults"),
+];
 
-/// The family whose sum has the faults of this class. `None` if they are counted in another class too.
+/// The name of the family whose sum has the faults of this class. `None` if they are counted in another class too.
 pub(in crate::command_line) fn family_of(class: FaultClass) -> Option<&'static str> {
-    use FaultClass::*;
-    let [crashes, partitions, pauses, messages, connections, disks, clocks] = FAMILIES;
-    Some(match class {
-        Crash => crashes,
-        Partition | OneWayPartition | Isolation | Bridge | Ring | LinkCut | ScatteredCuts | ClientPartition => {
-            partitions
-        }
-        Pause => pauses,
-        Loss | Duplication | Reordering | StaleReplay | UnevenLatency | Clog | SwizzleClog => messages,
-        ConnectionReset | AcceptError => connections,
-        LostWrite | TornWrite | SlowDisk | DiskStall | IoError | DiskFull | LyingSync | BitRot | LostLog
-        | ReorderedWrites => disks,
-        ClockDrift | ClockForward | ClockBackward | ClockFreeze => clocks,
-        CrashInWrite | ShuffledRestart | RollingUpgrade | Wipe | ProcessCrash | Ambush => return None,
-    })
+    FAMILIES.iter().find(|(family, _)| class.family() == Some(*family)).map(|(_, name)| *name)
 }
 
 /// How many faults of each family took effect. A family that neither the scenario nor a run has is left out.
@@ -66,7 +60,7 @@ fn families(scenario: &AnyScenario, faults: &FaultCounts) -> String {
         let is_named = classes().any(|class| scenario.faults.contains(class));
         (count > 0 || is_named).then(|| format!("{family} {}", grouped(count)).replace(' ', "\u{a0}"))
     };
-    let sums: Vec<String> = FAMILIES.into_iter().filter_map(sum).collect();
+    let sums: Vec<String> = FAMILIES.into_iter().map(|(_, name)| name).filter_map(sum).collect();
     if sums.is_empty() { "none".to_owned() } else { sums.join(", ") }
 }
 

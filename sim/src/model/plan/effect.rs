@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Milestone, Moment};
+use super::{FaultClass, Milestone, Moment, class_of};
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId, sort_by_key};
 
 /// What a [`Fault`](super::Fault) does to its hosts while it lasts.
@@ -212,19 +212,98 @@ pub enum Effect {
     },
 }
 
+/// What an effect acts on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    /// The hosts of its fault.
+    Hosts,
+    /// The whole cluster, or a list of links that the effect has itself.
+    Cluster,
+    /// Nothing breaks.
+    Nothing,
+}
+
+/// How long an effect lasts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Length {
+    /// As long as its fault says.
+    Timed,
+    /// It has no end in time, so the length of its fault means nothing.
+    Untimed,
+}
+
 impl Effect {
+    /// The class, the target and the length of each effect. `words.rs` describes it to users, and
+    /// `simulator/world/faults/injection.rs` carries it out.
+    fn definition(&self) -> (Option<FaultClass>, Target, Length) {
+        use FaultClass as Class;
+        use Length::{Timed, Untimed};
+        use Target::{Cluster, Hosts, Nothing};
+        match *self {
+            Self::Partition { .. } => (Some(Class::Partition), Hosts, Timed),
+            Self::OneWayPartition { .. } => (Some(Class::OneWayPartition), Hosts, Timed),
+            Self::Cut { shape, .. } => (Some(class_of(shape)), Cluster, Timed),
+            Self::ClientPartition => (Some(Class::ClientPartition), Hosts, Timed),
+            Self::Clog { is_swizzled: true, .. } => (Some(Class::SwizzleClog), Hosts, Timed),
+            Self::Clog { is_swizzled: false, .. } => (Some(Class::Clog), Hosts, Timed),
+            Self::Hold { .. } => (Some(Class::Reordering), Cluster, Timed),
+            Self::ResetConnections => (Some(Class::ConnectionReset), Hosts, Untimed),
+            Self::FailAccepts => (Some(Class::AcceptError), Hosts, Timed),
+
+            Self::Crash => (Some(Class::Crash), Hosts, Timed),
+            Self::CrashTogether { .. } => (Some(Class::ShuffledRestart), Hosts, Timed),
+            Self::Kill => (Some(Class::ProcessCrash), Hosts, Timed),
+            Self::Terminate => (None, Hosts, Timed),
+            Self::Upgrade => (Some(Class::RollingUpgrade), Hosts, Timed),
+            Self::Pause | Self::ReorderingPause { .. } => (Some(Class::Pause), Hosts, Timed),
+            Self::HoldThreads { .. } | Self::HoldCaller => (Some(Class::Pause), Hosts, Timed),
+            Self::HoldTasks { .. } => (None, Hosts, Untimed),
+            Self::FaultPoints { .. } => (None, Cluster, Untimed),
+
+            Self::StallDisk => (Some(Class::DiskStall), Hosts, Timed),
+            Self::SlowDisk { .. } => (Some(Class::SlowDisk), Hosts, Timed),
+            Self::FailWrites { error: WriteError::Io, .. } => (Some(Class::IoError), Hosts, Timed),
+            Self::FailWrites { error: WriteError::Full, .. } => (Some(Class::DiskFull), Hosts, Timed),
+            Self::FillDisk { .. } => (Some(Class::DiskFull), Hosts, Timed),
+            Self::FailAppend { .. } => (Some(Class::DiskFull), Hosts, Untimed),
+            Self::DelayFiles { .. } => (None, Hosts, Untimed),
+            Self::Wipe { .. } => (Some(Class::Wipe), Hosts, Untimed),
+            Self::LyingSync => (Some(Class::LyingSync), Hosts, Timed),
+            Self::BitRot => (Some(Class::BitRot), Hosts, Timed),
+            Self::LoseLog => (Some(Class::LostLog), Hosts, Timed),
+
+            Self::StepClock { by_ns: ..0 } => (Some(Class::ClockBackward), Hosts, Untimed),
+            Self::StepClock { .. } => (Some(Class::ClockForward), Hosts, Untimed),
+            Self::FreezeClock => (Some(Class::ClockFreeze), Hosts, Timed),
+
+            Self::Reseed { .. } | Self::MeasureGrowth => (None, Nothing, Untimed),
+            Self::Lull | Self::FastForward { .. } => (None, Nothing, Timed),
+        }
+    }
+
+    /// The class by which `--faults` and `without` choose this effect. `None` if they leave it alone.
+    pub(crate) fn class(&self) -> Option<FaultClass> {
+        let (class, _, _) = self.definition();
+        class
+    }
+
     /// False if nothing breaks.
     pub(crate) fn is_fault(&self) -> bool {
-        !matches!(self, Self::Reseed { .. } | Self::MeasureGrowth | Self::Lull | Self::FastForward { .. })
+        !matches!(self.definition(), (_, Target::Nothing, _))
+    }
+
+    /// True if it acts on the hosts of its fault.
+    pub(crate) fn has_hosts(&self) -> bool {
+        matches!(self.definition(), (_, Target::Hosts, _))
+    }
+
+    /// False if it has no end in time, so that the length of its fault means nothing.
+    pub(crate) fn has_length(&self) -> bool {
+        matches!(self.definition(), (_, _, Length::Timed))
     }
 
     pub(crate) fn is_fast_forward(&self) -> bool {
         matches!(self, Self::FastForward { .. })
-    }
-
-    /// False if it is about the whole cluster, or has its own list of links.
-    pub(crate) fn has_hosts(&self) -> bool {
-        self.is_fault() && !matches!(self, Self::Cut { .. } | Self::Hold { .. } | Self::FaultPoints { .. })
     }
 
     /// True if it closes links between hosts.
@@ -232,36 +311,21 @@ impl Effect {
         matches!(self, Self::Partition { .. } | Self::OneWayPartition { .. } | Self::Cut { .. } | Self::Clog { .. })
     }
 
-    /// True if it can be limited to one process of each machine.
+    /// True if a fault with this effect can be limited to one process of each machine, by its `role`.
     #[must_use]
     pub fn may_have_role(&self) -> bool {
         matches!(self, Self::Kill | Self::Pause)
     }
 
-    /// Such an effect has one host, and the simulator refuses it where the cluster would not survive it.
+    /// True if data that was durable is lost. Such an effect has one host, and the simulator refuses it where the cluster
+    /// would not survive it.
     pub(crate) fn loses_durable_data(&self) -> bool {
-        matches!(self, Self::Wipe { .. } | Self::LyingSync | Self::BitRot | Self::LoseLog)
+        self.class().is_some_and(FaultClass::needs_raft)
     }
 
     /// True if a clock differs by more than its drift afterwards, which breaks protocols that rely on clocks.
     pub(crate) fn breaks_clocks(&self) -> bool {
-        matches!(self, Self::StepClock { .. } | Self::FreezeClock)
-    }
-
-    /// False if it has no end in time, so that its length means nothing.
-    pub(crate) fn has_length(&self) -> bool {
-        !matches!(
-            self,
-            Self::Reseed { .. }
-                | Self::MeasureGrowth
-                | Self::StepClock { .. }
-                | Self::FaultPoints { .. }
-                | Self::HoldTasks { .. }
-                | Self::DelayFiles { .. }
-                | Self::FailAppend { .. }
-                | Self::ResetConnections
-                | Self::Wipe { .. }
-        )
+        self.class().is_some_and(FaultClass::breaks_clocks)
     }
 }
 

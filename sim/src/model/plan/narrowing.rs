@@ -3,7 +3,7 @@
 //! A nemesis draws only the chosen classes. This is for the faults that a scenario adds by itself.
 
 use crate::model::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS};
-use crate::model::plan::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger, WriteError, class_of};
+use crate::model::plan::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger};
 
 impl<Settings> Plan<Settings> {
     /// Removes each fault whose class is not among `classes`. What has no class stays, such as fault points.
@@ -51,47 +51,12 @@ impl Outside {
 
 /// The classes that give a plan this fault. Any one of them is enough.
 fn classes_of(fault: &Fault, trigger: Option<Trigger>) -> Vec<FaultClass> {
-    let class = match fault.effect {
+    match fault.effect {
         Effect::Crash if trigger.is_some_and(|trigger| !trigger.needs_compound_write) => {
-            return vec![FaultClass::Crash, FaultClass::CrashInWrite];
+            vec![FaultClass::Crash, FaultClass::CrashInWrite]
         }
-        Effect::Crash => FaultClass::Crash,
-        Effect::Partition { .. } => FaultClass::Partition,
-        Effect::OneWayPartition { .. } => FaultClass::OneWayPartition,
-        Effect::Cut { shape, .. } => class_of(shape),
-        Effect::ClientPartition => FaultClass::ClientPartition,
-        Effect::Clog { is_swizzled: true, .. } => FaultClass::SwizzleClog,
-        Effect::Clog { .. } => FaultClass::Clog,
-        Effect::Hold { .. } => FaultClass::Reordering,
-        Effect::ResetConnections => FaultClass::ConnectionReset,
-        Effect::FailAccepts => FaultClass::AcceptError,
-        Effect::CrashTogether { .. } => FaultClass::ShuffledRestart,
-        Effect::Kill => FaultClass::ProcessCrash,
-        Effect::Upgrade => FaultClass::RollingUpgrade,
-        Effect::Pause | Effect::ReorderingPause { .. } | Effect::HoldThreads { .. } | Effect::HoldCaller => {
-            FaultClass::Pause
-        }
-        Effect::StallDisk => FaultClass::DiskStall,
-        Effect::SlowDisk { .. } => FaultClass::SlowDisk,
-        Effect::FailWrites { error: WriteError::Io, .. } => FaultClass::IoError,
-        Effect::FailWrites { .. } | Effect::FillDisk { .. } | Effect::FailAppend { .. } => FaultClass::DiskFull,
-        Effect::Wipe { .. } => FaultClass::Wipe,
-        Effect::LyingSync => FaultClass::LyingSync,
-        Effect::BitRot => FaultClass::BitRot,
-        Effect::LoseLog => FaultClass::LostLog,
-        Effect::StepClock { by_ns: ..0 } => FaultClass::ClockBackward,
-        Effect::StepClock { .. } => FaultClass::ClockForward,
-        Effect::FreezeClock => FaultClass::ClockFreeze,
-        Effect::Terminate
-        | Effect::HoldTasks { .. }
-        | Effect::FaultPoints { .. }
-        | Effect::DelayFiles { .. }
-        | Effect::Reseed { .. }
-        | Effect::MeasureGrowth
-        | Effect::Lull
-        | Effect::FastForward { .. } => return Vec::new(),
-    };
-    vec![class]
+        effect => Vec::from_iter(effect.class()),
+    }
 }
 
 /// The class in which a state of a node outside the healthy quorum is counted.

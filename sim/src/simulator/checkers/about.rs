@@ -1,5 +1,6 @@
 //! What each checker is called, and which property it checks.
 
+use super::{Definition, Part};
 use crate::base::{About, GROWTH};
 use crate::histories::workload;
 use crate::model::findings::{Code, Failure};
@@ -26,39 +27,41 @@ pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'stat
 }
 
 /// The properties that the simulator itself checks.
-pub(super) const OF_SIMULATOR: &[About] = &[
-    About {
-        name: "runaway",
-        property: "no timer fires endlessly at one instant, no node reconnects endlessly without a pause, and the \
+pub(super) const OF_SIMULATOR: &[Definition] = &[
+    Definition::new(
+        "runaway",
+        "no timer fires endlessly at one instant, no node reconnects endlessly without a pause, and the \
                    number of messages stays bounded",
-    },
-    About {
-        name: "liveness",
-        property: "after the faults end, clients get replies and any condition that the test declares becomes true; a \
+    ),
+    Definition::new(
+        "liveness",
+        "after the faults end, clients get replies and any condition that the test declares becomes true; a \
                    Raft with a healthy quorum also elects a leader, commits on all its members, and keeps that leader",
-    },
-    MEMBERS_SERVE,
-    CHANGES_END,
-    LEFTOVERS,
-    SPLIT_VOTES,
-    CALM,
-    About {
-        name: GROWTH,
-        property: "under steady load on a fixed set of keys, the memory and the disk of a node level off",
-    },
-    About { name: "limits", property: "no message is larger than the settings of its sender allow" },
-    About { name: "honest_peers", property: "no server rejects a message from a peer as invalid" },
+    )
+    .needs(&[Part::Heal])
+    .uses(&[Part::Kinds]),
+    Definition::of(MEMBERS_SERVE).needs(&[Part::Asked(MEMBERS_SERVE.name), Part::Heal]),
+    Definition::of(CHANGES_END)
+        .needs(&[Part::Asked(CHANGES_END.name), Part::Membership, Part::Heal])
+        .needs_all_entries(),
+    Definition::of(LEFTOVERS).needs(&[Part::Leftovers, Part::Heal]),
+    Definition::of(SPLIT_VOTES).source("Raft paper, section 5.2").needs(&[Part::Asked(SPLIT_VOTES.name), Part::Heal]),
+    Definition::of(CALM).needs(&[Part::State, Part::Heal]),
+    Definition::new(GROWTH, "under steady load on a fixed set of keys, the memory and the disk of a node level off")
+        .needs(&[Part::LongRuns, Part::Sizes]),
+    Definition::new("limits", "no message is larger than the settings of its sender allow").needs(&[Part::Limits]),
+    Definition::new("honest_peers", "no server rejects a message from a peer as invalid"),
 ];
 
 /// Concatenates the lists in `parts` at compile time. `COUNT` must be their total length: see [`count`].
-pub(super) const fn joined<const COUNT: usize>(parts: &[&[About]]) -> [About; COUNT] {
+pub(super) const fn joined<const COUNT: usize>(parts: &[&[Definition]]) -> [About; COUNT] {
     let mut all = [About { name: "", property: "" }; COUNT];
     let mut filled = 0;
     let mut part = 0;
     while part < parts.len() {
         let mut index = 0;
         while index < parts[part].len() {
-            all[filled] = parts[part][index];
+            all[filled] = parts[part][index].about;
             filled += 1;
             index += 1;
         }
@@ -69,7 +72,7 @@ pub(super) const fn joined<const COUNT: usize>(parts: &[&[About]]) -> [About; CO
 }
 
 /// The total length of the lists in `parts`.
-pub(super) const fn count(parts: &[&[About]]) -> usize {
+pub(super) const fn count(parts: &[&[Definition]]) -> usize {
     let mut count = 0;
     let mut part = 0;
     while part < parts.len() {

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{LogEntry, RequestId, Response};
@@ -13,11 +13,14 @@ use crate::simulator::world::{Answered, Checked, Cluster, Observer, Question};
 
 const NAME: &str = "acknowledged";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "an acknowledged command is committed, after all that were acknowledged before it was sent; a rejected \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "an acknowledged command is committed, after all that were acknowledged before it was sent; a rejected \
                command is never committed; every reply matches a request",
-}];
+)
+.source("Raft paper, section 8; dissertation, section 6.3")
+.uses(&[Part::Decided])
+.needs_all_entries()];
 
 /// Remembers the requests of clients and the answers to them.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

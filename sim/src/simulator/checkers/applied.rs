@@ -1,7 +1,7 @@
 //! Every state machine applies the committed log: each entry once, in order (§5.3). Where the subject
 //! [declares it](crate::Options::applies_only_durable), a node applies only entries that are on its own disk.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AppliedDigest, LogEntry};
@@ -10,11 +10,14 @@ use crate::simulator::world::{Checked, Cluster, Observer, SnapshotChange};
 
 const NAME: &str = "applied";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a state machine applies the committed log, each entry once, in order; if declared, only entries that \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a state machine applies the committed log, each entry once, in order; if declared, only entries that \
                are durable on its own server",
-}];
+)
+.source("Raft paper, figure 2")
+.needs(&[Part::Applied])
+.needs_all_entries()];
 
 /// Checks that `node` has applied only entries that are on its disk. It has applied all entries up to `index`, and the
 /// log on its disk ends at `last_durable`.

@@ -7,7 +7,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::model::plan::Effect;
@@ -16,8 +16,10 @@ use crate::simulator::world::{Checked, Cluster, Envelope, Observer, Start};
 
 const NAME: &str = "check_quorum";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader steps down if no quorum replies within its CheckQuorum timeout" }];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "a leader steps down if no quorum replies within its CheckQuorum timeout")
+        .source("Raft dissertation, section 6.2")
+        .needs(&[Part::CheckQuorum])];
 
 /// Remembers when each node last heard from each other node.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -4,7 +4,7 @@
 //! commit index is always one of its own term, unless the subject sets
 //! [`Options::learns_commits_while_leading`](crate::Options::learns_commits_while_leading).
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::Role;
@@ -13,8 +13,11 @@ use crate::simulator::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "commit_rule";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader commits by counting replicas only for entries of its current term" }];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "a leader commits by counting replicas only for entries of its current term")
+        .source("Raft paper, section 5.4.2 and figure 8")
+        .needs(&[Part::State])
+        .needs_all_entries()];
 
 /// Checks that a leader moves its commit index only to entries of its own term. `node`, which leads `term`, has moved
 /// its commit index to `index`. The entry there is of `entry_term`.

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyNode, LogEntry};
@@ -18,11 +18,12 @@ use crate::simulator::world::{Checked, Cluster, Observer, Question, Start};
 
 const NAME: &str = "decided";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "nodes decide only commands that clients sent (validity), decide the same command at each position \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "nodes decide only commands that clients sent (validity), decide the same command at each position \
                (agreement), and never revoke a decision",
-}];
+)
+.needs(&[Part::Decided])];
 
 /// Remembers the sequence, and how much of it each node has shown.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

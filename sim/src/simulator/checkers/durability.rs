@@ -10,7 +10,7 @@
 //!
 //! A server never loses a committed entry that it has. So a quorum that has the entry once has it for ever.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyDisk, DiskChange, Role};
@@ -20,10 +20,12 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "durability";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "an entry is committed only once it is durable on a quorum, and stays durable there",
-}];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "an entry is committed only once it is durable on a quorum, and stays durable there")
+        .source("Raft paper, figure 2: persistent state")
+        .needs(&[Part::State])
+        .uses(&[Part::Disks])
+        .needs_all_entries()];
 
 /// Remembers how much of the committed log each disk has.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

@@ -9,7 +9,7 @@
 
 use litemap::LiteMap;
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim, Promise};
@@ -18,11 +18,13 @@ use crate::simulator::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "election_quorum";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a leader was granted votes by a quorum; in a joint configuration, by a majority of both the old and the \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a leader was granted votes by a quorum; in a joint configuration, by a majority of both the old and the \
                new voters",
-}];
+)
+.source("Raft paper, section 5.2 and figure 3")
+.needs(&[Part::Claims])];
 
 /// Checks that `node` was elected by a quorum. It leads `term` and uses the configuration `membership`. `voters` have
 /// sent it their votes. They include the node itself, if it has voted for itself.

@@ -8,7 +8,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Candidacy, Claim, Promise};
@@ -16,10 +16,13 @@ use crate::simulator::world::{Checked, Cluster, Observer, VoteRequest};
 
 const NAME: &str = "election_restriction";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a server grants no vote or pre-vote to a candidate whose log is less up-to-date than its own",
-}];
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a server grants no vote or pre-vote to a candidate whose log is less up-to-date than its own",
+)
+.source("Raft paper, section 5.4.1")
+.needs(&[Part::Leadership])
+.uses(&[Part::Claims])];
 
 /// Checks that `voter` votes only for a candidate whose log is at least as new as its own. `candidate` has asked for
 /// the vote with `candidacy`. `own_last` are the term and the index of the last entry in the voter's own log.

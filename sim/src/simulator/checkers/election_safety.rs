@@ -13,7 +13,7 @@ use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet, unordered};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim, Promise, Role, TermAndVote};
@@ -22,10 +22,11 @@ use crate::simulator::world::{Appended, Checked, Cluster, Observer, Start};
 
 const NAME: &str = "election_safety";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a term has at most one leader, and a quorum has persisted its votes for that leader",
-}];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "a term has at most one leader, and a quorum has persisted its votes for that leader")
+        .source("Raft paper, section 5.2 and figure 3")
+        .needs(&[Part::State])
+        .uses(&[Part::Disks])];
 
 /// Remembers the leader of every term, and every vote that was made durable.
 #[derive(Clone, PartialEq, Debug, Default)]

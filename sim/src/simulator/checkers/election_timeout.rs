@@ -19,7 +19,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{NodeId, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim, Role, TermAndVote};
@@ -28,11 +28,14 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start, VoteRequest};
 
 const NAME: &str = "election_timeout";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a voter that hears from no leader starts an election when its election timeout expires, not earlier or \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a voter that hears from no leader starts an election when its election timeout expires, not earlier or \
                later",
-}];
+)
+.source("Raft paper, section 5.2")
+.needs(&[Part::Timeout])
+.uses(&[Part::Leadership])];
 
 /// A server may restart its timer a little late, such as at the end of a batch of inputs. The allowed delay is its
 /// shortest election timeout divided by this number.

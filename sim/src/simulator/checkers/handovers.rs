@@ -9,7 +9,7 @@
 //! The message may wait for a write, while the leader gives up the transfer and appends more. So it is enough if the
 //! server has the log that the leader had when it was asked for the transfer.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{Membership, NodeId};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim};
@@ -17,10 +17,12 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "handovers";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a leader that is a voter transfers leadership only to a voter that has acknowledged its whole log",
-}];
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a leader that is a voter transfers leadership only to a voter that has acknowledged its whole log",
+)
+.source("Raft dissertation, section 3.10")
+.needs(&[Part::Claims])];
 
 /// Checks that `leader` asks only a voter to campaign. It asks `to`, and uses the configuration `membership`.
 ///

@@ -6,7 +6,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::Role;
@@ -15,8 +15,10 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "heartbeats";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader sends each member a message in each heartbeat interval" }];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "a leader sends each member a message in each heartbeat interval")
+        .source("Raft paper, section 5.2")
+        .needs(&[Part::Heartbeats])];
 
 /// A step that comes more than this after its deadline was delayed by a fault.
 const MAX_WAKE_DELAY_NS: u64 = 10_000;

@@ -5,7 +5,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{About, Definition, Part};
 use crate::base::{NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim};
@@ -24,7 +24,8 @@ pub const HUNG_DISKS: About = About {
                still not durable after an election timeout",
 };
 
-pub(super) const ABOUT: &[About] = &[HUNG_DISKS];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::of(HUNG_DISKS).needs(&[Part::Asked(HUNG_DISKS.name), Part::PreVote, Part::Timeout])];
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -1,7 +1,7 @@
 //! A server that hears of a later term adopts it (§5.1; Figure 2, rules for all servers). Otherwise a deposed leader
 //! keeps leading.
 
-use super::About;
+use super::{About, Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::world::{Checked, Cluster, Observer};
@@ -11,7 +11,9 @@ use crate::simulator::world::{Checked, Cluster, Observer};
 pub const LATER_TERMS: About =
     About { name: "later_terms", property: "a server adopts a later term that it finds in any request or reply" };
 
-pub(super) const ABOUT: &[About] = &[LATER_TERMS];
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::of(LATER_TERMS)
+    .source("Raft paper, section 5.1")
+    .needs(&[Part::Asked(LATER_TERMS.name), Part::HeardTerms])];
 
 /// The checker.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

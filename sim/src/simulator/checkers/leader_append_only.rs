@@ -1,6 +1,6 @@
 //! Leader Append-Only (Figure 3): a leader never overwrites or deletes entries in its log; it only appends.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::world::facts::Change;
@@ -8,8 +8,10 @@ use crate::simulator::world::{Checked, Cluster, LogChange, Observer};
 
 const NAME: &str = "leader_append_only";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader never overwrites or deletes entries in its log; it only appends" }];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "a leader never overwrites or deletes entries in its log; it only appends")
+        .source("Raft paper, section 5.3 and figure 3")
+        .needs(&[Part::State])];
 
 /// Checks that a leader only appends to its log. `node`, which leads `term`, has changed its log from the index
 /// `changed_from` on. Before that, the log ended at `last_before`.

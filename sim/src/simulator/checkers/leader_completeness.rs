@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::LogEntry;
@@ -17,8 +17,11 @@ use crate::simulator::world::{Checked, Cluster, Observer, SnapshotChange};
 
 const NAME: &str = "leader_completeness";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader's log contains every entry that was committed in earlier terms" }];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "a leader's log contains every entry that was committed in earlier terms")
+        .source("Raft paper, section 5.4.3 and figure 3")
+        .needs(&[Part::State])
+        .needs_all_entries()];
 
 /// Remembers what was committed in each term, and where the log of each leader ended at its election.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

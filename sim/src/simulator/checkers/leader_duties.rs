@@ -9,7 +9,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{About, Definition, Part};
 use crate::base::{Membership, NodeId, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
@@ -25,7 +25,10 @@ pub const LEADER_DUTIES: About = About {
                and holds no lease after it starts a leadership transfer",
 };
 
-pub(super) const ABOUT: &[About] = &[LEADER_DUTIES];
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::of(LEADER_DUTIES)
+    .source("Raft dissertation, sections 4.2.1, 4.3 and 6.4.1")
+    .needs(&[Part::Asked(LEADER_DUTIES.name)])
+    .needs_all_entries()];
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]

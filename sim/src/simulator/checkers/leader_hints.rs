@@ -1,7 +1,7 @@
 //! A server that refuses a request may name the leader. If the server does not lead, it must not name itself. The
 //! client would otherwise come back to it again and again.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{Response, Role};
@@ -9,8 +9,10 @@ use crate::simulator::world::{Answered, Checked, Cluster, Observer};
 
 const NAME: &str = "leader_hints";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a server that is not the leader never redirects a client to itself" }];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::new(NAME, "a server that is not the leader never redirects a client to itself")
+        .needs(&[Part::State])
+        .needs_requests_at_servers()];
 
 /// Checks that `node`, which tells a client that `leader` leads, does not wrongly name itself. `role` is the role of
 /// `node`.

@@ -5,7 +5,7 @@
 //! Both are noticed long before another leader is elected and writes, so that a read becomes stale. That is possible
 //! because the checker sees all servers and clocks.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim, Promise, Role};
@@ -13,11 +13,14 @@ use crate::simulator::world::{Answered, Checked, Cluster, Observer};
 
 const NAME: &str = "leases";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a leader's lease expires before the followers that it relies on may vote again, and none of them votes \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a leader's lease expires before the followers that it relies on may vote again, and none of them votes \
                while it is valid",
-}];
+)
+.source("Raft dissertation, section 6.4.1")
+.needs(&[Part::Leases])
+.uses(&[Part::Claims])];
 
 /// Checks that `voter` breaks no promise when it votes for `candidate` in `term`. `vouchers` are the nodes that have
 /// promised `leader` to ignore candidates while its lease lasts. They are empty if there is no lease.

@@ -6,15 +6,19 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::model::findings::Finding;
 use crate::simulator::trace::history::NAME;
 use crate::simulator::trace::{History, Judgement, Stamp};
 use crate::simulator::world::{Answered, Checked, Cluster, Observer};
 
-pub(super) const ABOUT: &[About] = &[
-    About { name: NAME, property: "the history of client operations on each key is linearizable" },
-    About { name: "exactly_once", property: "a retried request takes effect once, and gets the same reply" },
+pub(super) const DEFINITIONS: &[Definition] = &[
+    Definition::new(NAME, "the history of client operations on each key is linearizable")
+        .source("Raft paper, section 8; dissertation, section 6.3")
+        .needs(&[Part::Access]),
+    Definition::new("exactly_once", "a retried request takes effect once, and gets the same reply")
+        .source("Raft paper, section 8; dissertation, section 6.3")
+        .needs(&[Part::Once]),
 ];
 
 /// The checker. The history has all that it needs.

@@ -10,8 +10,8 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
 use super::relayed_reads::Relays;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyNode, RequestId, Response, Role};
@@ -19,11 +19,14 @@ use crate::simulator::world::{Answered, Arrival, Checked, Cluster, Envelope, Obs
 
 const NAME: &str = "linearizable_reads";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a read that bypasses the log sees every entry that was committed before the read arrived, and is not \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a read that bypasses the log sees every entry that was committed before the read arrived, and is not \
                served by a leader that was already replaced by then",
-}];
+)
+.source("Raft paper, section 8; dissertation, section 6.4")
+.needs(&[Part::ReadsByState])
+.needs_requests_at_servers()];
 
 /// Remembers the state of the cluster at the time when each read arrived.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

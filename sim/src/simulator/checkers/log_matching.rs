@@ -4,7 +4,7 @@
 //! By induction this holds if, in all logs of the whole run, an index and a term determine the entry there and the term
 //! of the entry before it. So one look-up is enough for each entry that a node appends.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::histories::raft_facts::rules;
 use crate::model::findings::Finding;
@@ -15,11 +15,13 @@ use crate::simulator::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "log_matching";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "if two logs have an entry with the same index and term, they are identical up to that index; a server \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "if two logs have an entry with the same index and term, they are identical up to that index; a server \
                reports its log and each change of it correctly",
-}];
+)
+.source("Raft paper, section 5.3 and figure 3")
+.needs(&[Part::State])];
 
 /// Checks that two logs have the same entry at `index`, and the same term before it. `node` has `link`, and another log
 /// has had `known`, which is of the same term.

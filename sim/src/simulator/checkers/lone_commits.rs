@@ -4,7 +4,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::Definition;
 use crate::histories::linearizability::{Access, Outcome, Value, Verb};
 use crate::simulator::subject::{RequestId, Response};
 use crate::simulator::world::facts::Change;
@@ -12,7 +12,7 @@ use crate::simulator::world::view::LoneCommit;
 use crate::simulator::world::{Answered, Checked, Cluster, Observer, Question};
 
 /// The findings belong to `durability` and `election_safety`, and are listed there.
-pub(super) const ABOUT: &[About] = &[];
+pub(super) const DEFINITIONS: &[Definition] = &[];
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]

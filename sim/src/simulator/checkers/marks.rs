@@ -1,14 +1,14 @@
 //! Counts how often a run reaches each coverage goal of Raft ([`Mark`]): rare states in which bugs are often found. It
 //! never returns a finding.
 
-use super::About;
+use super::Definition;
 use crate::base::{Membership, NodeId};
 use crate::simulator::subject::{LogEntry, Role};
 use crate::simulator::trace::{Mark, MarkCounts};
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::{Appended, Checked, Cluster, LogChange, Observer, SnapshotChange};
 
-pub(super) const ABOUT: &[About] = &[];
+pub(super) const DEFINITIONS: &[Definition] = &[];
 
 /// How often each state was reached.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

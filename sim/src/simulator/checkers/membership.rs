@@ -10,7 +10,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyNode, LogEntry, Observation, Role};
@@ -20,12 +20,15 @@ use crate::simulator::world::{Appended, Checked, Cluster, Observer, Start};
 
 const NAME: &str = "membership";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "membership changes by one voter or by joint consensus, one change at a time, after a commit in the \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "membership changes by one voter or by joint consensus, one change at a time, after a commit in the \
                leader's term; servers use their latest configuration; only voters campaign; a removed leader steps \
                down",
-}];
+)
+.source("Raft paper, section 6; dissertation, section 4.3")
+.needs(&[Part::Membership])
+.needs_all_entries()];
 
 impl Configurations {
     /// Called when `node` appends an entry that no log has had before, and that holds the configuration `membership`.

@@ -7,8 +7,8 @@
 // compares that with what it remembers and with the view of the cluster, and returns a `Finding` if its property is
 // broken. Its rules are the functions `check_*`, and the tests in `tests/` call them directly.
 //
-// To add a checker, write a file with a type `Checker` that implements `Observer` and a list `ABOUT` of the properties
-// that it checks, and name it in `checkers!` below.
+// To add a checker, write a file with a type `Checker` that implements `Observer` and the `DEFINITIONS` of the
+// properties that it checks, and name it in `checkers!` below.
 
 mod about;
 mod acknowledged;
@@ -16,6 +16,7 @@ mod applied;
 mod check_quorum;
 mod commit_rule;
 mod decided;
+mod definition;
 mod durability;
 mod election_quorum;
 mod election_restriction;
@@ -60,6 +61,7 @@ mod warnings;
 pub use crate::base::checker_names::About;
 pub use crate::simulator::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
 pub(crate) use about::{all_of, rule_of};
+pub(crate) use definition::{Definition, Part};
 pub use hung_disks::HUNG_DISKS;
 pub use later_terms::LATER_TERMS;
 pub use leader_duties::LEADER_DUTIES;
@@ -122,7 +124,7 @@ macro_rules! checkers {
         }
 
         /// The properties of each checker, and those that the simulator checks itself.
-        const PROPERTIES: &[&[About]] = &[$($checker::ABOUT,)* about::OF_SIMULATOR];
+        const DEFINITIONS: &[&[Definition]] = &[$($checker::DEFINITIONS,)* about::OF_SIMULATOR];
 
         impl Observer for Checkers {
             with_facts!(tell_all [$($checker)*]);
@@ -144,31 +146,31 @@ macro_rules! checkers {
                 // `crash` names both a fault class and the failure of a node that panics. Opting out of the fault
                 // must not hide the failure.
                 let is_off = self.off.contains(&checker) && checker != crate::model::plan::FaultClass::Crash.name();
-                is_off || (self.has_missed_entries() && NEED_ALL_ENTRIES.contains(&checker))
+                is_off || (self.has_missed_entries() && Definition::named(checker).needs_all_entries)
             }
         }
 
         /// The bit of each checker in a set of [`Parts`]. With such sets, `explore` copies and hashes only the
         /// checkers that an event has changed.
         #[expect(non_camel_case_types)]
-        enum Part {
+        enum Bit {
             $($checker,)*
         }
 
         impl SearchedObserver for Checkers {
             fn differences(&self, other: &Self) -> Parts {
-                Parts::NONE$(.with_if(Part::$checker as u8, self.$checker != other.$checker))*
+                Parts::NONE$(.with_if(Bit::$checker as u8, self.$checker != other.$checker))*
             }
 
             fn copy_parts(&mut self, parts: Parts, from: &Self) {
-                $(if parts.contains(Part::$checker as u8) {
+                $(if parts.contains(Bit::$checker as u8) {
                     self.$checker.clone_from(&from.$checker);
                 })*
             }
 
             fn fingerprint_parts(&self, parts: Parts, into: &mut [u64; Parts::MOST]) {
-                $(if parts.contains(Part::$checker as u8) {
-                    into[Part::$checker as usize] = Fingerprint::of((Part::$checker as u8, &self.$checker));
+                $(if parts.contains(Bit::$checker as u8) {
+                    into[Bit::$checker as usize] = Fingerprint::of((Bit::$checker as u8, &self.$checker));
                 })*
             }
         }
@@ -218,23 +220,8 @@ checkers! {
     invariant
 }
 
-/// The checkers that need every log entry. Once the view of the cluster has missed one, they would raise false alarms,
-/// so their findings are ignored.
-pub(crate) const NEED_ALL_ENTRIES: &[&str] = &[
-    "acknowledged",
-    "applied",
-    CHANGES_END.name,
-    "commit_rule",
-    "durability",
-    "leader_completeness",
-    LEADER_DUTIES.name,
-    "membership",
-    "promises",
-    "snapshots",
-];
-
 /// All checkers, each with the property that it checks.
-pub const ALL: &[About] = &about::joined::<{ about::count(PROPERTIES) }>(PROPERTIES);
+pub const ALL: &[About] = &about::joined::<{ about::count(DEFINITIONS) }>(DEFINITIONS);
 
 impl Checkers {
     /// All checkers. The findings of those in `off` are ignored.
@@ -253,7 +240,7 @@ impl Checkers {
         self.warnings.found(seed).collect()
     }
 
-    /// True once the view has missed a log entry. The checkers in [`NEED_ALL_ENTRIES`] are then ignored.
+    /// True once the view has missed a log entry. The checkers that need all entries are then ignored.
     pub(crate) fn has_missed_entries(&self) -> bool {
         self.log_matching.has_missed_entries
     }

@@ -1,17 +1,25 @@
 //! A server's term never falls, not even across a crash. Its commit index and the last entry that it has applied do not
 //! fall while the server runs.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::TermAndVote;
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::{Checked, Cluster, Observer, Start};
 
-pub(super) const ABOUT: &[About] = &[
-    About { name: "monotonic_term", property: "a server's term never decreases, even across a crash" },
-    About { name: "monotonic_commit", property: "a server's commit index never decreases between restarts" },
-    About { name: "monotonic_applied", property: "a server's last applied index never decreases between restarts" },
+pub(super) const DEFINITIONS: &[Definition] = &[
+    Definition::new("monotonic_term", "a server's term never decreases, even across a crash")
+        .source("Raft paper, section 5.1")
+        .needs(&[Part::State])
+        .uses(&[Part::Disks]),
+    Definition::new("monotonic_commit", "a server's commit index never decreases between restarts")
+        .source("Raft paper, figure 2")
+        .needs(&[Part::State]),
+    Definition::new("monotonic_applied", "a server's last applied index never decreases between restarts")
+        .source("Raft paper, figure 2")
+        .needs(&[Part::State])
+        .uses(&[Part::AppliedIndex]),
 ];
 
 /// Checks that the term of `node` never falls while it runs. It has changed from `before` to `now`.

@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim, Promise, Role, TermAndVote};
@@ -17,10 +17,13 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "one_vote";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a server votes for at most one candidate per term, and remembers that vote, even across a crash",
-}];
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a server votes for at most one candidate per term, and remembers that vote, even across a crash",
+)
+.source("Raft paper, section 5.2 and figure 3")
+.needs(&[Part::State])
+.uses(&[Part::Disks, Part::Claims])];
 
 /// Remembers every vote that was sent.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -5,7 +5,7 @@
 //! The checker uses the answers that voters sent and the transfers that leaders started. It does not use the
 //! candidate's own count.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim, Role};
@@ -14,11 +14,14 @@ use crate::simulator::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "pre_vote";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "with PreVote, a server starts an election only with pre-votes from a quorum for that term, or in a \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "with PreVote, a server starts an election only with pre-votes from a quorum for that term, or in a \
                leadership transfer",
-}];
+)
+.source("Raft dissertation, section 9.6")
+.needs(&[Part::PreVote])
+.uses(&[Part::Claims])];
 
 /// The number of terms for which the pre-votes of a candidate are kept. One is not enough: a node may lose its latest
 /// term in a crash, and then ask about an earlier one again. If it skips terms, that can be a much earlier one.

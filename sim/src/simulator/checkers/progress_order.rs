@@ -5,7 +5,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyNode, Observation};
@@ -15,11 +15,13 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "progress_order";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a leader's match index for a follower covers only entries that the follower acknowledged, and never \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a leader's match index for a follower covers only entries that the follower acknowledged, and never \
                decreases within a term; if declared, the next index stays above it",
-}];
+)
+.source("Raft paper, figure 2")
+.needs(&[Part::Progress])];
 
 impl Acknowledgements {
     /// Checks that `follower` has acknowledged what `leader` believes in `term`: that the follower's log matches the

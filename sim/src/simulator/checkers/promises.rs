@@ -4,7 +4,7 @@
 //! A candidate may ask for votes while it writes its term, or while it writes its last entry, but not both. After a
 //! crash it could campaign in the same term with a shorter log, and count the votes that the longer one has won.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{
@@ -14,11 +14,15 @@ use crate::simulator::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "promises";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a server persists a vote or log entry before it sends the vote or acknowledges the entry, and a \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a server persists a vote or log entry before it sends the vote or acknowledges the entry, and a \
                candidate persists its term or its last entry before it asks for votes",
-}];
+)
+.source("Raft paper, figure 2: persistent state")
+.needs(&[Part::Claims])
+.uses(&[Part::Disks])
+.needs_all_entries()];
 
 /// Checks that a crash cannot take back what `node` has promised in a message. `disk` is its disk when it sent the
 /// message. For an acknowledgement, `entry` is the entry that the node's log has in memory at the acknowledged index,

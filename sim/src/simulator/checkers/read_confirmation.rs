@@ -8,7 +8,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{Observation, RequestId, Response, Role};
@@ -17,11 +17,14 @@ use crate::simulator::world::{Answered, Arrival, Checked, Cluster, Envelope, Obs
 
 const NAME: &str = "read_confirmation";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a leader serves a read that bypasses the log only under a lease, or after a quorum has acknowledged a \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a leader serves a read that bypasses the log only under a lease, or after a quorum has acknowledged a \
                message sent after the read arrived (ReadIndex)",
-}];
+)
+.source("Raft paper, section 8; dissertation, section 6.4")
+.needs(&[Part::ConfirmedReads])
+.needs_requests_at_servers()];
 
 /// Remembers which messages of a node each other node has received and answered. Times are numbers that never decrease,
 /// such as event numbers. Time 0 is before all events.

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::Definition;
 use crate::base::NodeId;
 use crate::histories::linearizability::Verb;
 use crate::model::findings::Finding;
@@ -17,7 +17,7 @@ use crate::simulator::world::facts::Change;
 use crate::simulator::world::{Checked, Cluster, Observer, Question};
 
 /// The rule belongs to `exactly_once`.
-pub(super) const ABOUT: &[About] = &[];
+pub(super) const DEFINITIONS: &[Definition] = &[];
 
 /// The checker.
 #[derive(Clone, PartialEq, Debug, Default)]

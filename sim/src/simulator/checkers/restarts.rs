@@ -5,7 +5,7 @@
 //! crash at this moment, and reads the log of the copy. In the same way, a node that [promises](super::promises) its
 //! vote must still know the term.
 
-use super::About;
+use super::Definition;
 use crate::base::logs::OutsideNodes;
 use crate::base::{Aside, Choices, NodeId, NodeSet, PerNode, ignore_panic};
 use crate::model::findings::Finding;
@@ -16,7 +16,7 @@ use crate::simulator::world::facts::Change;
 use crate::simulator::world::{Checked, Cluster, Observer};
 
 /// The property has the name `durability`, and is listed there.
-pub(super) const ABOUT: &[About] = &[];
+pub(super) const DEFINITIONS: &[Definition] = &[];
 
 /// Remembers how much of the committed log each node would still have after a restart.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

@@ -7,7 +7,7 @@
 
 use litemap::LiteMap;
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyNode;
@@ -15,10 +15,12 @@ use crate::simulator::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "same_state";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "state machines that have applied the same entries are in the same state, also after a snapshot",
-}];
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "state machines that have applied the same entries are in the same state, also after a snapshot",
+)
+.source("Raft paper, section 2: replicated state machines")
+.needs(&[Part::Digest])];
 
 /// Remembers the first state that was seen after each entry.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

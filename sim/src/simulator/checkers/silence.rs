@@ -9,7 +9,7 @@
 //! - vote after it has learned of a later term, unless leases rely on its stickiness;
 //! - repeat the vote on its disk after a restart.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Claim, Promise};
@@ -18,11 +18,14 @@ use crate::simulator::world::{Checked, Cluster, Observer, VoteRequest};
 
 const NAME: &str = "silence";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "leader stickiness: a server that recently heard from a leader grants no vote or pre-vote, and does not \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "leader stickiness: a server that recently heard from a leader grants no vote or pre-vote, and does not \
                adopt the term of a candidate; with leases, this also holds after a restart",
-}];
+)
+.source("Raft paper, section 6; dissertation, section 4.2.3")
+.needs(&[Part::Stickiness])
+.uses(&[Part::Claims, Part::Leadership])];
 
 /// What a voter does for a candidate that it should ignore.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,7 +2,7 @@
 //!
 //! [`applied`](super::applied) checks the contents of a snapshot, when a state machine continues from them.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{NodeId, PerNode};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{DiskChange, LogEntry};
@@ -11,11 +11,15 @@ use crate::simulator::world::{Checked, Cluster, Observer, SnapshotChange, Start}
 
 const NAME: &str = "snapshots";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a snapshot covers only committed and applied entries, has the term of the last one, never replaces a \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a snapshot covers only committed and applied entries, has the term of the last one, never replaces a \
                newer snapshot, and discards no matching entries after it",
-}];
+)
+.source("Raft paper, section 7")
+.needs(&[Part::Snapshots])
+.uses(&[Part::Disks])
+.needs_all_entries()];
 
 /// Checks that `node` never replaces its snapshot by an older one. Its log in memory began after a snapshot of the
 /// first `before` entries. Now it begins after one of the first `now`.
@@ -191,7 +195,7 @@ mod tests {
 
     #[test]
     fn the_rule_covers_a_node_that_goes_back_to_an_older_snapshot() {
-        assert_eq!(check_replaced(NodeId(0), 10, 5).expect_err("a finding").checker(), ABOUT[0].name);
-        assert!(ABOUT[0].property.contains("never replaces a newer snapshot"));
+        assert_eq!(check_replaced(NodeId(0), 10, 5).expect_err("a finding").checker(), DEFINITIONS[0].about.name);
+        assert!(DEFINITIONS[0].about.property.contains("never replaces a newer snapshot"));
     }
 }

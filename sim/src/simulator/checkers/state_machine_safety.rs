@@ -4,7 +4,7 @@
 //! An entry is checked as soon as a server believes that it is committed, since the server may apply it at any time
 //! from then on.
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::histories::raft_facts::rules;
 use crate::model::findings::Finding;
@@ -14,11 +14,13 @@ use crate::simulator::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "state_machine_safety";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "no two servers commit or apply different entries at the same index; a server keeps the entries that it \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "no two servers commit or apply different entries at the same index; a server keeps the entries that it \
                has committed, and applies no others",
-}];
+)
+.source("Raft paper, section 5.4.3 and figure 3")
+.needs(&[Part::State])];
 
 /// Checks that `node` keeps all entries that it has committed. These are the entries up to `committed`, and its log
 /// now ends at `last`.

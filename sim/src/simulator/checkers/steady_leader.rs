@@ -6,7 +6,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{Definition, Part};
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
 use crate::model::plan::{Action, Effect, Engine, Outside, RecoveryPhase, Step};
@@ -16,11 +16,14 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "steady_leader";
 
-pub(super) const ABOUT: &[About] = &[About {
-    name: NAME,
-    property: "a leader in contact with a quorum, with a working disk and clock, does not step down and rejects \
+pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
+    NAME,
+    "a leader in contact with a quorum, with a working disk and clock, does not step down and rejects \
                pre-votes",
-}];
+)
+.source("Raft dissertation, section 9.6")
+.needs(&[Part::Following])
+.uses(&[Part::Claims, Part::Stickiness, Part::CheckQuorum])];
 
 /// Remembers when the followers of each leader last answered it.
 #[derive(Clone, PartialEq, Debug)]

@@ -5,7 +5,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use super::About;
+use super::{About, Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{RequestId, Role};
@@ -18,7 +18,8 @@ pub const STRANDED_REQUESTS: About = About {
                keeps a timer to retry or give up",
 };
 
-pub(super) const ABOUT: &[About] = &[STRANDED_REQUESTS];
+pub(super) const DEFINITIONS: &[Definition] =
+    &[Definition::of(STRANDED_REQUESTS).needs(&[Part::Asked(STRANDED_REQUESTS.name)]).needs_requests_at_servers()];
 
 /// The maximum length of `forwarded`. The checker does not remove the requests that nodes give up, so it drops the
 /// oldest ones.

@@ -7,7 +7,6 @@
 mod events;
 mod load;
 mod packing;
-mod references;
 
 use std::collections::BTreeMap;
 
@@ -22,6 +21,7 @@ use crate::analysis::run::AnyWorld;
 use crate::base::NodeId;
 use crate::model::findings::Failure;
 use crate::simulator::checkers;
+use crate::simulator::checkers::Definition;
 use crate::simulator::subject::RequestId;
 use crate::simulator::trace::{Puzzle, Record, Slice};
 
@@ -137,7 +137,7 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
             event: failure.event,
             virtual_ms: failure.virtual_ms,
             rule: checkers::rule_of(world.subject(), failure).unwrap_or_default(),
-            reference: references::of(failure.code.checker()),
+            reference: Definition::named(failure.code.checker()).source,
         }),
         slice: slice
             .events()
