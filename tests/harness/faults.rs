@@ -91,6 +91,8 @@ fn links_have_latencies_of_their_own_and_messages_come_back() {
     assert!(counts[FaultClass::UnevenLatency] > 50 && counts[FaultClass::StaleReplay] > 50, "{counts:?}");
     plan.links.pop();
     assert_eq!(run_plan::<RaftCore>(&plan, 1).expect_err("a link is missing").field, "links");
+    plan.links.push(LinkLatency { latency_ns: (5 * MS, MS), ..link });
+    assert_eq!(run_plan::<RaftCore>(&plan, 1).expect_err("the range is reversed").field, "links");
 }
 
 #[test]

@@ -63,8 +63,10 @@ impl<Settings> Plan<Settings> {
             Clients::Open { every_ns } => ranges.push(("clients.every_ns", (0, every_ns))),
         }
         ranges.push(("network.stale_ns", (0, self.network.stale_ns)));
-        ranges
-            .extend(self.links.iter().map(|link| ("links", (link.latency_ns.0, link.latency_ns.1.max(link.tail_ns)))));
+        for link in &self.links {
+            ranges.push(("links", link.latency_ns));
+            ranges.push(("links", (0, link.tail_ns)));
+        }
         for (field, (least, most)) in ranges {
             if least > most || most > LONGEST_NS {
                 return wrong(
