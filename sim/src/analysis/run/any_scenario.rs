@@ -1,4 +1,4 @@
-//! A scenario of any subject.
+//! `AnyScenario`: a scenario with the type of its subject erased, so that the code which draws plans is compiled once.
 
 use std::sync::Arc;
 
@@ -27,10 +27,12 @@ pub(crate) struct AnyScenario {
     pub(crate) source: RunSource,
 }
 
-/// The part of a scenario that makes its runs.
+/// The private part of a scenario: everything that turns a seed into a plan.
 #[derive(Clone)]
 pub(crate) struct RunSource {
     subject: Arc<SubjectInfo>,
+    /// The opt-outs of the scenario and of its subject. If a builder method got an invalid argument, this holds the
+    /// error instead, and every run of the scenario returns it.
     pub(crate) engine: Engine,
     off: Result<Vec<&'static str>, PlanError>,
     /// The signatures of the [known failures](crate::Scenario::with_known_failures).
@@ -38,30 +40,33 @@ pub(crate) struct RunSource {
     draw: Arc<DrawPlan>,
     /// The shortest and the longest timeout of the protocol, in ns. `None` if the user draws the plans.
     timeout_ns: Option<(u64, u64)>,
-    /// The most clients that the nemesis draws, if there is one.
+    /// The largest number of clients that the nemesis draws. `None` if the user draws the plans.
     most_clients: Option<u16>,
-    /// True if all plans get a recovery phase, and the bound in ns that the user has set for it.
+    /// Whether every plan gets a recovery phase, and the recovery deadline in ns if the user has set one.
     pub(crate) liveness: (bool, Option<u64>),
     /// Whether fault points take effect. `None` if the user has not decided: then they do not, and the report warns.
     pub(crate) has_fault_points: Option<bool>,
-    /// One in so many plans is [long](crate::Scenario::with_long_runs), or none if this is 0.
+    /// One seed in this many gets a [long](crate::Scenario::with_long_runs) run. 0 means that none does.
     pub(crate) long_one_in: u64,
-    /// The classes of faults that the scenario was made with.
+    /// The fault classes that plans may have. Unlike `AnyScenario::faults`, which campaigns must reach, this includes
+    /// the classes that need sockets and those that were added because the subject supports them.
     pub(crate) faults: Vec<FaultClass>,
     pub(crate) fixed: Fixed,
     /// True if even a short campaign must exercise all features.
     pub(crate) needs_all_features: bool,
     /// Features that some run must use, if a campaign is long enough. Each comes with the checker that tests it.
     pub(crate) declared_features: Vec<(&'static str, &'static str)>,
-    /// True if a test must check all that the subject shows, as that of a standard scenario does.
+    /// True for a standard scenario. Its test fails if the subject reports sizes or answers that no checker reads.
     pub(crate) is_standard: bool,
     /// True if the subject is known to be a Raft before any run.
     is_raft: bool,
 }
 
+/// Draws the base plan of a run. `RunSource::plan` then adds further faults to it.
 type DrawPlan = dyn Fn(&mut Choice) -> AnyPlan + Send + Sync;
 
 impl AnyScenario {
+    /// Implements `Scenario::new`, and applies the opt-outs of the subject.
     pub(crate) fn new(
         subject: &SubjectInfo,
         (name, about): (&'static str, &'static str),
@@ -96,6 +101,7 @@ impl AnyScenario {
         scenario.without(&Vec::from_iter(subject.options.without.names()))
     }
 
+    /// Implements `Scenario::from_nemesis`. An invalid nemesis or timeout is stored as the error in `RunSource::off`.
     pub(crate) fn from_nemesis(
         name: &'static str,
         mut nemesis: Nemesis,
@@ -108,7 +114,7 @@ impl AnyScenario {
         let most_clients = u16::try_from(nemesis.clients.1).ok();
         let (nemesis, election_timeout_ns) = match problem {
             None => (nemesis, election_timeout_ns),
-            // The runs end with the error, and until then their plans must make sense.
+            // Every run will return the error. But `plan` can still be called, so it needs a valid nemesis.
             Some(_) => (Nemesis::plain(&[]), (150_000_000, 300_000_000)),
         };
         let mut nemesis = Nemesis { message_kinds: subject.message_kinds.len() as u8, ..nemesis };
@@ -131,7 +137,8 @@ impl AnyScenario {
                 plan
             }),
         );
-        // Only a run shows whether a supported fault has an effect, so no campaign must meet those.
+        // Only a run shows whether a class from `add_supported_faults` has any effect, so campaigns need not reach
+        // those classes.
         scenario.faults.retain(|class| named.contains(class));
         scenario.source.off = problem.map_or(scenario.source.off, Err);
         scenario.source.is_raft = scenario.subject().options.has_raft_facts || scenario.subject().stores_votes();
@@ -140,6 +147,7 @@ impl AnyScenario {
         scenario
     }
 
+    /// Implements `Scenario::standard`.
     pub(crate) fn standard(
         name: &'static str,
         nemesis: Nemesis,
@@ -155,6 +163,7 @@ impl AnyScenario {
         scenario
     }
 
+    /// Implements `Scenario::under`.
     pub(crate) fn under(mut self, engine: Engine) -> Self {
         self.source.engine = engine;
         if engine != Engine::Time {
@@ -163,6 +172,7 @@ impl AnyScenario {
         self
     }
 
+    /// Implements `Scenario::without`. An unknown name is stored as the error in `RunSource::off`.
     pub(crate) fn without(mut self, names: &[&str]) -> Self {
         let more = to_switch_off(self.subject(), names);
         self.source.off = self.source.off.and_then(|off| Ok([off, more?].concat()));
@@ -174,6 +184,7 @@ impl AnyScenario {
         self
     }
 
+    /// Implements `Scenario::with_late_messages`. An unknown message type is stored as the error in `RunSource::off`.
     pub(crate) fn with_late_messages(mut self, meetings: &[(u8, Moment)]) -> Self {
         let kinds = self.subject().message_kinds.len();
         let sent = |moment: &Moment| if let Moment::Sent { kind } = moment { Some(*kind) } else { None };
@@ -195,6 +206,8 @@ impl AnyScenario {
         self
     }
 
+    /// Implements `Scenario::with_settings`. If the drawn settings trust clocks, the plan loses the faults that break
+    /// them.
     pub(crate) fn with_settings(mut self, settings: Arc<dyn Fn(&mut Choice) -> AnySettings + Send + Sync>) -> Self {
         let draw = self.source.draw;
         self.source.draw = Arc::new(move |choice| {
@@ -219,18 +232,18 @@ impl AnyScenario {
         Tape { expects: signature.to_owned(), ..self.tape(seed, self.plan(seed)) }
     }
 
-    /// The names that it opts out of, with those of its subject.
+    /// The opt-outs of the scenario and of its subject, or the error if the scenario is invalid.
     pub(crate) fn off(&self) -> Result<&[&'static str], PlanError> {
         self.source.off.as_deref().map_err(Clone::clone)
     }
 
-    /// The name, and what only this scenario opts out of, as on the command line: `swarm --without one_vote`.
+    /// The scenario's name and its own opt-outs, in command-line syntax: `swarm --without one_vote`.
     pub(crate) fn label(&self) -> String {
         label_of(self.name, &self.source.own_opt_outs())
     }
 
-    /// Like [`label`](Self::label), for the folder of a failing run. The same seed is another run under random
-    /// priorities, and with `--nodes` or `--faults`.
+    /// The [`label`](Self::label) with suffixes for `--nodes`, `--faults` and random priorities. It names the folder of
+    /// a failing run: each of these options turns the same seed into a different run.
     pub(crate) fn engine_label(&self) -> String {
         let mut label = self.label();
         if let Some(nodes) = self.source.fixed.nodes {
@@ -243,7 +256,8 @@ impl AnyScenario {
         label + if self.source.engine == Engine::Time { "" } else { "-pct" }
     }
 
-    /// The same with the name of a cluster file, for the folder that all campaigns share.
+    /// Like `engine_label`, but for real servers the name of the cluster file replaces that of the scenario. All
+    /// cluster files have the same scenario, so their failures would otherwise get the same folders.
     pub(crate) fn folder_label(&self) -> String {
         let label = self.engine_label();
         if self.subject().platform.has_kernel { self.plan(0).settings.folder_label(&label) } else { label }
@@ -261,30 +275,33 @@ impl AnyScenario {
         self.source.plan(seed)
     }
 
-    /// A plan for a scenario that draws its own with this one, from `choice`.
+    /// Draws a plan on behalf of an outer scenario that wraps this one. `choice` belongs to the outer scenario, and
+    /// supplies the seed and the limits of `--nodes`, `--faults` and `without`.
     pub(crate) fn draw_within(mut self, choice: &mut Choice) -> AnyPlan {
         self.source.fixed = choice.fixed;
         self.source.faults.retain(|class| !choice.fixed.removes(*class));
         self.plan(choice.below(u64::MAX))
     }
 
-    /// Like [`plan`](Self::plan), but an error if the scenario itself makes no sense.
+    /// Like [`plan`](Self::plan), but returns the stored error if the scenario is invalid.
     pub(crate) fn checked_plan(&self, seed: u64) -> Result<AnyPlan, PlanError> {
         self.off().map(|_| self.plan(seed))
     }
 }
 
 impl RunSource {
-    /// The names that the scenario opts out of, and its subject does not.
+    /// The opt-outs of the scenario, without those that its subject already has.
     pub(crate) fn own_opt_outs(&self) -> Vec<&'static str> {
         let is_own = |name: &&str| self.subject.options.without.names().all(|other| other != *name);
         self.off.iter().flatten().copied().filter(is_own).collect()
     }
 
+    /// True if the scenario or its subject opts out of `name`. False if the scenario is invalid.
     pub(crate) fn is_off(&self, name: &str) -> bool {
         self.off.as_ref().is_ok_and(|off| off.contains(&name))
     }
 
+    /// True if some seeds get a long run, in which the checker `growth` measures the nodes.
     pub(crate) fn has_long_runs(&self) -> bool {
         self.long_one_in > 0
             && self.engine == Engine::Time
@@ -292,11 +309,13 @@ impl RunSource {
             && !self.subject.has_scripts
     }
 
+    /// The plan of `seed`: the base plan, plus the targeted faults that suit the subject, minus what the user has
+    /// excluded. All steps draw from one `Choice`, so reordering them changes the plans of existing seeds.
     pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
         let mut choice = Choices::new(seed).plan();
         choice.fixed = self.fixed;
         let mut plan = self.usual_plan(&mut choice);
-        // Long runs are rare and costly. So chance does not decide how many a campaign has.
+        // Long runs are rare and costly, so they go to fixed seeds. A random draw would make their number vary.
         let is_long = self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1;
         let has_short_plans = !is_long && self.add_short_plans(&mut plan, &mut choice);
         if is_long {
@@ -339,10 +358,10 @@ impl RunSource {
             None if plan.settings.deployment.is_some() && client_hosts > 0 => &clients,
             None => &[],
         };
-        // Only a nemesis draws for groups. The faults of other plans mean the hosts that they name.
+        // A nemesis aims faults at groups of hosts, which `spread` maps to hosts. Other plans name the hosts directly.
         let has_groups = self.timeout_ns.is_some();
         spread(&mut plan, roles, self.subject.client_hosts, has_groups, &mut choice);
-        // The holds of a plan that no nemesis has drawn may be the user's own.
+        // Only vary the holds of plans from a nemesis. In other plans, the user may have written the holds.
         if let Some((shortest_ns, _)) = self.timeout_ns
             && IS_HERMETIC
             && has_process_faults
@@ -356,10 +375,11 @@ impl RunSource {
         shrink_knobs_of_first_fault_points(&mut plan);
         plan.without = self.own_opt_outs();
         plan.clients = plan.subject().possible_clients(plan.clients);
-        // The plan may come from another scenario. A long run measures what nodes keep, so it needs all until its end.
+        // A plan from a wrapped scenario may already ask for recovery stages, so reset them. A long run gets none: it
+        // measures the nodes at its end, so all of them must still be running.
         plan.ask_for_no_stages();
         if !is_long {
-            // The runs that campaigns repeat are among those that have all stages.
+            // With this offset, the seeds that campaigns run twice are among those that get all recovery stages.
             let turn = seed.wrapping_sub(self.subject.platform.first_repeated);
             plan.ask_for_stages(
                 turn,
@@ -370,7 +390,8 @@ impl RunSource {
         plan
     }
 
-    /// A nemesis draws no fault that is off. This removes those of recipes, and of plans that the user draws.
+    /// Removes the faults that the scenario opts out of. A nemesis draws none of them, but the targeted faults that
+    /// `plan` adds and the plans of users may contain some.
     fn remove_what_is_off(&self, plan: &mut AnyPlan) {
         if self.fixed.removed_bits != 0 {
             plan.keep_only(&Vec::from_iter(FaultClass::ALL.iter().copied().filter(|it| !self.fixed.removes(*it))));
@@ -380,6 +401,8 @@ impl RunSource {
         }
     }
 
+    /// May add faults that target a Raft: an operator who sends many requests, and either a follower that is left far
+    /// behind or a lost snapshot. `timeout_ns` is the longest election timeout.
     fn add_recipes_for_rafts(&self, plan: &mut AnyPlan, seed: u64, timeout_ns: u64, choice: &mut Choice) {
         let (options, has_knobs) = (self.subject.options, self.has_fault_points == Some(true));
         if options.has_busy_operator && seed % BUSY_ONE_IN == 1 {
@@ -393,7 +416,8 @@ impl RunSource {
         }
     }
 
-    /// Returns false if the plan stays as it is, as do all that no nemesis has drawn.
+    /// May give `plan` a series of faults that depose leaders in quick succession (see `ShortPlans`), and returns
+    /// whether it did. Only plans from a nemesis, for a Raft that logs facts, are changed.
     fn add_short_plans(&self, plan: &mut AnyPlan, choice: &mut Choice) -> bool {
         let is_wanted = self.subject.options.has_raft_facts && self.engine == Engine::Time;
         let Some((shortest_ns, timeout_ns)) = self.timeout_ns.filter(|_| is_wanted) else { return false };
@@ -404,6 +428,7 @@ impl RunSource {
         true
     }
 
+    /// May add errors of sockets and files that are triggered when the program uses them, instead of at a random time.
     fn add_aimed_errors(&self, plan: &mut AnyPlan, may_end_early: bool, choice: &mut Choice) {
         let SubjectInfo { message_kinds, uses_tcp, has_files, .. } = *self.subject;
         let data_kind = kind_of_data(message_kinds).filter(|_| uses_tcp);
@@ -411,18 +436,22 @@ impl RunSource {
         AimedErrors { classes: &self.faults, data_kind, has_files, timeout_ns, may_end_early }.add_to(plan, choice);
     }
 
+    /// True if the simulator may preempt tasks in a run of `plan`. The program must use tokio and allow it, and must
+    /// give no timing guarantees, which a preempted task would break.
     fn holds_tasks(&self, plan: &AnyPlan) -> bool {
         let options = self.subject.options;
         options.uses_tokio && options.allows_held_tasks && !plan.settings.promises_timing(plan.nodes)
     }
 
-    /// Adds the faults that strike inside the process of a program.
+    /// Adds the faults that act inside the process of a program: preempted tasks, slow or failing file operations,
+    /// SIGKILL and SIGTERM. If `may_be_short`, the plan may also become a short run that only tests races or bursts.
     fn add_process_faults(&self, plan: &mut AnyPlan, may_be_short: bool, choice: &mut Choice) {
         let SubjectInfo { options, has_files, client_hosts, .. } = *self.subject;
         let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
         let servers = plan.groups().saturating_sub(plan.client_groups(client_hosts));
         let may_be_late = !plan.settings.promises_timing(plan.nodes);
-        // Other programs say how many clients they have, and a script expects its own requests to succeed.
+        // No bursts for a `Program`, which sets its own number of clients, nor for a script, which expects its requests
+        // to succeed.
         let may_burst =
             may_be_short && plan.settings.layout().is_some() && client_hosts > 0 && !self.subject.has_scripts;
         let held = self.holds_tasks(plan).then(|| NodeSet::all(servers));
@@ -435,7 +464,7 @@ impl RunSource {
                 .filter(|_| may_be_short)
                 .is_some_and(|clients| make_race_run(plan, NodeSet::all(servers), clients, timeout_ns, choice))
             {
-                // Most of the earlier ones came after its end.
+                // A race run is short, so most of the sync crashes drawn earlier lay after its end. Draw new ones.
                 self.add_sync_crashes(plan, choice);
             } else {
                 add_held_tasks(plan, timeout_ns, choice);
@@ -448,13 +477,15 @@ impl RunSource {
             services::add_file_errors(plan, &self.faults, choice);
         }
         services::kill_at_any_time(plan, choice);
-        // Only a server that is meant to survive a crash, or says so, is known to keep its data over a restart.
+        // A graceful shutdown restarts the server. Send SIGTERM only if the server is known to keep its data: because
+        // the scenario crashes it anyway, or because its options ask for shutdowns.
         let may_restart = cfg!(feature = "io") && options.uses_tokio && self.faults.contains(&FaultClass::Crash);
         if (may_restart || options.has_shutdowns) && !self.is_off(SHUTDOWNS) {
             services::add_terminations(plan, servers, choice);
         }
     }
 
+    /// May add power failures during syncs, if the subject has files and the scenario allows crashes and lost writes.
     fn add_sync_crashes(&self, plan: &mut AnyPlan, choice: &mut Choice) {
         if self.subject.has_files
             && [FaultClass::Crash, FaultClass::LostWrite].iter().all(|class| self.faults.contains(class))
@@ -463,6 +494,8 @@ impl RunSource {
         }
     }
 
+    /// Draws the base plan, and adds what both ordinary and long runs need: crashes in writes, fault points and the
+    /// recovery phase.
     fn usual_plan(&self, choice: &mut Choice) -> AnyPlan {
         let mut plan = Plan { engine: self.engine, ..(self.draw)(choice) };
         if self.subject.has_compound_writes && self.faults.contains(&FaultClass::Crash) {
@@ -482,7 +515,9 @@ impl RunSource {
         plan
     }
 
-    /// Lengthens the best of a few plans. Its settings must be bounded. Three nodes are preferred, since more cost time.
+    /// Returns the plan of a long run: the best of `plan` and a few further draws, made longer. Bounded settings rank
+    /// first, then the cluster size closest to three servers, since more cost time. If no candidate has bounded
+    /// settings, the plan keeps its length.
     fn long_plan(&self, mut plan: AnyPlan, choice: &mut Choice) -> AnyPlan {
         let rank = |plan: &AnyPlan| (!plan.settings.is_bounded(), plan.nodes.abs_diff(3 + self.subject.client_hosts));
         for _ in 1..LONG_CANDIDATES {
@@ -495,7 +530,8 @@ impl RunSource {
             let timeouts_ns = self.timeout_ns.or(plan.recovery.as_ref().map(|heal| heal.election_timeout_ns));
             let timeout_ns = timeouts_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
             lengthen(&mut plan, timeout_ns, &self.faults, self.subject.has_compound_writes, choice);
-            // A threshold that no run reaches would look like a leak.
+            // Make all knobs small. A threshold that the run never reaches, such as that of compaction, would look like
+            // a leak.
             if self.is_standard && self.has_fault_points == Some(true) {
                 plan.small_knobs = u64::MAX;
             }
@@ -507,12 +543,12 @@ impl RunSource {
 /// In a standard scenario of a subject that names sizes, one run in this many is long.
 const LONG_ONE_IN: u64 = 32;
 
-/// A long run takes the best of so many plans.
+/// The number of plans from which `long_plan` picks one.
 const LONG_CANDIDATES: u8 = 6;
 
-/// Under random priorities there is at most one fault for this many events. Such a run has few events, and an election
-/// and a first commit take some dozens of them: with the faults of a run in order of time, hardly anything else would
-/// happen.
+/// Under random priorities, a plan keeps about one fault for this many events. Such a run has few events, and an
+/// election and a first commit take dozens of them. With all the faults of a time-ordered run, the cluster would make
+/// almost no progress.
 const EVENTS_A_FAULT: u64 = 50;
 
 /// Keeps about `most` of the faults, chosen at random.

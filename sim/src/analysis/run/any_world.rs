@@ -21,7 +21,8 @@ thread_local! {
     static WORK: Cell<u64> = const { Cell::new(0) };
 }
 
-/// The cost of all runs that this thread has made, in events. Unlike time, it is the same on every machine.
+/// The total cost of all runs that this thread has made, in events. Tests use it as a budget because, unlike time, it
+/// is the same on every machine.
 pub(crate) fn work_of_thread() -> u64 {
     WORK.get()
 }
@@ -36,7 +37,8 @@ impl Clone for AnyWorld {
     }
 }
 
-/// Code that is generic over the subject may call only small functions through this: it compiles them again.
+/// Generic code should call only small simulator functions through this `Deref`, because each user's crate compiles
+/// those functions again.
 impl Deref for AnyWorld {
     type Target = Simulator<Checkers>;
 
@@ -63,10 +65,10 @@ impl fmt::Debug for AnyWorld {
     }
 }
 
-/// Looks at a run that is over, and at its nodes.
+/// A callback that inspects a finished run and its nodes.
 pub(crate) type Look<'a> = &'a mut (dyn FnMut(&AnyWorld, &mut dyn AnyAdapter) + Send);
 
-/// All checkers, without those that `plan` opts out of. An error says which of its names is unknown.
+/// The checkers of the subject, except those that `plan` opts out of. Returns an error if an opt-out is unknown.
 fn checkers_of(plan: &AnyPlan) -> Result<Checkers, PlanError> {
     to_switch_off(plan.subject(), &plan.without)?;
     Ok(Checkers::of(plan.subject(), &Vec::from_iter(plan.opt_outs())))
@@ -79,7 +81,7 @@ impl AnyWorld {
         Simulator::new(plan, seed, checkers).map(Self)
     }
 
-    /// The run of `seed` with `plan`, except that `decisions` decide what they name.
+    /// Like `new`, but `decisions` from a tape override the random choices that they name.
     pub(crate) fn taped(plan: AnyPlan, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
         Self::by_timetable(plan, seed, decisions, None)
     }
@@ -95,15 +97,15 @@ impl AnyWorld {
         Simulator::taped(plan, seed, decisions, timetable, checkers).map(Self)
     }
 
-    /// The same run, in which no checker looks. For a run that has not begun.
+    /// Turns off all checkers. Call it before the first event.
     pub(crate) fn unchecked(mut self) -> Self {
         self.0.observer =
             Checkers::of(self.subject(), &all_of(self.subject()).map(|about| about.name).collect::<Vec<_>>());
         self
     }
 
-    /// Calls `action` with this run, which has not begun, and an adapter for it. The nodes are dropped afterwards, so
-    /// the run cannot go on. Everything else about it can still be read.
+    /// Creates an adapter, which holds the nodes, and calls `action` with it and this run. The run must not have begun.
+    /// The nodes are dropped afterwards, so the run cannot continue, but its results can still be read.
     ///
     /// With the feature `hermetic`, `action` runs on a new thread.
     pub(crate) fn with_nodes<T: Send>(&mut self, action: impl FnOnce(&mut Self, &mut dyn AnyAdapter) -> T + Send) -> T {
@@ -112,6 +114,7 @@ impl AnyWorld {
         result.expect("`lend_nodes` calls its argument once")
     }
 
+    /// The non-generic body of `with_nodes`. It also adds the cost of the run to `work_of_thread`.
     fn lend_nodes(&mut self, action: &mut (dyn FnMut(&mut Self, &mut dyn AnyAdapter) + Send)) {
         let (settings, nodes) = (self.plan().settings.clone(), self.plan().nodes);
         on_new_thread(self.first_seed(), &mut || {
@@ -129,7 +132,8 @@ impl AnyWorld {
         EVENTS_FOR_A_START + self.events() + self.system_calls()
     }
 
-    /// Says that this thread makes this run, until the result is dropped.
+    /// Marks the current thread as executing this run, until the returned guard is dropped. Call it before any call
+    /// into the subject.
     pub(crate) fn enter(&mut self) -> Scope {
         self.0.enter()
     }
@@ -139,12 +143,13 @@ impl AnyWorld {
         self.0.drop_nodes(adapter);
     }
 
-    /// Makes the whole run, which has not begun.
+    /// Executes the whole run, which must not have begun, and returns it without its nodes.
     pub(crate) fn finished(self) -> Self {
         self.finished_and(&mut |_, _| {})
     }
 
-    /// Like [`finished`](Self::finished), and calls `look` at the end. Only a long run may have no nodes then.
+    /// Like [`finished`](Self::finished), and calls `look` before the nodes are dropped. In a long run, the growth
+    /// check may already have dropped them.
     pub(crate) fn finished_and(mut self, look: Look<'_>) -> Self {
         self.with_nodes(|world, adapter| {
             world.finish_for_good(adapter, &mut |world, adapter| world.0.run(adapter));
@@ -153,7 +158,8 @@ impl AnyWorld {
         self
     }
 
-    /// Lets `run` make the rest of the run. The nodes may be gone afterwards, so a long run is not made again to measure them.
+    /// Calls `run`, which must execute the remaining events, and turns a panic into a failure. The caller must not need
+    /// the nodes afterwards: the growth check of a long run drops them to measure their memory, which saves a rerun.
     pub(crate) fn finish_for_good(
         &mut self,
         adapter: &mut dyn AnyAdapter,
@@ -168,22 +174,24 @@ impl AnyWorld {
         self.catching_panics(&mut |world| world.0.run(adapter));
     }
 
-    /// Like [`finish`](Self::finish), but stops once there were so many `events`.
+    /// Like [`finish`](Self::finish), but pauses once the run has executed `events` events in total.
     pub(crate) fn advance(&mut self, adapter: &mut dyn AnyAdapter, events: u64) {
         self.catching_panics(&mut |world| while world.events() < events && world.run_until(adapter, events) {});
     }
 
-    /// Calls `action`. If a node panics, the run ends with a failure.
+    /// Calls `action`. If a node panics, the run ends with a failure. If `action` has completed a long run, the growth
+    /// check follows.
     pub(crate) fn catching_panics(&mut self, action: &mut dyn FnMut(&mut Self)) {
         self.catching_panics_unsettled(action);
         self.settle_growth(None);
     }
 
+    /// Like `catching_panics`, without the growth check.
     fn catching_panics_unsettled(&mut self, action: &mut dyn FnMut(&mut Self)) {
         let _scope = self.enter();
         if let Err(message) = catch_panic(|| action(self)) {
             self.0.fail_with_panic(&message);
-            // If the user's model has panicked, it does so again.
+            // The history check calls the user's model. If that caused the first panic, it panics again here.
             let _ = catch_panic(|| self.0.check_history_after_failure());
         }
     }
@@ -199,7 +207,7 @@ impl AnyWorld {
         self.run_until(adapter, 0)
     }
 
-    /// Like [`step`](Self::step), but may go on until there were so many `events`.
+    /// Like [`step`](Self::step), but may continue until the run has executed `events` events in total.
     fn run_until(&mut self, adapter: &mut dyn AnyAdapter, events: u64) -> bool {
         let goes_on = self.0.run_until(adapter, events);
         if !goes_on {
@@ -208,7 +216,7 @@ impl AnyWorld {
         goes_on
     }
 
-    /// Makes the checks of the end of a run, for one that stops before its time.
+    /// Performs the end-of-run checks now. For callers that stop a run before the end of its plan.
     pub(crate) fn stop(&mut self, adapter: &dyn AnyAdapter) {
         self.0.stop_run(adapter);
     }
@@ -217,6 +225,7 @@ impl AnyWorld {
         &self.0.cluster().plan
     }
 
+    /// The counters of the simulator, plus those of the checkers.
     pub(crate) fn totals(&self) -> Totals {
         let (mut totals, checkers) = (self.0.totals(), &self.0.observer);
         totals.keys_left_open += checkers.keys_left_open();
@@ -232,7 +241,7 @@ impl AnyWorld {
         &self.cluster().subject
     }
 
-    /// The same run, which keeps a record of every event. For a run that has not begun.
+    /// Turns on the recording of every event. Call it before the first event.
     pub(crate) fn recorded(mut self) -> Self {
         self.0.record();
         self

@@ -13,7 +13,7 @@ pub use crate::analysis::run::goals::{RUNS_THAT_MEET_ALL, RUNS_THAT_REACH_ALL, n
 pub use crate::simulator::trace::marks::{Mark, MarkCounts};
 pub use crate::simulator::trace::totals::{FeatureCounts, Totals};
 
-/// The seeds to run, and how.
+/// Which seeds to run, on how many threads, and whether to stop at the first failure.
 #[derive(Clone, Debug)]
 pub struct Campaign {
     /// The seeds to run.
@@ -29,7 +29,7 @@ pub struct Campaign {
 pub struct CampaignReport {
     /// The number of runs.
     pub runs: u64,
-    /// The sizes of the smallest and the largest cluster.
+    /// The node counts of the smallest and the largest cluster. `None` if there was no run.
     pub nodes: Option<(u8, u8)>,
     /// A hash over all runs in the order of their seeds. For a single run, the hash of that run.
     pub trace_hash: u64,
@@ -53,7 +53,8 @@ impl CampaignReport {
         }
     }
 
-    /// Counts the next run, and adds its hash.
+    /// Counts one more run, and mixes its hash into that of the campaign. The order of the runs matters. The multiplier
+    /// is 2^64 divided by the golden ratio, which spreads the bits.
     pub(crate) fn count_run(&mut self, trace_hash: u64) {
         self.trace_hash = match self.runs {
             0 => trace_hash,
@@ -62,7 +63,7 @@ impl CampaignReport {
         self.runs += 1;
     }
 
-    /// Notes that some run had this many nodes.
+    /// Widens the range of cluster sizes so that it includes `nodes`.
     pub(crate) fn include_size(&mut self, nodes: u8) {
         let (least, most) = self.nodes.unwrap_or((nodes, nodes));
         self.nodes = Some((least.min(nodes), most.max(nodes)));
@@ -70,13 +71,13 @@ impl CampaignReport {
 }
 
 impl Campaign {
-    /// Makes the runs. After each run, in the order of the seeds, `watch` gets the report so far. If it returns
-    /// `false`, that was the last run, even if other threads have already made later ones.
+    /// Runs the seeds. After each run, in seed order, `watch` gets the report so far. If it returns `false`, the
+    /// campaign stops, and later runs that other threads have already made are discarded.
     ///
     /// The report covers all seeds from the first one on, without a gap.
     ///
     /// # Errors
-    /// Where the plan of the scenario makes no sense.
+    /// If the scenario or one of its plans is invalid, or a run exceeds the length limit.
     pub fn run<S: Subject>(
         &self,
         scenario: &Scenario<S>,

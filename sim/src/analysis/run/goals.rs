@@ -1,6 +1,5 @@
-//! Checks that a campaign has met everything that its scenario is for. A simulator that no longer produces some fault
-//! finds no bugs with it, and looks as if all were well. So a campaign that is long enough must have met everything
-//! that its scenario names.
+//! Checks that a campaign has reached the coverage goals of its scenario: fault classes, features and marks (rare
+//! states). A simulator that stops producing some fault would otherwise pass unnoticed, since it just finds fewer bugs.
 
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
@@ -11,26 +10,31 @@ use crate::simulator::trace::{Mark, Totals};
 
 use super::scenario::Scenario;
 
-/// A campaign of at least this many runs must have met every fault and every feature of its scenario. Whatever is rarer
-/// is not really tested.
+/// A campaign of at least this many runs must have injected every fault class and exercised every feature of its
+/// scenario. Anything rarer is too rare to count as tested.
 pub const RUNS_THAT_MEET_ALL: u64 = 2_000;
 
-/// A campaign of at least this many runs must have reached every mark of its scenario.
+/// A campaign of at least this many runs must have reached every mark (rare state) of its scenario.
 pub const RUNS_THAT_REACH_ALL: u64 = 20_000;
 
-/// The names of the classes of faults, features and marks of `scenario` that no run of `report` has met. Faults and
-/// features are included from [`RUNS_THAT_MEET_ALL`] runs on, and marks from [`RUNS_THAT_REACH_ALL`] runs on. Two runs are
-/// enough for [`sometimes`](crate::sometimes) assertions, and for the features of a [standard](Scenario::standard) scenario.
+/// The names of the coverage goals of `scenario` that no run of `report` has reached. A goal is listed only if the
+/// campaign was long enough for it:
+///
+/// - fault classes and features need [`RUNS_THAT_MEET_ALL`] runs;
+/// - marks need [`RUNS_THAT_REACH_ALL`] runs;
+/// - [`sometimes`](crate::sometimes) assertions, and the features of a [standard](Scenario::standard) scenario, need
+///   two runs.
 ///
 /// Faults of writes are left out if no node ever writes, and faults of messages if no node ever sends one.
 pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> Vec<&'static str> {
     never_met_by(&scenario.erased(), report).iter().map(|name| static_name(name)).collect()
 }
 
+/// Implements `never_met`.
 pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
     let totals = &report.totals;
     let is_long = report.runs >= RUNS_THAT_MEET_ALL;
-    // The goals of a scenario may need the nodes or the faults that the user has left out.
+    // If the user has restricted the cluster size or the faults, some goals may be unreachable. Those are not required.
     let is_whole = scenario.source.fixed.is_whole();
     let needs_faults = is_long && (scenario.source.fixed.nodes.is_none() || scenario.source.fixed.class_bits.is_some());
     let is_missing =
@@ -62,7 +66,7 @@ pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport) -> Vec<S
         let feature = subject.features.iter().position(|known| *known == name);
         feature.is_some_and(|feature| report.totals.features.of(feature) == 0)
     };
-    // Servers that never start miss everything.
+    // Without any client operation, the servers probably never started. Every warning would then fire, to no use.
     if cfg!(feature = "os")
         && subject.platform.has_kernel
         && report.totals.operations > 0
@@ -77,7 +81,8 @@ pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport) -> Vec<S
     warnings
 }
 
-/// True if faults of this class could strike nothing in any of the runs, because the protocol has no disk or no messages.
+/// True if faults of this class had nothing to act on in any run, because the protocol never wrote or never sent a
+/// message.
 fn is_pointless(class: FaultClass, totals: &Totals) -> bool {
     use FaultClass::{Clog, Duplication, Loss, Reordering, StaleReplay, SwizzleClog, UnevenLatency};
     match class {
@@ -87,14 +92,14 @@ fn is_pointless(class: FaultClass, totals: &Totals) -> bool {
     }
 }
 
-/// Stands in a report for a function that the adapter of a subject does not offer.
+/// Reports print this in place of a function's name if the subject's adapter has no such function.
 pub(crate) const NOT_AVAILABLE: &str = "(not offered by the adapter)";
 
-/// From this many runs on, a class of faults that never happened is taken for one that the subject does not support.
+/// If a fault class never happened in this many runs, the subject is assumed not to support it.
 const RUNS_THAT_SHOW_SUPPORT: u64 = 100;
 
-/// Says which faults of `scenario` never happened because the subject does not support them, and what each needs. Empty if
-/// there are none.
+/// A paragraph for the report: the fault classes of `scenario` that never happened because the subject does not support
+/// them, each with the item to implement. Empty if there are none, or if the campaign is too short to tell.
 pub(crate) fn unsupported_faults(scenario: &AnyScenario, report: &CampaignReport) -> String {
     if report.runs < RUNS_THAT_SHOW_SUPPORT {
         return String::new();
@@ -118,13 +123,13 @@ fn is_supported(class: FaultClass, counts: &FaultCounts) -> bool {
     FaultClass::ALL.iter().any(|other| other.needs() == class.needs() && counts[*other] > 0)
 }
 
-/// So many plans are drawn to look for a class of faults.
+/// The number of plans that `check_faults` draws before it reports a fault class as missing.
 const DRAWN_PLANS: u64 = 2_000;
 
 /// Checks that the plans of `scenario` contain each class of faults that it names.
 ///
 /// # Errors
-/// Where none of 2,000 plans contains some class. The scenario does then not test what it says.
+/// If the scenario is invalid, or none of 2,000 plans contains one of its classes.
 pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
     scenario.off().map_err(|problem| format!("scenario {}: {problem}", scenario.name))?;
     let mut missing = scenario.faults.clone();
@@ -174,6 +179,7 @@ pub(crate) fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
     }
 }
 
+/// True if `effect` can take a node down.
 fn crashes(effect: &Effect) -> bool {
     use Effect::{Crash, CrashTogether, FailWrites, Kill, LoseLog, Upgrade};
     matches!(effect, Crash | CrashTogether { .. } | FailWrites { .. } | LoseLog | Kill | Upgrade)

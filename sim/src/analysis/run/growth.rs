@@ -1,11 +1,11 @@
 //! The checker `growth`: under steady load, the memory and the disk of each node level off.
 //!
-//! The memory of a node is what it frees when it is dropped. So each measurement ends a run, and sizes at earlier times come
-//! from running the same seed again. None of this touches the run itself, or its hash.
+//! The memory of a node is measured as the bytes that it frees when it is dropped. So a measurement destroys the run,
+//! and each earlier size needs a rerun of the same seed. The reruns do not affect the original run or its hash.
 //!
-//! Sizes go up and down, as logs are compacted, and a vector grows in rare steps. So a size counts as growing only if all
-//! its early values are below all middle ones, those are below all late ones, and it has grown by half. It must then grow by half
-//! again in a run that is four times as long. Most sizes are cleared by the first, cheap measurement.
+//! Sizes go up and down as logs are compacted, and a vector grows in rare steps. So a size counts as growing only if
+//! all its early values are below all middle ones, those are below all late ones, and it has grown by half. It must
+//! then grow by half again in a run that is four times as long. The first, cheap rerun rules out most sizes.
 
 use sim_system::count_freed;
 
@@ -15,23 +15,24 @@ use crate::model::findings::Finding;
 use crate::model::plan::{Effect, PROLONGED};
 use crate::simulator::subject::{AnyAdapter, AnyNode, AnyPlan};
 
-/// The run is measured after so many 128ths of its events, and at its end. Each stage ends before half of the next one.
+/// Measuring points are given in 128ths of the run's events: 32 means after a quarter of them. The end of the run is
+/// measured too. A size that grows linearly at least doubles from any point of one stage to any of the next.
 const PARTS: u64 = 128;
 const EARLY: [u64; 12] = [16, 9, 12, 14, 10, 15, 8, 11, 13, 7, 6, 5];
 const MIDDLE: [u64; 6] = [32, 48, 39, 35, 45, 42];
 const LATE: [u64; 5] = [96, 115, 103, 109, 122];
-/// These are measured in the prolonged run.
+/// The measuring points after the end of the run. They need a rerun with a prolonged plan.
 const BEYOND: [u64; 2] = [(PROLONGED - 1) * PARTS, PROLONGED * PARTS];
 const STAGES: [&[u64]; 4] = [&EARLY, &MIDDLE, &LATE, &BEYOND];
 
-/// One size of a node or of its disk.
+/// Identifies one measured quantity, such as the bytes in the memory of n1.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Size {
     node: NodeId,
     /// `memory` or `disk`.
     place: &'static str,
     unit: &'static str,
-    /// An increase of up to so much is no growth.
+    /// The margin, in `unit`, by which an increase must exceed 50 % to count as growth.
     slack: u64,
 }
 
@@ -42,12 +43,13 @@ struct Suspect {
 }
 
 impl Suspect {
+    /// Records a measured `value`. `stage` is an index into `STAGES`.
     fn add(&mut self, stage: usize, value: u64) {
         let (lowest, highest) = self.ranges[stage].unwrap_or((value, value));
         self.ranges[stage] = Some((lowest.min(value), highest.max(value)));
     }
 
-    /// False once the values so far show that it does not grow.
+    /// False once the values so far rule out growth. Stages without a value yet rule out nothing.
     fn may_grow(&self) -> bool {
         let is_below = |before: usize, after: usize, least: &dyn Fn(u64) -> u64| {
             self.ranges[before]
@@ -59,7 +61,7 @@ impl Suspect {
         rises && is_below(0, 2, &by_half) && is_below(2, 3, &by_half)
     }
 
-    /// `None` if the size was missing in some stage, as when its node was down.
+    /// The report line for this size. `None` if some stage has no value, for example because the node was down.
     fn describe(&self) -> Option<String> {
         let Size { node, place, unit, .. } = self.size;
         let [Some((_, early)), Some((middle, _)), Some((late, _)), Some((beyond, _))] = self.ranges else {
@@ -80,8 +82,11 @@ pub(crate) fn is_long(plan: &AnyPlan) -> bool {
 }
 
 impl AnyWorld {
-    /// Fails a long run that has just ended, if some size has not levelled off. Does nothing at other times. The nodes of
-    /// `adapter` are dropped; without it, the whole run is made again.
+    /// The growth check: fails the run if some size has not levelled off. It does nothing unless this is a long run
+    /// that has reached its end without a failure, so it is safe to call after any event.
+    ///
+    /// With an `adapter`, it drops the nodes to measure the final sizes. Without one, it reruns the whole seed for
+    /// that.
     pub(super) fn settle_growth(&mut self, adapter: Option<&mut dyn AnyAdapter>) {
         let plan = self.plan();
         if self.failure().is_some()
@@ -125,7 +130,8 @@ impl AnyWorld {
         self.fail(Finding::Grows { place: place.to_owned(), node, sizes: detail });
     }
 
-    /// The sizes in a new run of the same plan and seed, after so many `events`. These may be more than this run has.
+    /// Reruns the same plan and seed for `events` events, and returns the sizes at that point. If this run has fewer
+    /// events, the plan is prolonged. Empty if the rerun panics.
     fn sizes_after(&self, events: u64) -> Vec<(Size, u64)> {
         let mut plan = self.plan().clone();
         if events > self.events() {

@@ -1,4 +1,5 @@
-//! Recorded runs with the log lines of their nodes, and with the places at which stalled tasks wait.
+//! Records a run for a timeline: with the log lines of its nodes, and with the source locations at which stalled tasks
+//! wait.
 
 use super::AnyWorld;
 use crate::base::logs::Route;
@@ -7,17 +8,19 @@ const WHY_MISSING: &str = "log lines are left out, because logging them changes 
                            statement have side effects or panic, or the run does not repeat itself";
 
 impl AnyWorld {
-    /// Like [`recorded`](Self::recorded), and the records have what nodes log.
+    /// Like [`recorded`](Self::recorded), but the records also include the log lines of the nodes.
     pub(crate) fn recorded_with_log_lines(self) -> Self {
         let mut world = self.recorded();
         world.trace_mut().log_route = Route::Timeline;
         world
     }
 
-    /// Makes and records the whole run, which has not begun. The records have log lines, unless those change the run: only
-    /// then are their arguments evaluated.
+    /// Executes and records the whole run, which must not have begun. The records include log lines, unless logging
+    /// changes the run. That can happen because the arguments of a log statement are evaluated only while logging is
+    /// on.
     ///
-    /// Backtraces are slow. So a stalled run is made once more, with backtraces only in the last poll of each task.
+    /// If tasks have stalled, the run is repeated to capture a backtrace in the last poll of each task. Capturing one
+    /// in every poll would be too slow.
     pub(crate) fn finished_for_timeline(self) -> Self {
         let mut world = self.finished_with_log_lines();
         if !world.waits().is_empty() {
@@ -31,6 +34,8 @@ impl AnyWorld {
         world
     }
 
+    /// Returns the finished run with its log lines. If a second run without logging ends differently, returns that one
+    /// instead, with a note that says why the lines are missing.
     fn finished_with_log_lines(&self) -> Self {
         let mut logged = self.clone().recorded_with_log_lines().finished();
         if !logged.trace_mut().has_logged() || !self.subject().platform.distrusts_log_lines {

@@ -51,13 +51,14 @@ pub struct RunReport {
     pub trace_hash: u64,
     /// Counts of what happened.
     pub totals: Totals,
-    /// Why the run failed. `None` where it did not.
+    /// Why the run failed. `None` if it passed.
     pub failure: Option<Failure>,
-    /// Where two runs of the same seed began to differ, if they did. The run then fails for that reason.
+    /// The first difference between two runs of this seed, if they differed. The run then fails as a divergence.
     pub divergence: Option<Box<Divergence>>,
 }
 
 impl RunReport {
+    /// Collects the report of the finished run `world`.
     pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
         let mut totals = world.totals();
         totals.features.advice = world.observer.advice(seed);
@@ -86,7 +87,7 @@ pub fn finish<S: Subject>(world: &mut World<S>) {
 /// Runs `plan` with `seed`.
 ///
 /// # Errors
-/// Where the plan makes no sense.
+/// If the plan is invalid, or the run exceeds the length limit.
 pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
     run_any_plan(AnyPlan::of::<S>(plan), seed)
@@ -95,23 +96,25 @@ pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunRe
 /// Like [`run_plan`], with only the checkers that every subject has. For comparisons of speed.
 ///
 /// # Errors
-/// Where the plan makes no sense.
+/// If the plan is invalid, or the run exceeds the length limit.
 #[doc(hidden)]
 pub fn run_plan_with_general_checkers<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
     run_any_plan(Plan { without: own_checkers(SubjectInfo::of::<S>()), ..AnyPlan::of::<S>(plan) }, seed)
 }
 
+/// The names of the checkers that `subject` adds to the general ones.
 fn own_checkers(subject: &SubjectInfo) -> Vec<&'static str> {
     checkers::all_of(subject).skip(checkers::ALL.len()).map(|about| about.name).collect()
 }
 
+/// Runs `plan` with `seed` once, without recording it.
 fn run_any_plan(plan: AnyPlan, seed: u64) -> Result<RunReport, PlanError> {
     let world = AnyWorld::new(plan, seed)?.finished();
     world.within_limits().map(|()| RunReport::of(&world, seed))
 }
 
-/// Runs `plan` with `seed`, except for what `decisions` says.
+/// Runs `plan` with `seed` once. `decisions` from a tape override the random choices that they name.
 pub(crate) fn run_taped(
     plan: &AnyPlan,
     seed: u64,
@@ -133,11 +136,11 @@ pub(crate) fn run_by_timetable(
     Ok((world, report))
 }
 
-/// Runs `tape`. A run that fails is repeated, and must then do the same again.
+/// Runs `tape`. A failing run is repeated, and is reported as a divergence if the repeat differs.
 ///
 /// # Errors
-/// Where the plan of the tape makes no sense, or nothing that the tape decides happens: it then belongs to another
-/// version of the protocol.
+/// If the plan of the tape is invalid, or the run exceeds the length limit. Also if the run passes without using any
+/// decision of the tape, which then probably belongs to another version of the protocol.
 pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
     AnyTape::of::<S>(tape).run()
@@ -146,7 +149,7 @@ pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanE
 /// Runs the tape in the text `json`. For tests: `replay_tape::<MyRaft>(include_str!("tape.json"))`.
 ///
 /// # Errors
-/// Where `json` is not a tape of the subject `S`.
+/// If `json` is not a tape of the subject `S`, or `run_tape` returns an error.
 pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
     let _single = SingleRun::begin();
     AnyTape::replay(SubjectInfo::of::<S>(), json)
@@ -155,16 +158,16 @@ pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
 /// Runs `tape` and keeps a record of every event, which [`World::records`] returns.
 ///
 /// # Errors
-/// Where the plan of the tape makes no sense.
+/// If the plan of the tape is invalid.
 pub fn record_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<(World<S>, RunReport), PlanError> {
     Ok(finish_with_report(AnyTape::of::<S>(tape).world()?.recorded_with_log_lines(), tape.plan.clone(), tape.seed))
 }
 
-/// Runs `seed` with the plan that `scenario` makes from it. A run that fails is repeated, and must then do the same
-/// again. So is the run of every 64th seed.
+/// Runs `seed` with the plan that `scenario` makes from it. To check determinism, failing runs and the run of every
+/// 64th seed are repeated. A repeat that differs is reported as a divergence.
 ///
 /// # Errors
-/// Where the plan of the scenario makes no sense.
+/// If the scenario or its plan is invalid, or the run exceeds the length limit.
 pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
     let scenario = scenario.erased();
@@ -177,14 +180,15 @@ pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunRepo
 /// thread-local variables make the second run differ, the world has no nodes.
 ///
 /// # Errors
-/// Where the plan of the scenario makes no sense.
+/// If the scenario or its plan is invalid.
 pub fn record_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(World<S>, RunReport), PlanError> {
     Ok(finish_with_report(scenario.erased().world(seed)?.recorded_with_log_lines(), scenario.plan(seed), seed))
 }
 
-/// Makes a whole run, and keeps its nodes.
+/// Executes the whole run `any`, and returns it with its nodes and its report.
 fn finish_with_report<S: Subject>(any: AnyWorld, plan: Plan<S::Settings>, seed: u64) -> (World<S>, RunReport) {
-    // Nodes that the caller gets must run on its thread, where thread-local variables may make the run another one.
+    // The caller gets the nodes, so they must run on its thread, whose thread-locals may change the run. A run on a
+    // fresh thread is the reference: if the two differ, that one is returned, without nodes.
     let on_new_thread = IS_HERMETIC.then(|| any.clone().finished());
     let mut world = World::of_plan(any, plan.clone());
     finish(&mut world);
@@ -214,11 +218,12 @@ impl AnyScenario {
         self.check_repeatable(self.run_once(seed)?)
     }
 
+    /// Runs `seed` without the repeat that checks determinism.
     pub(crate) fn run_once(&self, seed: u64) -> Result<RunReport, PlanError> {
         run_any_plan(self.checked_plan(seed)?, seed)
     }
 
-    /// Like [`run_once`](Self::run_once), with [`AnyWorld::finished_and`].
+    /// Like [`run_once`](Self::run_once), and lets `look` inspect the finished run: see [`AnyWorld::finished_and`].
     pub(crate) fn run_once_and(&self, seed: u64, look: any_world::Look<'_>) -> Result<RunReport, PlanError> {
         let world = self.world(seed)?.finished_and(look);
         world.within_limits().map(|()| RunReport::of(&world, seed))
@@ -229,8 +234,8 @@ impl AnyScenario {
         record(self.world(seed)?, seed)
     }
 
-    /// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs
-    /// differ.
+    /// Repeats the run of `report` if it failed or its seed is sampled. If the two runs differ, the returned report has
+    /// a divergence as its failure.
     pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
         let seed = report.seed;
         repeated(report, self.is_sampled(seed), &|| self.world(seed))
@@ -248,6 +253,7 @@ impl AnyTape {
         self.check_repeatable(self.run_once()?)
     }
 
+    /// Runs the tape without the repeat that checks determinism. The errors are those of `run_tape`.
     pub(crate) fn run_once(&self) -> Result<RunReport, PlanError> {
         let decisions = Arc::new(self.decisions.clone());
         let (world, report) = run_taped(&self.plan, self.seed, &decisions)?;
@@ -274,6 +280,7 @@ impl AnyTape {
     }
 }
 
+/// Executes `world`, which must not have begun, and records it for a timeline.
 fn record(world: AnyWorld, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
     let world = world.finished_for_timeline();
     world.within_limits()?;

@@ -8,20 +8,22 @@ use crate::model::plan::PlanError;
 use crate::simulator::trace::Divergence;
 use crate::simulator::trace::divergence::{CAPTURED_STATE, HASH_ORDER, usual_causes};
 
-/// Returns the run before its first event.
+/// Creates a fresh copy of the run, before its first event.
 type NewWorld<'a> = &'a dyn Fn() -> Result<AnyWorld, PlanError>;
-/// Returns the run after its end. The argument says whether it is recorded.
+/// Executes the run again, and returns it finished. If the argument is true, it records every event.
 type Again<'a> = &'a dyn Fn(bool) -> Result<AnyWorld, PlanError>;
 
-/// Repeats the run of `first` if it has failed or `is_sampled`. The result is a failure if the runs differ.
+/// Repeats the run whose report is `first`, if it failed or `is_sampled`. Returns `first` if the runs agree, and
+/// otherwise usually a report whose failure is a divergence.
 pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) -> Result<RunReport, PlanError> {
     let again = |is_recorded| world().map(|world| if is_recorded { world.recorded() } else { world }.finished());
     repeated_by(first, is_sampled, &again)
 }
 
-/// The same for a run that does not make itself, as that of a story.
+/// Like `repeated`, but the caller's `run` executes the repeats. Stories need this, since their script drives the run.
 pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) -> Result<RunReport, PlanError> {
-    // A replay is the first run of its process, and must still agree with the campaign: see below.
+    // A replay is the first run of its process, so it initialises statics (see below). It is always repeated, so that
+    // it reports the same run as the campaign did.
     let is_replay = || IS_HERMETIC && Caller::current().is_replay;
     if first.failure.is_none() && !is_sampled && !is_replay() || Interest::is_lost_here() {
         return Ok(first);
@@ -33,16 +35,16 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
     let second = RunReport::of(&again, seed);
     // Sizes of memory may differ between equal runs, for example with the random keys of a hash map.
     let grows = first.failure.as_ref().is_some_and(|failure| failure.code == Code::Grows);
-    // A computation that is too long is stopped by real time, so its stack may differ.
+    // An overlong computation is stopped by a real-time limit, so the stack in its failure may differ.
     let is_same_limit = matches!((&first.failure, &second.failure), (Some(first), Some(second))
         if first.class() == Class::Limit && first.signature == second.signature);
-    // A run that was stopped differs for that reason.
+    // If the caller no longer waits for the result, the second run was cancelled, and differs for that reason.
     if second == first || Interest::is_lost_here() || (grows || is_same_limit) && second.trace_hash == first.trace_hash
     {
         return Ok(first);
     }
-    // A static that is initialised on first use may draw entropy or keys for a hash map, and so change what its node
-    // draws afterwards. Then all runs but the first are the same.
+    // A lazily initialised static may draw entropy or keys for a hash map, and so change what its node draws
+    // afterwards. Then only the first run differs. If a third run equals the second, the second one counts.
     let keeps_failure = first
         .failure
         .as_ref()
@@ -64,7 +66,7 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
     Ok(RunReport { failure: Some(failure), divergence: divergence.map(Box::new), ..first })
 }
 
-/// Records the same run twice, and returns the first event at which the two differ.
+/// Records the run twice more. Returns the failure to report, and the first difference if these two runs have one.
 fn divergence(run: Again<'_>) -> Result<(Failure, Option<Divergence>), PlanError> {
     let (first, second) = (run(true)?, run(true)?);
     let divergence = Divergence::between(first.records(), second.records());
@@ -75,7 +77,7 @@ fn divergence(run: Again<'_>) -> Result<(Failure, Option<Divergence>), PlanError
         at_ns = found.first.as_ref().or(found.second.as_ref()).map_or(at_ns, |record| record.at_ns);
         (event, difference, report) = (found.event, found.difference.name().to_owned(), found.to_string());
     }
-    // The simulator promises to control everything that a real process can see.
+    // For real processes, the simulator guarantees determinism. A difference is then its fault, not the subject's.
     let finding = if first.subject().platform.promises_determinism {
         Finding::Uncontrolled { report: report + "\na process has read something that the simulator does not control" }
     } else if first.plan().settings.layout().is_some() {

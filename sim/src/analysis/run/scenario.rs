@@ -23,7 +23,7 @@ pub struct Scenario<S: Subject> {
     /// The features of the subject that its runs exercise. By default all of [`Subject::FEATURES`] that are not among
     /// the subject's [`MARKS`](Subject::MARKS).
     pub features: Vec<&'static str>,
-    /// The rare states that its runs reach now and then: names of [`Mark`](crate::campaign::Mark)s and of the subject's
+    /// The rare states that a long campaign must reach: names of [`Mark`](crate::campaign::Mark)s and of the subject's
     /// [`MARKS`](Subject::MARKS). None by default.
     pub marks: Vec<&'static str>,
     source: RunSource,
@@ -31,12 +31,13 @@ pub struct Scenario<S: Subject> {
 }
 
 impl<S: Subject> Scenario<S> {
+    /// The inverse of `erased`.
     fn of(AnyScenario { name, about, faults, features, marks, source }: AnyScenario) -> Self {
         Self { name, about, faults, features, marks, source, subject: PhantomData }
     }
 
-    /// For adapters: the same scenario, which needs only the `declared` features, and those only in a campaign of
-    /// 100 runs. Each comes with the checker whose opt-out excuses it.
+    /// For adapters: replaces the required features by `declared`, which only a campaign of at least 100 runs must
+    /// exercise. Each pair is `(feature, checker)`. If the test opts out of the checker, the feature is not required.
     #[doc(hidden)]
     #[must_use]
     pub fn declaring(mut self, declared: Vec<(&'static str, &'static str)>) -> Self {
@@ -78,8 +79,9 @@ impl<S: Subject> Scenario<S> {
 
     /// The same scenario, in which the protocol must make progress after the faults (checker `liveness`).
     ///
-    /// All faults end, also the loss and duplication of messages, and all nodes restart. Clocks keep their drift and their
-    /// offset. Then, each within the bound:
+    /// In the recovery phase, all faults end, including the loss and duplication of messages, and all nodes restart.
+    /// Clocks keep their drift and their offset. Each of these steps must then succeed within a time limit, the
+    /// *bound*:
     ///
     /// 1. New clients send a few requests to the nodes. Some node must carry out each kind of command among them, on each
     ///    of their keys. [`NoEffect`](crate::Response::NoEffect) counts as that, except for plain reads and writes. But at
@@ -111,8 +113,8 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
-    /// The same scenario, in which the last of every `one_in` seeds has a long run. The memory and the disk of each node must level off in
-    /// it (checker `growth`). 0 stands for no such runs.
+    /// The same scenario, in which the last of every `one_in` seeds gets a long run. In such a run, the memory and the
+    /// disk of each node must level off (checker `growth`). 0 turns long runs off.
     ///
     /// A long run lasts 800 of the protocol's longest timeouts, or 80 times as long as its plan if the scenario has no timeouts.
     /// Two clients send requests all the time, so their commands must
@@ -144,10 +146,10 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
-    /// The same scenario, in which [fault points](crate::buggify) return true in some runs. A program with tokio, sockets or
-    /// files gets further faults: its tasks are [held up](crate::program#held-tasks), and file operations take time. As far as the
-    /// scenario has such classes of faults, writes find a full disk, processes are killed at any time, and peers vanish again and
-    /// again.
+    /// The same scenario, in which [fault points](crate::buggify) return true in some runs. A program with tokio,
+    /// sockets or files gets further faults: its tasks are [preempted](crate::program#held-tasks), and file operations
+    /// take time. If the scenario has the matching fault classes, disks also fill up, processes are killed at any time,
+    /// and peers vanish repeatedly.
     #[must_use]
     pub fn with_buggify(mut self) -> Self {
         self.source.has_fault_points = Some(true);
@@ -171,7 +173,7 @@ impl<S: Subject> Scenario<S> {
     /// Faults that set clocks are left out if the protocol [trusts them](Subject::trusts_clocks). Others are added if the
     /// subject supports them: with crashes come torn writes, killed processes and rolling upgrades.
     ///
-    /// If the nemesis or the timeouts make no sense, the runs of the scenario fail with an error that names the field.
+    /// If the nemesis or the timeouts are invalid, every run of the scenario returns an error that names the field.
     #[must_use]
     pub fn from_nemesis(
         name: &'static str,
@@ -182,14 +184,15 @@ impl<S: Subject> Scenario<S> {
         Self::of(AnyScenario::from_nemesis(name, nemesis, AnySettings::of::<S>(settings), election_timeout_ns))
     }
 
-    /// The same scenario, with the next event chosen by `engine`. Where that is not the order of time, its runs need
-    /// not reach any marks.
+    /// The same scenario, in which `engine` chooses the next event. Any engine but `Engine::Time` clears the `marks`,
+    /// so that campaigns need not reach them.
     #[must_use]
     pub fn under(self, engine: Engine) -> Self {
         Self::of(self.erased().under(engine))
     }
 
-    /// The same scenario without these `names`. Tapes and replay lines of failing runs repeat them.
+    /// The same scenario, which opts out of the checkers, fault classes and stages in `names`. The tapes and replay
+    /// commands of failing runs keep these opt-outs.
     ///
     /// | Name | Effect |
     /// |---|---|
@@ -200,7 +203,7 @@ impl<S: Subject> Scenario<S> {
     /// | `shutdowns` | no service gets SIGTERM |
     /// | `deaf_servers`, `connected_servers` | no server stays [deaf](crate::plan::Outside::Deaf) or [connected](crate::plan::Outside::Connected) |
     ///
-    /// Runs fail with an error if there is nothing of such a name.
+    /// If a name is unknown, every run of the scenario returns an error.
     ///
     /// ```
     /// # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
@@ -228,11 +231,11 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
-    /// The same scenario, in which late messages often arrive at the moments when they are dangerous. Each pair is a
-    /// message type, as an index into [`Subject::MESSAGE_KINDS`], and a moment.
+    /// The same scenario, in which delayed messages often arrive at dangerous moments. Each pair of `meetings` is a
+    /// message type, as an index into [`Subject::MESSAGE_KINDS`], and the moment at which such a message should arrive.
     ///
-    /// Plans with [reordering](FaultClass::Reordering) get a [hold](crate::faults::Effect::Hold) for some of the pairs. Nothing
-    /// that a seed had in its plan changes.
+    /// Plans with [reordering](FaultClass::Reordering) get a [hold](crate::faults::Effect::Hold) for some of the pairs.
+    /// The rest of each seed's plan stays the same.
     ///
     /// ```
     /// use sim::faults::Moment;
@@ -250,7 +253,7 @@ impl<S: Subject> Scenario<S> {
         Self::of(self.erased().with_late_messages(meetings))
     }
 
-    /// Lets each seed `draw` its settings, in place of those of the scenario. A tape stores the settings of its run.
+    /// The same scenario, in which `draw` chooses the settings for each seed. A tape stores the settings of its run.
     ///
     /// ```
     /// # fn test<S: sim::Subject<Settings = u64>>(scenario: sim::Scenario<S>) {
@@ -276,7 +279,8 @@ impl<S: Subject> Scenario<S> {
     }
 }
 
-/// Lets `draw` make plans for any subject. It must not name the subject: that need not be `'static`.
+/// Wraps `draw` so that it returns type-erased plans. This is generic over the settings instead of the subject, because
+/// the closure must be `'static` and the subject's type need not be.
 fn erasing<Settings: Clone + Debug + Serialize + Send + Sync + 'static>(
     subject: &'static SubjectInfo,
     draw: impl Fn(&mut Choice) -> Plan<Settings> + Send + Sync + 'static,
@@ -287,6 +291,7 @@ fn erasing<Settings: Clone + Debug + Serialize + Send + Sync + 'static>(
     }
 }
 
+/// Like `erasing`, for a closure that draws only the settings.
 fn erasing_settings<Settings: Debug + Serialize + Send + Sync + 'static>(
     subject: &'static SubjectInfo,
     draw: impl Fn(&mut Choice) -> Settings + Send + Sync + 'static,

@@ -6,8 +6,8 @@ use crate::model::plan::Nemesis;
 use crate::simulator::subject::{AnySettings, Setup};
 use crate::simulator::world::nodes::machines::try_start;
 
-/// Adds the faults that go with those of `nemesis`, as far as a subject with these `settings` supports them. A torn
-/// write leaves nothing unless the disk says otherwise, so every disk can have those.
+/// Adds the fault classes that accompany crashes, if `nemesis` has crashes and the subject supports them: torn writes,
+/// killed processes and rolling upgrades. Every disk supports torn writes, since by default they are simply lost.
 pub(crate) fn add_supported_faults(nemesis: &mut Nemesis, settings: &AnySettings) {
     let (subject, has) = (&settings.subject, |class| nemesis.faults.contains(&class));
     let supported = [
@@ -19,7 +19,7 @@ pub(crate) fn add_supported_faults(nemesis: &mut Nemesis, settings: &AnySettings
     nemesis.faults.extend(missing.into_iter().flatten());
 }
 
-/// True if a node that has just started with these `settings` names a size.
+/// Starts a trial node with these `settings`. True if its `Subject::sizes` returns at least one size.
 pub(super) fn names_sizes(settings: &AnySettings) -> bool {
     let (node, jitter) = (NodeId(0), Choices::new(0).jitter(NodeId(0), 0, None));
     let setup = Setup { node, nodes: 3, members: NodeSet::all(3), now_ns: 0, settings: &(), jitter };

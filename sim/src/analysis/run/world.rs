@@ -12,8 +12,8 @@ use crate::simulator::trace::{History, Record, Totals};
 
 /// A run that is under way.
 ///
-/// Executes one event after the other, in order of virtual time, and lets all checkers judge after each event. It is
-/// `Clone` if its subject is, so that a run can be continued in several ways from any event on.
+/// It executes one event after the other, in order of virtual time, and runs all checkers after each event. It is
+/// `Clone` if its subject is, so that a run can be forked at any event.
 ///
 /// Its nodes run on the thread that steps it. So even with the feature `hermetic`, they share that thread's thread-local
 /// variables, such as the generator of `rand::rng`, with all earlier runs.
@@ -31,13 +31,13 @@ impl<S: Subject> Drop for World<S> {
 }
 
 impl<S: Subject> World<S> {
-    /// Gives nodes to a run that has not begun.
+    /// Wraps the type-erased run `any`, which must not have begun, and creates the adapter for its nodes.
     pub(crate) fn of(any: AnyWorld) -> Self {
         let plan = any.plan().clone().typed();
         Self::of_plan(any, plan)
     }
 
-    /// The same, for a run that was made from `plan`.
+    /// Like `of`, for a caller that still has the typed `plan` from which `any` was made.
     pub(crate) fn of_plan(mut any: AnyWorld, mut plan: Plan<S::Settings>) -> Self {
         let _scope = any.enter();
         let erased = any.plan();
@@ -48,7 +48,7 @@ impl<S: Subject> World<S> {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
     ///
     /// # Errors
-    /// Where the plan makes no sense.
+    /// If the plan is invalid.
     pub fn new(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
         let _single = SingleRun::begin();
         Ok(Self::of_plan(AnyWorld::new(AnyPlan::of::<S>(&plan), seed)?, plan))
@@ -57,16 +57,16 @@ impl<S: Subject> World<S> {
     /// Like [`new`](Self::new), but the run keeps a record of every event.
     ///
     /// # Errors
-    /// Where the plan makes no sense.
+    /// If the plan is invalid.
     pub fn recording(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
         let any = AnyWorld::new(AnyPlan::of::<S>(&plan), seed)?;
         Ok(Self::of_plan(any.recorded_with_log_lines(), plan))
     }
 
-    /// The run of `seed` with `plan`, except that `decisions` decide what they name.
+    /// Like `new`, but `decisions` from a tape override the random choices that they name.
     ///
     /// # Errors
-    /// Where the plan makes no sense.
+    /// If the plan is invalid.
     pub fn taped(plan: Plan<S::Settings>, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
         let _single = SingleRun::begin();
         Ok(Self::of_plan(AnyWorld::taped(AnyPlan::of::<S>(&plan), seed, decisions)?, plan))
@@ -128,7 +128,7 @@ impl<S: Subject> World<S> {
         self.any.events()
     }
 
-    /// What has happened, in numbers.
+    /// Counters of what has happened so far, such as deliveries and faults.
     #[must_use]
     pub fn totals(&self) -> Totals {
         self.any.totals()
