@@ -1,4 +1,4 @@
-//! A leader with fast backtracking finds where a follower's log matches its own in few steps (§5.3).
+//! Checks fast backtracking: a leader must find in few round trips where a follower's log matches its own (§5.3).
 
 use crate::base::{About, NodeId, PerNode};
 

@@ -1,4 +1,5 @@
-//! What runs of a Raft can be seen to do, and what must go together if its connection is right.
+//! The features that a run of a Raft can be seen to use, and the consistency rules among them that reveal a wrong
+//! implementation of the `Raft` trait.
 
 use crate::simulator::subject::Sign;
 

@@ -1,4 +1,5 @@
-//! How a Raft shows its log and its disk, and the copies by which the simulator finds where they have changed.
+//! The traits through which a Raft exposes its log and its disk. The simulator keeps copies of both, to find out what a
+//! step has changed.
 
 use std::collections::VecDeque;
 use std::fmt::{self, Debug};
@@ -16,20 +17,20 @@ pub trait Log {
         (0, 0)
     }
 
-    /// The index of the last entry. In an empty log, that of the snapshot.
+    /// The index of the last entry. For an empty log, the index of the snapshot, which is 0 without one.
     fn last_index(&self) -> u64;
 
-    /// The entry at `index`, which is after the snapshot and not after the last entry.
+    /// The entry at `index`. The simulator asks only for indexes after the snapshot, up to `last_index`.
     fn entry(&self, index: u64) -> Entry;
 }
 
-/// What survives a crash. The simulator owns it. Each run begins with the default. That may have a snapshot of up to
-/// 100,000 entries, which counts as committed.
+/// The storage of a server, which survives a crash. The simulator owns it. Each run begins with the `Default` value,
+/// which may contain a snapshot of up to 100,000 entries. Those entries count as committed.
 pub trait Disk: Log + Clone + Default + Debug {
     /// One write. After a crash, the disk has all of it, nothing, or its [`torn`](Self::torn) part.
     type Write: Clone + Debug;
 
-    /// Applies a write, which is durable from now on.
+    /// Applies a write. The simulator calls this at the moment when the write becomes durable.
     fn write(&mut self, write: &Self::Write);
 
     /// What is left of `write` if a crash [tears it](crate::FaultClass::TornWrite), such as some of its first entries.
@@ -61,7 +62,7 @@ impl Entry {
         Self { members: Some(members), ..Self::other(term) }
     }
 
-    /// Any other entry, such as a get, or the first one of a leader.
+    /// Any other entry, such as a get, or the no-op that a new leader appends.
     #[must_use]
     pub fn other(term: u64) -> Self {
         Self::put(term, LogEntry::NO_COMMAND)
@@ -139,11 +140,11 @@ impl LogCopy {
     }
 }
 
-/// A [`Disk`] as the simulator knows it.
+/// Wraps a [`Disk`] of this module so that it implements `sim::Disk`.
 #[derive(Clone, Debug, Default)]
 pub struct Stored<D>(pub(super) D);
 
-/// A write, and what it changes.
+/// A write of the Raft, with the parts of the disk that it changes.
 #[derive(Clone)]
 pub struct Write<W> {
     pub(super) write: W,

@@ -4,41 +4,41 @@ use super::Feature;
 use crate::base::NodeId;
 use crate::simulator::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
-/// What a [message](super::Raft::meaning) means.
+/// The role of a [message](super::Raft::meaning) in the Raft protocol. The checkers see messages only through this.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Meaning {
-    /// Asks for a pre-vote. It has the term and the index of the sender's last entry.
+    /// A PreVote request, with the term and the index of the sender's last entry.
     AsksPreVote(u64, u64),
     /// Grants a pre-vote.
     GrantsPreVote,
-    /// Asks for a vote. It has the term and the index of the sender's last entry.
+    /// A RequestVote, with the term and the index of the sender's last entry.
     AsksVote(u64, u64),
-    /// The same from a server to which a leader has handed over. Sticky voters do not ignore it.
+    /// Like `AsksVote`, from the target of a leadership transfer. Leader stickiness does not apply to it.
     AsksVoteAsSuccessor(u64, u64),
     /// Grants a vote.
     GrantsVote,
     /// Refuses a vote, or tells a leader that its term is over. Its receiver must adopt a later term.
     Refuses,
-    /// Comes from a leader: the entries after this index, or none of them.
+    /// An AppendEntries from a leader, which may have no entries. The field is its `prevLogIndex`.
     Appends(u64),
     /// Comes from a leader: a heartbeat that does not compare the logs.
     Leads,
     /// Comes from a leader: a snapshot, or a part of one.
     SendsSnapshot,
-    /// Comes from a leader, and asks its receiver to campaign at once.
+    /// A TimeoutNow: the leader asks the receiver to start an election at once.
     HandsOver,
     /// Tells a leader that the sender's durable log matches its own up to this index.
     Acknowledges(u64),
-    /// Any other answer of a follower to its leader: to a heartbeat, or that entries do not fit.
+    /// Any other reply of a follower to its leader: a heartbeat reply, or a rejection of entries.
     Follows,
     /// Anything else, such as a forwarded request. Its term is not used.
     Other,
-    /// Tells a leader only the term and the index of the sender's last durable entry. That acknowledges the entry if
-    /// the leader has it too.
+    /// A follower's reply that has only the term and the index of its last durable entry. It counts as an
+    /// acknowledgement if the leader has the same entry.
     EndsAt(u64, u64),
-    /// Grants a pre-vote, and carries the voter's own term in place of that of the election. Its receiver may count it
-    /// for its next election.
+    /// Grants a pre-vote, but carries the voter's current term instead of the term of the proposed election. The
+    /// receiver may count it for its next election.
     GrantsPreVoteInOwnTerm,
     /// Refuses a pre-vote. Its receiver may ignore its term.
     RefusesPreVote,

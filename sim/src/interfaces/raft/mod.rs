@@ -4,8 +4,8 @@
 //! 2. Implement [`Raft`] for one server. Its [`Rules`] declare its features.
 //! 3. Call [`check`] with [`Node<YourRaft>`](Node).
 //!
-//! Clients that put and get are included. Every check is on that a run gives the means for. To opt out of one, call
-//! [`Rules::without`].
+//! The simulator supplies clients that put and get. Each checker is active if your Raft exposes the state that it
+//! needs. To opt out of one, call [`Rules::without`].
 //!
 //! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
 //! yourself for leases, for your own commands, or for a disk with a page cache.
@@ -58,7 +58,8 @@ pub trait Raft: Sized {
     /// Its election timeouts and its features.
     const RULES: Rules;
 
-    /// Makes a server from its disk: at the start of a run, when the disk is the default, and after each crash.
+    /// Creates a server from its disk. The simulator calls this at the start of a run, with the default disk, and at
+    /// each restart after a crash.
     fn start(start: Start<'_, Self::Settings>, disk: &Self::Disk) -> Self;
 
     /// Lets a server that has just started write and send before its first input. A lone voter may elect itself here.
@@ -69,19 +70,21 @@ pub trait Raft: Sized {
     /// Handles one input. `now` is the time on the server's own clock, which may drift, stop or jump.
     fn step(&mut self, now: Duration, input: Input<Self::Message>, out: &mut Outputs<Self>);
 
-    /// When the server gets [`Input::Deadline`], on its own clock. A step that handles the deadline must move it.
+    /// The time on the server's own clock at which it wants [`Input::Deadline`], or `None` if it has no timer. The step
+    /// that handles the deadline must change this value.
     fn deadline(&self) -> Option<Duration>;
 
-    /// The term that `message` carries, and what it means. For a pre-vote, that is the term of the possible election.
+    /// The term that `message` carries, and its role in the protocol. For a pre-vote, return the term of the proposed
+    /// election.
     fn meaning(message: &Self::Message) -> (u64, Meaning);
 
-    /// Its term, vote and log in memory, with what is not durable yet.
+    /// The server's term, vote and log in memory, including changes that are not durable yet.
     fn log(&self) -> &impl Log;
 
-    /// Its role, its commit index, and the last index that its state machine has applied.
+    /// The server's `(role, commit index, last applied index)`.
     ///
-    /// A commit counts as soon as it is shown here. Only a lone voter may commit ahead of its writes, as long as no
-    /// client, operator or other server learns of that.
+    /// The checkers treat an entry as committed as soon as this reports it. Only a lone voter may commit an entry
+    /// before it is durable, and only while no client, operator or other server learns of that.
     fn status(&self) -> (Role, u64, u64);
 
     /// The value that its state machine has for `key`.
@@ -97,13 +100,14 @@ pub trait Raft: Sized {
         std::iter::empty()
     }
 
-    /// For a leader: the next index of each follower. It is advice to keep that above the match index.
+    /// For a leader: the next index of each follower. One that is not above the match index gets a warning.
     fn next_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
         std::iter::empty()
     }
 
-    /// The sizes of its tables, such as `("open reads", 2)`. They must level off in
-    /// [long runs](crate::Scenario::with_long_runs), which a test has if a server names a size at its start, and some must [come down to 0](Rules::empty_when_idle).
+    /// The sizes of the server's collections, such as `("open reads", 2)`. They must level off in [long
+    /// runs](crate::Scenario::with_long_runs). A test has such runs if a newly started server returns any size. You can
+    /// also require that a size [returns to 0](Rules::empty_when_idle).
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
@@ -114,15 +118,15 @@ pub trait Raft: Sized {
         None
     }
 
-    /// The size of `message`, for the slow link in the [calm](crate::checkers::CALM) time. It is enough to count entries and
-    /// snapshots. By default, messages take no bandwidth.
+    /// The size of `message` in bytes, for the bandwidth limit in the [calm](crate::checkers::CALM) stage of recovery.
+    /// It is enough to count entries and snapshots. By default, messages take no bandwidth.
     fn message_bytes(message: &Self::Message) -> u64 {
         let _ = message;
         0
     }
 
-    /// All its unfinished writes have failed. Returns true if it goes on. By default it stops, and restarts from its
-    /// disk when writes succeed again.
+    /// Called when a disk error has failed all unfinished writes of the server. Return true to keep running. By default
+    /// the server stops, and restarts from its disk once writes succeed again.
     fn write_failed(&mut self, now: Duration, out: &mut Outputs<Self>) -> bool {
         let _ = (now, out);
         false

@@ -1,4 +1,4 @@
-//! Tells a request that a follower has relayed in vain from one that it only redirects.
+//! Distinguishes a request that a follower may have forwarded to the leader from one that it only redirects.
 
 use crate::base::RequestId;
 

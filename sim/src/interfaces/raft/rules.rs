@@ -11,8 +11,9 @@ use crate::model::plan::{Nemesis, OperationClass, Outside};
 use crate::simulator::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use crate::simulator::subject::{Options, Silence};
 
-/// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares something that no run can
-/// show by itself. A declared feature must do its job, and must occur in a test of 100 seeds.
+/// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares something that the simulator
+/// cannot infer from a run. The checkers then test that feature, and a test of 100 or more seeds fails if no run uses
+/// it.
 ///
 /// PreVote, ReadIndex, torn writes and upgrades need no declaration.
 ///
@@ -36,7 +37,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// A Raft with the rules of Figure 2, whose election timeouts lie between these two.
+    /// A Raft that follows Figure 2 of the paper, with election timeouts from `shortest` to `longest`.
     #[must_use]
     pub const fn new(shortest: Duration, longest: Duration) -> Self {
         Self {
@@ -66,15 +67,15 @@ impl Rules {
         Self { is_sticky: true, ..self }
     }
 
-    /// A leader steps down if it has not heard from a quorum for `timeout`, and not sooner. It may take nearly as long
-    /// again to notice that (dissertation §6.2).
+    /// CheckQuorum: a leader steps down if it has not heard from a quorum for `timeout`, and not sooner. It may need
+    /// almost another `timeout` to notice that (dissertation §6.2).
     #[must_use]
     pub const fn check_quorum(self, timeout: Duration) -> Self {
         Self { check_quorum_ns: Some(nanos(timeout)), ..self.with(Feature::CheckQuorum) }
     }
 
-    /// Servers compact their logs, and leaders send snapshots (§7). Those are tested without this rule too. With it, a
-    /// test in which none is sent is inconclusive. A [knob](crate::knob) makes the threshold small.
+    /// Servers compact their logs, and leaders send snapshots (§7). Snapshots are checked without this rule too. With
+    /// it, a test is inconclusive if no run sends one. Use a [knob](crate::knob) to lower your compaction threshold.
     #[must_use]
     pub const fn snapshots(self) -> Self {
         self.with(Feature::Snapshots)
@@ -108,7 +109,8 @@ impl Rules {
         Self { options: Options { has_learners: true, ..self.options }, ..self.with(Feature::Learners) }
     }
 
-    /// An operator may [ask](super::Input::Transfer) a leader to hand over to another voter (dissertation §3.10).
+    /// An operator may [ask](super::Input::Transfer) a leader to transfer leadership to another voter (dissertation
+    /// §3.10).
     #[must_use]
     pub const fn transfers_leadership(self) -> Self {
         self.with(Feature::Transfers)
@@ -121,29 +123,31 @@ impl Rules {
         Self { options: Options { has_leader_hints: true, ..self.options }, ..self }
     }
 
-    /// If a follower rejects entries, its leader goes back by a whole term or more, or searches by halves (§5.3).
+    /// If a follower rejects entries, the leader moves its next index back by at least a whole term, or uses a binary
+    /// search (§5.3).
     #[must_use]
     pub const fn fast_backtracking(self) -> Self {
         Self { has_fast_backtracking: true, ..self }
     }
 
-    /// A leader sends each member a message at least this often, also while it writes. Under
-    /// [`Synchronous`](crate::subject::Synchronous), the time in which it waits for its disk is excused.
+    /// A leader sends each member a message at least once per `interval`, even while a write is pending. Under
+    /// [`Synchronous`](crate::subject::Synchronous), the time that it spends waiting for its disk does not count.
     #[must_use]
     pub const fn heartbeats(self, interval: Duration) -> Self {
         Self { heartbeat_ns: Some(nanos(interval)), ..self }
     }
 
-    /// A follower restarts its election timer only when it hears from its leader or grants a vote, as in Figure 2. By
-    /// default it may do so at any input, such as a later term, but not when it refuses a candidate within a term.
+    /// A follower resets its election timer only when it hears from its leader or grants a vote, as in Figure 2.
+    /// Without this rule, any input may reset the timer, such as a later term. The exception is a vote that the
+    /// follower refuses without changing its term.
     #[must_use]
     pub const fn exact_timer(self) -> Self {
         Self { options: Options { has_exact_timer: true, ..self.options }, ..self }
     }
 
-    /// A server measures its timeouts in ticks of this `length`, and [reports](super::Outputs::tick) each one. It may
-    /// lose ticks in a pause, or catch up on them. So its election timeouts, CheckQuorum and leader stickiness are
-    /// judged by its ticks, and not by its clock.
+    /// A server measures its timeouts in ticks of this `length`, and [reports](super::Outputs::tick) each one. After a
+    /// pause, it may skip the missed ticks or catch up on them. So the checkers measure its election timeouts,
+    /// CheckQuorum and leader stickiness in ticks, not by its clock.
     #[must_use]
     pub const fn reports_ticks(self, length: Duration) -> Self {
         Self { options: self.options.reports_ticks(length), ..self }
@@ -156,15 +160,15 @@ impl Rules {
         Self { options: self.options.empty_when_idle(names), ..self }
     }
 
-    /// Its seeds, stories and property tests opt out of these `names`, as [`Scenario::without`](crate::Scenario::without)
-    /// describes. Further calls add to them.
+    /// All seeds, stories and property tests of this Raft opt out of `names`, as
+    /// [`Scenario::without`](crate::Scenario::without) describes. Further calls add to the list.
     #[must_use]
     pub const fn without(self, names: &'static [&'static str]) -> Self {
         Self { options: self.options.without(names), ..self }
     }
 
-    /// Advice fails a run too. By default, a deviation that can cost only time, such as a split vote, is counted
-    /// and shown once, and the run goes on.
+    /// Turns warnings into failures. By default, a mistake that can only cost time, such as a split vote, is counted
+    /// and reported once, and the run continues.
     #[must_use]
     pub const fn strict(self) -> Self {
         Self { options: Options { advice: None, ..self.options }, ..self }

@@ -13,8 +13,8 @@ use crate::simulator::subject::ChangeOutcome;
 pub struct Start<'a, Settings> {
     /// Its own id. Ids count from 0, and reports call the first server n1.
     pub id: NodeId,
-    /// The voters at the start of the run. If members change, a server may not be among them, and its disk may hold a
-    /// later configuration.
+    /// The voters at the start of the run. With membership changes, this server may not be among them, and its disk may
+    /// hold a later configuration.
     pub voters: NodeSet,
     /// The time on its own clock.
     pub now: Duration,
@@ -30,17 +30,18 @@ pub struct Start<'a, Settings> {
 pub enum Input<Message> {
     /// A message has arrived from this server.
     Message(NodeId, Message),
-    /// Its clock has reached its [deadline](Raft::deadline).
+    /// The server's clock has reached its [deadline](Raft::deadline).
     Deadline,
-    /// Its oldest unfinished write is durable now.
+    /// The server's oldest unfinished write has become durable.
     Written,
-    /// A client asks it to set this key to this value. No two puts of a run have the same value.
+    /// `(request, key, value)`: a client asks to set the key. No two puts of a run have the same value.
     Put(RequestId, u8, u64),
-    /// A client asks for the value of this key.
+    /// `(request, key)`: a client asks for the value of the key.
     Get(RequestId, u8),
     /// An operator asks for these voters and learners. Report the result with [`Outputs::end_change`].
     ChangeMembers(Membership),
-    /// An operator asks it to hand over to this server. That may be itself, or no voter. It reports no result.
+    /// An operator asks for a leadership transfer to this server. The target may be the receiver itself, or not a
+    /// voter. The operator expects no reply.
     Transfer(NodeId),
 }
 
@@ -58,7 +59,7 @@ pub enum Reply {
     Unknown,
 }
 
-/// What a server does in a step. It happens in the order of the calls.
+/// Collects what a server does in one step. The simulator carries out the actions in the order of the calls.
 pub struct Outputs<R: Raft> {
     /// Ticks come before all else. Most steps have nothing but a tick, and so need no list.
     pub(super) ticks: u32,
@@ -84,18 +85,18 @@ impl<R: Raft> Outputs<R> {
         self.list.push(Output::Write(write));
     }
 
-    /// Ends a put or a get. Each must end once, unless the server crashes.
+    /// Replies to a put or a get. Each request needs exactly one reply, unless the server crashes.
     pub fn reply(&mut self, id: RequestId, reply: Reply) {
         self.list.push(Output::Reply(id, reply));
     }
 
-    /// Ends a change of members. Each must end once, unless the server crashes.
+    /// Reports the result of a membership change. Each request needs exactly one result, unless the server crashes.
     pub fn end_change(&mut self, outcome: ChangeOutcome) {
         self.list.push(Output::EndChange(outcome));
     }
 
-    /// Says that it counts one tick, if it [reports ticks](super::Rules::reports_ticks). That can happen only in a step
-    /// for [`Input::Deadline`].
+    /// Reports one tick, for a Raft that [reports ticks](super::Rules::reports_ticks). Call it only in a step for
+    /// [`Input::Deadline`].
     pub fn tick(&mut self) {
         self.ticks += 1;
     }

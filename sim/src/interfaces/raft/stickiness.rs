@@ -1,7 +1,7 @@
 //! Decides whether a server may ignore the term of a candidate because it sticks to a leader (dissertation §4.2.3).
 //!
-//! Rafts end that time by a clock, by ticks, or only at their own election timeout. All have ended it once they have
-//! campaigned for a later term than the leader's, and their clock agrees.
+//! Implementations end leader stickiness by a clock, by ticks, or only at their own election timeout. For all of them
+//! it is over once the server has campaigned for a term above the leader's, and its clock shows that the time is up.
 
 use super::Meaning;
 

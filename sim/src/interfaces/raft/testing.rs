@@ -9,7 +9,7 @@ use crate::simulator::subject::{Subject, Synchronous};
 /// A [`Raft`] that is ready to run: [`Node<R>`], or [`Synchronous<Node<R>>`] if it waits for its writes.
 #[diagnostic::on_unimplemented(note = "for a type that implements `Raft`, name `sim::raft::Node<{Self}>`")]
 pub trait Connected: Subject {
-    /// Those of the Raft.
+    /// The `RULES` of the wrapped Raft.
     const RULES: Rules;
 }
 
@@ -21,8 +21,8 @@ impl<R: Raft> Connected for Synchronous<Node<R>> {
     const RULES: Rules = R::RULES;
 }
 
-/// Runs so many seeds with the default settings, all faults of [`Nemesis::raft`], and all checkers that the [`Rules`]
-/// allow.
+/// Runs the seeds `0..seeds` with the default settings, all faults of [`Nemesis::raft`], and all checkers that the
+/// [`Rules`] allow.
 ///
 /// # Panics
 /// If a run fails. [`sim::check`](crate::check) has the details.
