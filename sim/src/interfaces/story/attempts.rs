@@ -1,4 +1,4 @@
-//! The steps that try other steps.
+//! `never` and `manages`: steps that try other steps, and test whether those succeed.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
@@ -8,7 +8,8 @@ use super::script::Ending;
 
 /// Steps that need not happen.
 impl Script<'_> {
-    /// Fails if `steps` can happen. Each of their goals has the time `within`. What they have done on their way stays.
+    /// Tries `steps`, and fails the story if all of them succeed. Each goal among them gets the virtual time `within`,
+    /// which must be above zero. The effects of the attempt are not rolled back.
     #[track_caller]
     pub fn never(&mut self, within: Duration, steps: impl FnOnce(&mut Self)) {
         self.begin(format!("never within {within:?}:"));
@@ -20,7 +21,8 @@ impl Script<'_> {
         assert!(!happens, "`{step}` has happened, which it never should");
     }
 
-    /// Tries `steps`, and returns whether they have happened. For stories in which correct Rafts differ.
+    /// Tries `steps`, and returns whether all of them succeeded. Use it where correct Rafts may behave differently. The
+    /// effects of the attempt are not rolled back.
     #[track_caller]
     pub fn manages(&mut self, steps: impl FnOnce(&mut Self)) -> bool {
         self.begin("try:".to_owned());

@@ -27,7 +27,7 @@ const FILLERS_PER_HEARTBEAT: u32 = 10;
 ///
 /// A goal has 50 [election timeouts](Self::timeouts), and a leader one more for each entry of its log.
 impl Script<'_> {
-    /// `candidate` is elected by `voters`, in a new term. What it sends as the leader is still under way afterwards.
+    /// Makes `voters` elect `candidate` in a new term. The messages that it sends as the leader stay in flight.
     #[track_caller]
     pub fn elect(&mut self, candidate: &str, voters: &str) {
         let (node, voters) = (self.node(candidate), HostSet::from_iter(self.nodes(voters)));
@@ -35,8 +35,8 @@ impl Script<'_> {
         self.run_for_office(node, voters, "was not elected", &|script| script.leads(node));
     }
 
-    /// `candidate` begins a new term. If it needs pre-votes, it gets them from `voters`. Its requests for votes are
-    /// still under way afterwards.
+    /// Makes `candidate` start an election in a new term. If it needs pre-votes, it gets them from `voters`. Its vote
+    /// requests stay in flight.
     #[track_caller]
     pub fn campaign(&mut self, candidate: &str, voters: &str) {
         let (node, voters) = (self.node(candidate), HostSet::from_iter(self.nodes(voters)));
@@ -48,8 +48,8 @@ impl Script<'_> {
         });
     }
 
-    /// The entry of `request` reaches `followers`, from the server that was asked. Their acknowledgements are still
-    /// under way afterwards. Later entries may come with it.
+    /// Replicates the entry of `request` to `followers`, from the server that received the request. Their
+    /// acknowledgements stay in flight. Later entries may be replicated with it.
     #[track_caller]
     pub fn replicate(&mut self, request: Request, followers: &str) {
         let (leader, followers) = (self.requests[request.0].node, self.set(followers));
@@ -65,8 +65,8 @@ impl Script<'_> {
         self.lead((leader, followers), Some(request), &missed, &lacking);
     }
 
-    /// The server that was asked commits the entry of `request`, with the help of `followers`. They may not know of the
-    /// commit yet.
+    /// Makes the server that received `request` commit its entry, with acknowledgements from `followers`. The followers
+    /// may not know of the commit yet.
     #[track_caller]
     pub fn commit(&mut self, request: Request, followers: &str) {
         let followers = HostSet::from_iter(self.nodes(followers));
@@ -91,8 +91,9 @@ impl Script<'_> {
         });
     }
 
-    /// The server that was asked commits more entries with `followers`, until a snapshot has replaced the entry of
-    /// `request`. It gets up to 2,000 proposals, so the story may need [small knobs](super::Story::small_knobs).
+    /// Makes the server that received `request` commit further entries with `followers`, until its snapshot has
+    /// replaced the entry of `request`. This makes at most 2,000 proposals, so the story may need [small
+    /// knobs](super::Story::small_knobs).
     #[track_caller]
     pub fn compact(&mut self, request: Request, followers: &str) {
         let (leader, followers) = (self.requests[request.0].node, HostSet::from_iter(self.nodes(followers)));

@@ -9,7 +9,8 @@ use crate::base::HostSet;
 use crate::simulator::world::HeldMessage;
 use crate::simulator::world::by_hand::{HandMove, Parcel};
 
-/// Some of the messages that are under way, in the order in which they were sent. A step on none of them fails.
+/// A selection of the messages in flight, in the order in which they were sent. Delivering, dropping, holding or
+/// duplicating an empty selection fails the story.
 #[must_use = "choosing messages does nothing to them"]
 #[non_exhaustive]
 pub struct Messages<'s, 'a> {
@@ -27,13 +28,13 @@ impl fmt::Debug for Messages<'_, '_> {
 
 /// Messages.
 impl<'a> Script<'a> {
-    /// The messages from one of `from` to one of `to`, except those that are held.
+    /// Selects the messages in flight from any server in `from` to any server in `to`, except the held ones.
     #[track_caller]
     pub fn messages(&mut self, from: &str, to: &str) -> Messages<'_, 'a> {
         self.choose(self.set(from), self.set(to), false)
     }
 
-    /// The [held](Messages::hold) messages from one of `from` to one of `to`.
+    /// Selects the [held](Messages::hold) messages from any server in `from` to any server in `to`.
     #[track_caller]
     pub fn held(&mut self, from: &str, to: &str) -> Messages<'_, 'a> {
         self.choose(self.set(from), self.set(to), true)
@@ -73,8 +74,8 @@ impl<'a> Script<'a> {
 }
 
 impl Messages<'_, '_> {
-    /// Those whose type has `name` in its name, in any letter case. For a [`Raft`](crate::raft::Raft), the types are
-    /// named after [`Meaning`](crate::raft::Meaning), as in its timelines.
+    /// Keeps the messages whose type name contains `name`, ignoring case. For a [`Raft`](crate::raft::Raft), the types
+    /// are named after [`Meaning`](crate::raft::Meaning), as in its timelines. Panics if no type name matches.
     #[track_caller]
     pub fn of(self, name: &str) -> Self {
         let kinds = self.script.world.subject().message_kinds;
@@ -83,49 +84,50 @@ impl Messages<'_, '_> {
         self.filter(&format!("of the type {name}"), &|_, it| kinds.get(usize::from(it.kind)).is_some_and(has_name))
     }
 
-    /// Those whose [description](Self::texts) contains `text`.
+    /// Keeps the messages whose [description](Self::texts) contains `text`.
     pub fn containing(self, text: &str) -> Self {
         self.filter(&format!("with {text:?}"), &|script, message| describe(script, message).contains(text))
     }
 
-    /// Only the oldest.
+    /// Keeps only the oldest message.
     pub fn first(mut self) -> Self {
         self.numbers.truncate(1);
         Self { says: format!("the first of the {}", self.says), ..self }
     }
 
-    /// Only the newest.
+    /// Keeps only the newest message.
     pub fn last(mut self) -> Self {
         self.numbers.drain(..self.numbers.len().saturating_sub(1));
         Self { says: format!("the last of the {}", self.says), ..self }
     }
 
-    /// How many they are.
+    /// The number of selected messages.
     #[must_use]
     pub fn count(&self) -> usize {
         self.numbers.len()
     }
 
-    /// Each as timelines show it: by default its `Debug` text.
+    /// The description of each selected message, as in timelines. By default that is its `Debug` text.
     #[must_use]
     pub fn texts(&self) -> Vec<String> {
         let text = |number: &u64| describe(self.script, &self.script.hand.mail[self.place(*number)].message);
         self.numbers.iter().map(text).collect()
     }
 
-    /// They arrive, unless their receiver is down or cut off. Replies stay under way.
+    /// Delivers the selected messages, unless their receiver is down or cut off. Replies stay in flight.
     #[track_caller]
     pub fn deliver(self) {
         self.take_each("deliver", HandMove::Deliver);
     }
 
-    /// They are lost.
+    /// Drops the selected messages, as a lossy network would.
     #[track_caller]
     pub fn drop(self) {
         self.take_each("drop", HandMove::Lose);
     }
 
-    /// They stay under way. No other step delivers or loses them, until the script [chooses](Script::held) them.
+    /// Holds the selected messages back. No step delivers or drops them until the script [selects](Script::held) them
+    /// again.
     #[track_caller]
     pub fn hold(mut self) {
         self.begin("hold");
@@ -134,7 +136,7 @@ impl Messages<'_, '_> {
         }
     }
 
-    /// Each gets a copy. Returns the copies, which are not held.
+    /// Duplicates each selected message. Returns a selection of the copies, which are not held.
     #[track_caller]
     pub fn duplicate(mut self) -> Self {
         self.begin("duplicate");

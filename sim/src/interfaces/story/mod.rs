@@ -54,14 +54,14 @@ pub struct Story {
 }
 
 impl Story {
-    /// For a Raft with the [small interface](crate::raft) and its default settings.
+    /// A story for a Raft that implements the [small interface](crate::raft), with its default settings.
     #[must_use]
     pub fn of<S: Connected<Settings: Default>>() -> Self {
         Self::new::<S>(S::Settings::default(), S::RULES)
     }
 
-    /// For any [`Subject`] that [shows](Subject::observe) the state of a Raft. `rules` have its election timeouts and
-    /// its features with these `settings`.
+    /// A story for any [`Subject`] that [exposes](Subject::observe) the state of a Raft. `rules` must describe the
+    /// election timeouts and the features that it has with these `settings`.
     #[must_use]
     pub fn new<S: Subject>(settings: S::Settings, rules: Rules) -> Self {
         Self::with(AnySettings::of::<S>(settings), rules)
@@ -72,7 +72,7 @@ impl Story {
         Self { settings, rules, servers: 3, voters: None, has_small_knobs: false, without: Vec::new(), nemesis }
     }
 
-    /// So many servers, from one to seven. Their names are `n1`, `n2` and so on.
+    /// Sets the number of servers, from one to seven. Their names are `n1`, `n2` and so on.
     #[must_use]
     pub fn servers(self, servers: u8) -> Self {
         Self { servers, ..self }
@@ -92,14 +92,14 @@ impl Story {
     }
 
     /// Opts out of these `names`, as [`Scenario::without`](crate::Scenario::without) describes. `small_clusters` and
-    /// `retry` also leave out the classics that need them.
+    /// `retry` also skip the built-in stories that need them.
     #[must_use]
     pub fn without(mut self, names: &[&str]) -> Self {
         self.without.extend(names.iter().map(|name| (*name).to_owned()));
         self
     }
 
-    /// The faults after [`Script::try_seeds`]. By default they are those of [`Nemesis::raft`].
+    /// Sets the random faults of the runs that [`Script::try_seeds`] starts. The default is [`Nemesis::raft`].
     #[must_use]
     pub fn faults(self, nemesis: Nemesis) -> Self {
         Self { nemesis, ..self }

@@ -1,4 +1,4 @@
-//! What a script can assert.
+//! Queries about servers and requests, for the assertions of a script.
 
 use super::script::Asked;
 use super::steps::names;
@@ -15,7 +15,7 @@ const NAMES: [&str; MAX_NODES] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 pub enum Answer {
     /// The proposal has taken effect.
     Stored,
-    /// The read has found the value of this proposal, or no value.
+    /// The read returned the value that this proposal wrote. `None` if the key had no value.
     Found(Option<Request>),
     /// The request has no effect, as when the server does not lead.
     Refused,
@@ -30,43 +30,43 @@ impl Script<'_> {
         self.world.cluster().seen(self.node(server)).role
     }
 
-    /// Its term.
+    /// The current term of `server`.
     #[must_use]
     #[track_caller]
     pub fn term(&self, server: &str) -> u64 {
         self.term_of(self.node(server))
     }
 
-    /// The candidate that has its vote in that term.
+    /// The candidate that `server` has voted for in its current term, if any.
     #[must_use]
     #[track_caller]
     pub fn vote(&self, server: &str) -> Option<&'static str> {
         self.world.cluster().seen(self.node(server)).term_and_vote.voted_for.and_then(name_of)
     }
 
-    /// The term of each entry of its log, also of those that a snapshot has replaced.
+    /// The term of each entry in the log of `server`, including the entries that a snapshot has replaced.
     #[must_use]
     #[track_caller]
     pub fn log(&self, server: &str) -> Vec<u64> {
         self.world.cluster().view.nodes[self.node(server)].log.iter().map(|entry| entry.term).collect()
     }
 
-    /// Its commit index.
+    /// The commit index of `server`.
     #[must_use]
     #[track_caller]
     pub fn commit_index(&self, server: &str) -> u64 {
         self.world.cluster().seen(self.node(server)).commit_index
     }
 
-    /// The last index of its snapshot, or 0.
+    /// The last index that the snapshot of `server` covers, or 0 if it has no snapshot.
     #[must_use]
     #[track_caller]
     pub fn snapshot_index(&self, server: &str) -> u64 {
         self.world.cluster().seen(self.node(server)).snapshot_index
     }
 
-    /// The voters of the configuration that it uses, as in `"n1 n2 n3"`. Of a joint configuration, those of both
-    /// halves.
+    /// The voters in the configuration that `server` uses, as in `"n1 n2 n3"`. For a joint configuration, the old and
+    /// the new voters together.
     #[must_use]
     #[track_caller]
     pub fn voters(&self, server: &str) -> String {
@@ -75,7 +75,7 @@ impl Script<'_> {
         names(HostSet::from(members.voters.union(members.outgoing)))
     }
 
-    /// The learners of that configuration, as in `"n4 n5"`.
+    /// The learners in the configuration that `server` uses, as in `"n4 n5"`.
     #[must_use]
     #[track_caller]
     pub fn learners(&self, server: &str) -> String {
@@ -95,8 +95,8 @@ impl Script<'_> {
         self.find_in(&self.world.cluster().view.nodes[self.node(server)].log, request).is_some()
     }
 
-    /// The index at which the server that was asked has appended the entry of `request`, if it has. For a relayed
-    /// proposal, that is its index in the committed log, or else in any log.
+    /// The log index at which the server that received `request` appended it. For a forwarded proposal, its index in
+    /// the committed log, or else in any server's log. `None` if no server has appended it.
     #[must_use]
     pub fn index(&self, request: Request) -> Option<u64> {
         let (cluster, own) = (self.world.cluster(), self.requests[request.0].entry.map(|(index, _)| index));
@@ -110,7 +110,8 @@ impl Script<'_> {
         self.find_in(self.world.cluster().view.committed.log(), request).is_some()
     }
 
-    /// The answer to a proposal or a read. `None` while the client does not know what has become of it.
+    /// The answer to a proposal or a read. `None` while the client does not know the outcome, and for a membership
+    /// change.
     #[must_use]
     pub fn answer(&self, request: Request) -> Option<Answer> {
         let (id, access, _) = self.requests[request.0].command?;

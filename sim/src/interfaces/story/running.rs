@@ -11,7 +11,7 @@ const MESSAGES_IN_TIMEOUT: u64 = 200;
 
 /// A cluster that runs by itself: servers time out, and all messages arrive that are not held or cut off.
 impl Script<'_> {
-    /// It runs for this `time`.
+    /// Lets the cluster run by itself for `time` of virtual time: messages arrive and timers fire.
     #[track_caller]
     pub fn run(&mut self, time: Duration) {
         self.begin(format!("run for {time:?}"));
@@ -20,16 +20,17 @@ impl Script<'_> {
         self.world.skip_to(until_ns);
     }
 
-    /// It runs until `is_reached` returns true, which is asked after each event. `goal` says that in words.
+    /// Lets the cluster run until `is_reached`, which is called after each event, returns true. `goal` describes the
+    /// condition for the transcript.
     #[track_caller]
     pub fn run_until(&mut self, goal: &str, mut is_reached: impl FnMut(&mut Self) -> bool) {
         self.begin(format!("run until {goal}"));
         self.run_to_goal("That did not happen", &mut is_reached);
     }
 
-    /// It runs until a leader has brought all its members up to date, except those that are down or cut off from it.
-    /// They must be a quorum. The leader has then committed its log, unless a disk is stalled or the last entry is of
-    /// an earlier term. Returns that leader.
+    /// Lets the cluster run until a leader has brought all its reachable members up to date, and returns that leader.
+    /// Reachable members are those that are neither down nor cut off from it, and they must form a quorum. The leader
+    /// has then committed its whole log, unless a disk is stalled or the last entry is from an earlier term.
     #[track_caller]
     pub fn settle(&mut self) -> &'static str {
         self.begin("settle".to_owned());

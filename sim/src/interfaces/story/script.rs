@@ -17,7 +17,8 @@ const EVENTS_IN_TIMEOUT: u64 = 20_000;
 /// If there are more messages under way, or more events without a timeout or a request, they have no end.
 const ENDLESS: usize = 10_000;
 
-/// What the script of a [`Story`](super::Story) calls.
+/// The handle with which the script of a [`Story`](super::Story) controls and inspects the cluster. Each call that acts
+/// on the cluster is a *step*.
 ///
 /// Nothing happens unless a step says so: no message arrives and no server times out. Only writes complete by
 /// themselves, unless the disk is [stalled](Self::stall_disk). Servers have the names `"n1"` to `"n7"`, and

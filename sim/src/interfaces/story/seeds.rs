@@ -1,4 +1,4 @@
-//! Seeds that go on from the middle of a story.
+//! Implements `Script::try_seeds`: random runs that continue from a point in the middle of a story.
 
 use std::panic::Location;
 

@@ -1,4 +1,4 @@
-//! The steps that always do the same: requests, faults and timeouts.
+//! The steps that perform one fixed action instead of running towards a goal: requests, faults and timeouts.
 
 use std::panic::Location;
 use std::time::Duration;
@@ -25,7 +25,7 @@ impl Script<'_> {
         self.ask(node, false)
     }
 
-    /// So many [proposals](Self::propose), at least one. Returns the last.
+    /// Makes `count` [proposals](Self::propose) at `server`, and returns the last. Panics if `count` is 0.
     #[track_caller]
     pub fn propose_many(&mut self, server: &str, count: usize) -> Request {
         let node = self.node(server);
@@ -43,8 +43,8 @@ impl Script<'_> {
         self.ask(node, true)
     }
 
-    /// An operator asks `leader` for a configuration with these `voters`, and no learners. The request stands for the
-    /// first entry of the change.
+    /// An operator asks `leader` for a configuration with these `voters`, and no learners. In later steps, the returned
+    /// request refers to the first log entry of the change.
     #[track_caller]
     pub fn change_members(&mut self, leader: &str, voters: &str) -> Request {
         self.change_members_with_learners(leader, voters, "")
@@ -73,7 +73,7 @@ impl Script<'_> {
         request
     }
 
-    /// An operator asks `leader` to hand over to the server `to`.
+    /// An operator asks `leader` to transfer leadership to the server `to`.
     #[track_caller]
     pub fn transfer(&mut self, leader: &str, to: &str) {
         let (node, to) = (self.node(leader), self.node(to));
@@ -115,8 +115,8 @@ impl Script<'_> {
 
 /// Faults.
 impl Script<'_> {
-    /// The power fails. Writes on a [stalled](Self::stall_disk) disk are lost, and the disk works again. Messages that
-    /// the servers have sent stay under way.
+    /// Cuts the power of `servers`. Pending writes on a [stalled](Self::stall_disk) disk are lost, and the stall ends.
+    /// Messages that the servers have sent stay in flight.
     #[track_caller]
     pub fn crash(&mut self, servers: &str) {
         let nodes = self.set(servers);
@@ -140,8 +140,8 @@ impl Script<'_> {
         self.inject(HostSet::only(node), Effect::Crash);
     }
 
-    /// Messages between `one` and `other` are lost when they arrive. A server that is in both counts as one of the
-    /// smaller set. Clients reach all servers.
+    /// From now on, messages between `one` and `other` are dropped on arrival. A server that is named in both belongs
+    /// to the smaller set. Clients still reach all servers.
     #[track_caller]
     pub fn partition(&mut self, one: &str, other: &str) {
         let (one, other) = self.sides(one, other);
@@ -229,7 +229,7 @@ impl Script<'_> {
         }
     }
 
-    /// The disks work again, and complete their writes.
+    /// Ends the stall of the disks of `servers`, and completes their pending writes.
     #[track_caller]
     pub fn repair_disk(&mut self, servers: &str) {
         let nodes = self.set(servers);
@@ -258,8 +258,8 @@ impl Script<'_> {
 
 /// Time.
 impl Script<'_> {
-    /// Each of `servers` notices its deadlines, until it sends something or changes its role or its term. So a follower
-    /// begins to campaign, and a leader sends heartbeats.
+    /// Fires the timers of each of `servers`, until that server sends a message or changes its role or its term. So a
+    /// follower starts an election, and a leader sends heartbeats.
     #[track_caller]
     pub fn time_out(&mut self, servers: &str) {
         let (nodes, all) = (self.nodes(servers), self.set(servers));
@@ -271,7 +271,8 @@ impl Script<'_> {
         }
     }
 
-    /// Time passes, and nothing else happens. Servers notice their deadlines late, when a later step says so.
+    /// Advances virtual time by `time`, without delivering messages or firing timers. Overdue timers fire only when a
+    /// later step lets them.
     #[track_caller]
     pub fn sleep(&mut self, time: Duration) {
         self.begin(format!("sleep for {time:?}"));
@@ -279,14 +280,15 @@ impl Script<'_> {
         self.world.skip_to(until_ns);
     }
 
-    /// So many times the longest election timeout of the [`Rules`](crate::raft::Rules).
+    /// Returns `count` times the longest election timeout of the [`Rules`](crate::raft::Rules).
     #[must_use]
     pub fn timeouts(&self, count: u32) -> Duration {
         Duration::from_nanos(self.rules.election_timeout_ns.1) * count
     }
 
-    /// Once the whole script has passed, so many seeds go on from here with [random faults](super::Story::faults). In
-    /// these runs, held messages arrive, and the faults of the script end, within two election timeouts.
+    /// Marks this point as the start of `seeds` random runs. Once the whole script has passed, each seed replays it up
+    /// to here, and continues with [random faults](super::Story::faults). In these runs, held messages arrive and the
+    /// script's faults end within two election timeouts.
     ///
     /// `RAFT_SIM_SEED` and `RAFT_SIM_SEEDS` choose other seeds, as for [`check`](crate::check).
     #[track_caller]

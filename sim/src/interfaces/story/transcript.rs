@@ -46,7 +46,7 @@ impl Transcript {
         with_legend(self.world.plan().nodes, self.world.records(), &Slice::default(), Length::Full, WIDTH)
     }
 
-    /// The HTML report. A story that fails writes it by itself.
+    /// The HTML report of the run. A failing story saves this report automatically.
     #[must_use]
     pub fn page(&self) -> String {
         let title = format!("{} in the story {}", self.world.subject().name, self.name);

@@ -1,4 +1,4 @@
-//! The steps that several classics share.
+//! The steps that several built-in stories share.
 
 use crate::interfaces::story::script::Ending;
 use crate::interfaces::story::{Answer, Request, Script};

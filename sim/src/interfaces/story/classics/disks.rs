@@ -1,4 +1,4 @@
-//! Writes that fail, or end late.
+//! Built-in stories about writes that fail or complete late.
 
 use super::common::*;
 use super::elections::{second_candidate_asks_after_a_crash, two_candidates};

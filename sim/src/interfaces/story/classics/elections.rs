@@ -1,4 +1,4 @@
-//! Who may lead.
+//! Built-in stories about elections: which server may become the leader.
 
 use super::common::leader_of_all;
 use crate::interfaces::story::Script;

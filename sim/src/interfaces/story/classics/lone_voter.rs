@@ -1,4 +1,4 @@
-//! A cluster with one voter, which is its own quorum. Many Rafts have short cuts for it.
+//! Built-in stories about a cluster with one voter, which is its own quorum. Many Rafts have shortcuts for this case.
 
 use super::common::*;
 use super::members::removal_takes_effect;

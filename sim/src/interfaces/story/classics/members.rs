@@ -1,4 +1,4 @@
-//! Changes of members.
+//! Built-in stories about membership changes.
 
 use super::common::*;
 use crate::interfaces::story::{Answer, Script};

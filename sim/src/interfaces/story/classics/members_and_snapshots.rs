@@ -1,4 +1,4 @@
-//! A snapshot has the configuration of its last entry (paper §7).
+//! Built-in stories about the rule that a snapshot holds the configuration as of its last entry (paper §7).
 
 use super::common::*;
 use crate::interfaces::story::Script;

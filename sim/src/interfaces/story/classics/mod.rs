@@ -1,4 +1,5 @@
-//! The well-known stories, from the paper, the dissertation and public bug reports. Each is an ordinary script.
+//! The built-in stories, or *classics*: well-known cases from the paper, the dissertation and public bug reports. Each
+//! is an ordinary script.
 //!
 //! "The paper" is Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (extended version, 2014).
 //! "The dissertation" is Ongaro, *Consensus: Bridging Theory and Practice* (2014).
@@ -29,15 +30,16 @@ use crate::interfaces::raft::Connected;
 /// The report of a failing test lists the stories that have failed in so many lines.
 const LINES_OF_LIST: usize = 6;
 
-/// How a classic story has ended.
+/// The result of one built-in story.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Verdict {
     /// It was played to its end, and nothing was violated.
     Passed,
-    /// Where and why it has failed. A story that cannot be played has failed.
+    /// The story failed, or one of its steps could not happen. The text says where and why.
     Failed(String),
-    /// What it needs: features that the Raft neither shows nor [declares](crate::raft::Rules), or something that the Raft may refuse, and has.
+    /// The story was skipped, and the text says what it needs. That is a feature which the Raft neither exposes nor
+    /// [declares](crate::raft::Rules), or an action which a correct Raft may refuse and this one did refuse.
     NotApplicable(String),
 }
 
@@ -128,21 +130,22 @@ const CLASSICS: &[Classic] = classics! {
     lone_voter::leader_leaves_a_lone_voter, 2 of 2, [SmallClusters, Members], "dissertation, Figure 4.6";
 };
 
-/// Plays all classic stories on a Raft with its default settings, and prints the table of their verdicts. Each kind of
-/// advice is one warning.
+/// Plays all built-in stories on a Raft with its default settings, and prints a table of their verdicts. Each kind of
+/// warning is printed once.
 ///
 /// # Panics
-/// If one fails. The text has the transcript of the first that has failed, and names the others.
+/// If a story fails. The message has the transcript of the first failing story, and the names of the others.
 #[track_caller]
 pub fn check_classics<S: Connected<Settings: Default>>() {
     Story::of::<S>().check_classics();
 }
 
 impl Story {
-    /// Like [`check_classics`], with the settings and the checkers of this story. Each classic has its own servers.
+    /// Like [`check_classics`], with the settings and the checkers of this `Story`. Each built-in story chooses its own
+    /// servers.
     ///
     /// # Panics
-    /// If one fails.
+    /// If a story fails.
     #[track_caller]
     pub fn check_classics(&self) {
         match self.table_of_classics() {
@@ -151,7 +154,8 @@ impl Story {
         }
     }
 
-    /// The name and the verdict of each classic story. For a test that accepts a known failure.
+    /// Plays all built-in stories, and returns the name and the verdict of each. A failure does not panic, so a test
+    /// can accept a known one.
     #[must_use]
     pub fn classics(&self) -> Vec<(&'static str, Verdict)> {
         let abilities = Abilities::of(self);

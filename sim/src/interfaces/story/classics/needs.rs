@@ -1,4 +1,4 @@
-//! What a classic needs of a Raft, and whether a Raft has it.
+//! The features that a built-in story requires, and whether a Raft has them.
 
 use super::common::leader_of_all;
 use crate::base::NodeId;

@@ -1,4 +1,4 @@
-//! When a leader may answer a read.
+//! Built-in stories about when a leader may answer a read.
 
 use super::common::*;
 use crate::interfaces::story::{Answer, Script};

@@ -1,4 +1,4 @@
-//! Which entries are committed, and how logs are repaired.
+//! Built-in stories about which entries are committed, and how logs are repaired.
 
 use super::common::*;
 use crate::interfaces::story::{Answer, Script};

@@ -1,4 +1,4 @@
-//! What a snapshot replaces.
+//! Built-in stories about which entries a snapshot replaces.
 
 use super::common::*;
 use super::disks::fail_any_writes;

@@ -1,4 +1,4 @@
-//! Transfers of leadership, and what they meet.
+//! Built-in stories about leadership transfers, and the events that can overlap with them.
 
 use super::common::*;
 use crate::interfaces::story::Script;
