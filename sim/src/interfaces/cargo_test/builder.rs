@@ -66,7 +66,8 @@ const SHORTEST_WITH_SCRIPTS_NS: u64 = 10_000_000;
 /// [`PerRun`](crate::script::PerRun).
 ///
 /// # Panics
-/// The functions panic if a name is taken or is no host name, and if there are more than 64 hosts. Clients count as hosts.
+/// The builder methods panic if a name is already used or is not a valid host name, or if there are more than 64 hosts.
+/// Clients count as hosts.
 #[derive(Clone)]
 #[must_use = "nothing runs until `check` is called"]
 #[non_exhaustive]
@@ -122,7 +123,8 @@ impl Test {
         self.with_role(name, vec![(name.to_owned(), Code::Host(serve, 1))])
     }
 
-    /// Adds `count` [hosts](Self::host) of one role. For the role `store`, they are `store-1`, `store-2` and so on. `serve` gets that number.
+    /// Adds `count` [hosts](Self::host) of one role. For the role `store`, they are `store-1`, `store-2` and so on.
+    /// `serve` gets the number in the host's name. Panics if `count` is 0.
     #[track_caller]
     pub fn hosts<E: Into<Error>>(
         self,
@@ -139,8 +141,8 @@ impl Test {
     /// Adds a host that runs `script` once. The test fails if the script returns an error, panics, or does not end
     /// [in time](Self::within).
     ///
-    /// All clients start when the hosts are idle: no message and no sync is under way, and no timer is due within a millisecond.
-    /// They wait at most a second for that.
+    /// All clients start once the hosts are idle: no message or sync is pending, and no timer is due within a
+    /// millisecond. After one second, they start anyway.
     #[track_caller]
     pub fn client(self, name: &str, script: impl AsyncFn(Faults) -> Result<(), Error> + Send + Sync + 'static) -> Self {
         self.with_role(name, vec![(name.to_owned(), Code::Client(Arc::new(script)))])
@@ -174,19 +176,21 @@ impl Test {
 
     // ---- What the seed adds ----
 
-    /// The seed draws faults of the classes of `nemesis`, such as [`Nemesis::crashes`]. They strike single hosts, a minority or all
-    /// of a role, and the links between roles. Clients are never struck, but their links are. The test ignores `nemesis.nodes`.
+    /// Adds random faults of the classes in `nemesis`, such as [`Nemesis::crashes`]. They affect single hosts, a
+    /// minority or all hosts of a role, and the links between roles. Of a client, only the links can fail.
+    /// `nemesis.nodes` is ignored.
     pub fn faults(self, nemesis: Nemesis) -> Self {
         Self { nemesis: Some(nemesis), ..self }
     }
 
-    /// The [faults of the seed](Self::faults) leave the processes, disks and clocks of this role alone. Its links can still fail.
+    /// Exempts the processes, disks and clocks of `role` from the [random faults](Self::faults). Its links can still
+    /// fail.
     #[track_caller]
     pub fn spare(self, role: &str) -> Self {
         self.limit_faults(role, |_| 0)
     }
 
-    /// Like [`spare`](Self::spare), for a majority of the role. The seed chooses it anew for each run.
+    /// Like [`spare`](Self::spare), for a majority of the role's hosts. Each seed chooses its own majority.
     #[track_caller]
     pub fn spare_majority(self, role: &str) -> Self {
         self.limit_faults(role, |hosts| (hosts - 1) / 2)
@@ -206,9 +210,9 @@ impl Test {
     /// without a script up to 64. A client that gives up on a call begins its next one, while the first goes on. What
     /// clients see must be linearizable, and after the faults their requests must succeed.
     ///
-    /// `connect` makes your client, and again after a crash of this host. Keys and values are decimal numbers, and no value is
-    /// written twice. Each call must end, so it needs a timeout. An error means that the outcome is unknown. A key without a value is
-    /// no error.
+    /// `connect` creates your client, at the start and after each crash of this host. Keys and values are decimal
+    /// numbers, and no value is written twice. `put` and `get` must always return, so they need a timeout. An error
+    /// means that the outcome is unknown. For a key without a value, `get` returns `Ok(None)`.
     ///
     /// ```
     /// # struct Client;
@@ -253,8 +257,9 @@ impl Test {
 
     /// Like [`workload`](Self::workload), for a [set, a log, transactions or another workload](crate::workload).
     ///
-    /// `connect` makes your client: one for each client of the simulator, and again after a crash of this host. `call` carries out one
-    /// call with it, and must end. An error means that the outcome is unknown. Return [`Reply::Failed`] if the call has had no effect.
+    /// `connect` creates one of your clients for each simulated client, and again after a crash of this host. `call`
+    /// performs one call with it, and must always return. An error means that the outcome is unknown. Return
+    /// [`Reply::Failed`] if the call certainly had no effect.
     ///
     /// ```
     /// use sim::workload::{Action, Guarantee, Reply, Workload};
@@ -298,8 +303,9 @@ impl Test {
         Self { workload: Some(Code::Workload(Arc::new(run))), rules: Some(workload.rules), ..self }
     }
 
-    /// Adds a host that calls `condition` again and again, once the scripts and the faults of the seed have ended. The condition must come to
-    /// return `Ok` within the [bound for recovery](Scenario::with_liveness), and keep doing so. A panic fails the test at once.
+    /// Adds a host that calls `condition` repeatedly, once the scripts and the random faults have ended. The condition
+    /// must return `Ok` before the [recovery deadline](Scenario::with_liveness), and keep doing so. A panic fails the
+    /// test at once.
     #[track_caller]
     pub fn eventually(
         self,
@@ -324,8 +330,8 @@ impl Test {
         self.raft_library("facts")
     }
 
-    /// Like [`raft_facts`](Self::raft_facts), and also reads the lines of a library: `"raft-rs"` for the crate `raft`,
-    /// whose logger must lead to `log` or `tracing`.
+    /// Like [`raft_facts`](Self::raft_facts), and also derives facts from the log lines of the library `name`. Use
+    /// `"raft-rs"` for the crate `raft`, and forward its logger to `log` or `tracing`.
     ///
     /// # Panics
     /// If there are no patterns for a library of this name.
@@ -337,15 +343,16 @@ impl Test {
         }
     }
 
-    /// Like [`raft_facts`](Self::raft_facts), and also takes each line that matches `pattern` for a fact of this
-    /// `kind`. The named groups of the pattern are its fields. A line has its target, its message and its fields.
+    /// Like [`raft_facts`](Self::raft_facts), and also treats each log line that matches `pattern` as a fact of this
+    /// `kind`. The pattern's named groups become the fields of the fact. The matched text consists of the line's
+    /// target, message and fields.
     ///
     /// ```
     /// let test = sim::Test::new().raft_pattern("leader", r"became leader at term (?<term>\d+)");
     /// ```
     ///
     /// # Panics
-    /// If there is no such kind, or the pattern is no regular expression with the fields of that kind.
+    /// If `kind` is unknown, or `pattern` is not a valid regular expression with the groups that this kind needs.
     #[track_caller]
     pub fn raft_pattern(mut self, kind: &str, pattern: &str) -> Self {
         match self.raft_patterns.get_or_insert_default().add(kind, pattern) {
@@ -356,14 +363,14 @@ impl Test {
 
     // ---- Settings ----
 
-    /// The longest timeout of the services and their clients, 200 ms by default. The faults of the seed and the bound for recovery are
-    /// measured in it.
+    /// Declares the longest timeout of the services and their clients, 200 ms by default. The length of random faults
+    /// and the recovery deadline scale with it.
     pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }
 
-    /// How long the scripts may take in virtual time, five minutes by default. With [faults of the seed](Self::faults), that counts from
-    /// their end.
+    /// Sets how long the scripts may take in virtual time, five minutes by default. With [random faults](Self::faults),
+    /// the time counts from the end of those faults.
     pub fn within(self, within: Duration) -> Self {
         Self { within, ..self }
     }
@@ -381,7 +388,7 @@ impl Test {
 
     // ---- Running it ----
 
-    /// Runs the seeds from 0 to `seeds`, as [`sim::check`](crate::check) does.
+    /// Runs the seeds `0..seeds`, as [`sim::check`](crate::check) does.
     ///
     /// # Panics
     /// If a run fails. The text has the run, the command that replays it, and the folder with its tape and its page.
@@ -393,8 +400,8 @@ impl Test {
     /// Makes the runs of [`check`](Self::check) until one fails, and returns its failure. It shrinks nothing and writes
     /// no files. The environment does not change the seeds.
     ///
-    /// `checker` is the name in reports: `assertion` for a panic, and `script` for the error of a script. Both have the
-    /// kind and the signature of a crash, by which tapes know them.
+    /// In the returned failure, `checker` has the name that reports show: `assertion` for a panic, and `script` for an
+    /// error that a script returned. In both cases, the kind and the signature are those of a crash, as in tapes.
     ///
     /// # Panics
     /// If all runs pass, or if a run has no verdict or does not repeat itself.

@@ -21,25 +21,25 @@ use crate::simulator::subject::Subject;
 
 /// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.
 ///
-/// By default it runs the seeds from 0 to `seeds`. The environment can change that: `RAFT_SIM_SEED=0x2a` runs one seed,
-/// and `RAFT_SIM_SEEDS=100000` runs that many. A single seed is shrunk only with `RAFT_SIM_SHRINK=1`.
+/// By default it runs the seeds `0..seeds`. The environment can change that: `RAFT_SIM_SEED=0x2a` runs one seed, and
+/// `RAFT_SIM_SEEDS=100000` runs that many. A single seed is shrunk only with `RAFT_SIM_SHRINK=1`.
 ///
 /// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
 /// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
 /// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns
 /// does not include these runs. Real servers and scripts have no such runs.
 ///
-/// After a failure, further seeds get as many events as finding and shrinking it take. The test lists the distinct
-/// failures, and shrinks the gravest.
+/// After the first failure, the test runs further seeds, for about as many events as it spends on finding and shrinking
+/// that failure. It lists the distinct failures, and shrinks the most severe one.
 ///
 /// The test remembers that failure: it stores a tape in the folder `raft-sim-failures` of your crate, for you to
 /// commit. Later runs play the stored tapes before the seeds, and try variations of them afterwards. A tape with
 /// settings or faults that the test no longer has gets a warning, and is not played.
 /// [`do_not_remember`](crate::do_not_remember) opts out.
 ///
-/// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
-/// A test that passes prints which checkers were active, and what the subject would have to show for the others. It
-/// also names faults of the scenario that never happened because the subject does not support them. To see that, run `cargo test -- --show-output`.
+/// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so. A
+/// passing test lists the active checkers, and the methods that would enable the rest. It also lists the faults that
+/// never happened because the subject does not support them. To see these lists, run `cargo test -- --show-output`.
 /// Warnings are always shown.
 ///
 /// # Panics
@@ -47,16 +47,15 @@ use crate::simulator::subject::Subject;
 ///
 /// - a run fails, and its failure is not [known](Scenario::with_known_failures);
 /// - `seeds` is 0, no run has an event, or none of several runs of a Raft elects a leader;
-/// - the subject has an [invariant](Subject::invariant) that is never asked, or shows what it has
-///   [decided](Subject::decided), and is never asked;
-/// - no client gets an answer, though the subject says what its commands do ([`Subject::access`]), and it shows nothing
-///   else that could be judged;
+/// - the subject has an [invariant](Subject::invariant) or reports what it has [decided](Subject::decided), but the
+///   simulator never calls that method;
+/// - the subject implements [`Subject::access`], but no client gets an answer, and there is no other state to check;
 /// - the scenario names a class of faults that none of 2,000 of its plans contains;
 /// - the campaign never meets a [`sometimes`](crate::sometimes) assertion, or something else that the scenario is for
 ///   ([`never_met`](crate::campaign::never_met));
-/// - it has checked less than it seems, for example because every run has ended in a known failure. The text says what
-///   to change;
-/// - the plan of the scenario, or an environment variable, has a value that makes no sense.
+/// - the test has checked less than it appears to, for example because every run ended in a known failure. The message
+///   says what to change;
+/// - the plan of the scenario, or an environment variable, has an invalid value.
 #[track_caller]
 pub fn check<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> CampaignReport {
     match run(&scenario.erased(), seeds) {

@@ -1,7 +1,7 @@
 //! Runs the seeds of a test, and sorts their failures.
 //!
 //! After the first failure, further seeds get as much work as the test has spent on finding and shrinking failures.
-//! They run between the tries of the shrinker, so that it turns to a graver failure early.
+//! They run between the shrinker's attempts, so that the shrinker can switch early to a more severe failure.
 
 use std::fmt::Write;
 

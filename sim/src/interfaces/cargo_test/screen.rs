@@ -1,4 +1,4 @@
-//! The report of a failing test, which fits one screen. What it leaves out is in the files of the failure.
+//! The one-screen report of a failing test. The full details are in the files that are saved for the failure.
 
 use std::path::Path;
 

@@ -13,21 +13,23 @@ use crate::model::findings::Failure;
 use crate::simulator::subject::{Subject, SubjectInfo};
 use crate::stored::tape::{self, AnyTape, Evidence};
 
-/// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
+/// Plays a tape in a test, and fails the test if the run fails. `json` is the content of the tape's file.
 ///
 /// A test of seeds [remembers](crate::check) its failures by itself. This is for other tapes, such as those of the
 /// command line.
 ///
-/// A small change of the protocol can make a tape miss its bug. So if the run is clean and the tape
-/// [expects](crate::tape::Tape::expects) a failure, variations of it are tried: with other times, more messages, writes
-/// and deadlines, other held tasks, another order, and other random numbers. They are the same each time. Only the
-/// failure that the tape expects counts in them. The tape [records](tape::Variations) how many failed with the bug, and
-/// that sets how many are tried. If they are too few to show a fix, the test passes with a warning.
+/// A small change of the protocol can make a tape miss its bug. So if the run passes although the tape
+/// [expects](crate::tape::Tape::expects) a failure, the test also tries variations of it: with other times, more
+/// messages, writes and deadlines, other preempted tasks, another order, and other random numbers. The variations are
+/// the same each time, and only the expected failure counts in them.
 ///
-/// If the run does not come to all decisions of the tape, the test prints a warning, even if it passes.
+/// The tape [records](tape::Variations) how often variations failed while the bug existed. The rarer that was, the more
+/// are tried. If too few can be tried to confirm a fix, the test passes with a warning.
+///
+/// If the run leaves some decisions of the tape unused, the test prints a warning, even if it passes.
 ///
 /// # Panics
-/// If the run fails, a nearby run fails as the tape expects, or `json` is not a tape of the subject `S`.
+/// If the run fails, a variation has the expected failure, or `json` is not a tape of the subject `S`.
 #[track_caller]
 pub fn check_tape<S: Subject>(json: &str) {
     check_any_tape(SubjectInfo::of::<S>(), json);

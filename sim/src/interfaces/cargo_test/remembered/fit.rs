@@ -1,4 +1,4 @@
-//! Decides whether a remembered tape is still a run that its test could have.
+//! Decides whether a remembered tape is still a run that its test could produce.
 //!
 //! A user may cure a failure by changing the test: with other settings, fewer faults, or a longer bound. The tape must
 //! not fail the test then. So each thing that the tape needs must be in some plan that the scenario draws today.

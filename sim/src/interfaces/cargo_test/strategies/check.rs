@@ -1,4 +1,4 @@
-//! Runs a case of a property test, saves it where it fails, and replays it.
+//! Runs a case of a property test, saves it if it fails, and replays it.
 
 use std::cell::RefCell;
 use std::fs;
@@ -52,14 +52,14 @@ const CASES_WITHOUT_PROGRESS: u32 = 8;
 /// shrunk to the steps that the failure needs, and the folder gets [all files](FILES) of a failing run.
 ///
 /// # Errors
-/// Where the run fails, where the plan makes no sense, and where the tape in `RAFT_SIM_TAPE` cannot be read.
+/// If the run fails, the plan is invalid, or the tape in `RAFT_SIM_TAPE` cannot be read.
 #[track_caller]
 pub fn check_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<(), TestCaseError> {
     check_any_plan(AnyPlan::of::<S>(plan), seed, (&[], &[]), Location::caller())
 }
 
-/// Like [`check_plan`], with the switches of `scenario`: the checkers that are [off](Scenario::without), and the
-/// [known failures](Scenario::with_known_failures).
+/// Like [`check_plan`], but applies the [opt-outs](Scenario::without) and the [known
+/// failures](Scenario::with_known_failures) of `scenario`.
 ///
 /// # Errors
 /// As for [`check_plan`].

@@ -140,8 +140,8 @@ const LARGEST: u8 = MAX_NODES as u8;
 /// The election timeouts of the Raft paper (§9.3).
 const USUAL_TIMEOUT_NS: (u64, u64) = (150_000_000, 300_000_000);
 
-/// The configuration for a property test of plans: the same `cases` in every run, and 20,000 tries to shrink a failure.
-/// By itself, proptest stops after four tries for each case, which leaves most faults of a plan in it.
+/// A proptest configuration for plans. It runs `cases` cases, the same ones each time, and allows 20,000 attempts to
+/// shrink a failure. Proptest's default of four attempts per case would leave most faults in the plan.
 ///
 /// `PROPTEST_CASES` or `RAFT_SIM_SEEDS` sets another number of cases, and `PROPTEST_RNG_SEED` or `RAFT_SIM_SEED` draws
 /// other ones.
@@ -163,12 +163,13 @@ pub fn config(cases: u32) -> proptest::test_runner::Config {
 /// Any plan that every protocol must survive: three or five nodes and a few clients, with lost, repeated and late
 /// messages, partitions, crashes, pauses and slow disks.
 ///
-/// It is meant for timeouts of 150 to 300 ms. For a protocol with others, or for other faults, use [`any_plan_of`].
+/// It suits protocols with timeouts of 150 to 300 ms. For other timeouts or faults, use [`any_plan_of`].
 pub fn any_plan<T: Clone + Debug>(settings: impl Strategy<Value = T>) -> impl Strategy<Value = Plan<T>> {
     any_plan_of(Nemesis::plain(USUAL), settings, USUAL_TIMEOUT_NS)
 }
 
-/// Any plan that `nemesis` can draw. The last argument is the same as for [`Nemesis::draw`].
+/// Any plan that `nemesis` can draw. `election_timeout_ns` is the protocol's shortest and longest election timeout, as
+/// for [`Nemesis::draw`].
 ///
 /// The plan shrinks first, and then the settings.
 pub fn any_plan_of<T: Clone + Debug>(
@@ -247,7 +248,8 @@ pub fn any_faults(
 /// One fault of this class in a cluster of `nodes` nodes. Shrinks towards a fault that strikes earlier, at a fixed time,
 /// for a shorter time and on fewer nodes.
 ///
-/// The test is aborted where the class has no such faults, or has none in so small a cluster.
+/// Proptest aborts the test if `class` is a property of the network, disks or clocks instead of a single fault, or if
+/// it needs more than `nodes` nodes.
 pub fn any_fault(class: FaultClass, nodes: u8, election_timeout_ns: (u64, u64)) -> impl Strategy<Value = Step> + Clone {
     let nemesis = Nemesis { about: vec![class], ..Nemesis::plain(&[class]) };
     let draw = move |choice: &mut Choice| {
