@@ -1,4 +1,4 @@
-//! Tasks that do not come to rest: busy waits, and loops without end.
+//! Detects tasks that never become idle: busy waits and endless loops.
 //!
 //! A step of a node takes no time, so a task that yields until a timer fires would yield for ever. Each step therefore has
 //! a budget. If its tasks use that up, the step ends and the node is *busy*: it sets a deadline, a *tick*, at which its

@@ -49,7 +49,7 @@ impl<M> Packet<M> {
     }
 }
 
-/// Why a call has no reply. In both cases the request may or may not have been handled.
+/// Why a call got no reply. In both cases, the request may or may not have been handled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CallError {
     /// There was no reply in time.
@@ -140,7 +140,7 @@ impl<P: Program> fmt::Debug for Call<P> {
 pub struct Replies<P: Program>(pub(super) Vec<Call<P>>);
 
 impl<P: Program> Replies<P> {
-    /// Waits for the end of the next call. `None` once all have ended.
+    /// Waits until the next call completes, and returns the called node and its result. `None` once all have completed.
     pub async fn next(&mut self) -> Option<(NodeId, Result<P::Message, CallError>)> {
         let mut turn = Turn::default();
         poll_fn(|context| {

@@ -9,13 +9,13 @@ use super::{Node, Program, Request};
 pub(super) const FILE: &str = file!();
 
 impl<P: Program> Node<P> {
-    /// Carries out the commands of the simulator's clients, each in a task of its own. It never returns.
+    /// Calls `call` for each command of the simulator's clients, each time in a new task. This never returns.
     ///
     /// An operation of the history begins when `call` is called, and ends when it returns an answer. After an error, the checkers
     /// assume that the command may take effect at any later time, or never. Timelines show the error.
     ///
     /// # Errors
-    /// None. The type lets this be the last line of [`Program::run_client`].
+    /// It never returns one. The `Result` only lets this be the last expression of [`Program::run_client`].
     pub async fn for_each_command(
         &self,
         call: impl AsyncFn(P::Command) -> Result<P::Answer, Box<dyn Error + Send + Sync>> + 'static,

@@ -292,10 +292,10 @@ impl Executor {
         Sleep { executor: self.clone(), at_ns, timer: None, turn: Turn::default() }
     }
 
-    /// Waits for `future`, but not longer than `duration`. The future is dropped then.
+    /// Waits for `future` for at most `duration` on the node's clock. On a timeout, the future is dropped.
     ///
     /// # Errors
-    /// Where `duration` has passed first.
+    /// If `duration` passes before the future completes.
     pub fn timeout<F: Future>(
         &self,
         duration: Duration,
@@ -353,7 +353,7 @@ impl Executor {
 
     // ---- Tasks ----
 
-    /// Starts a task. It goes on if the returned handle is dropped, and ends with the node.
+    /// Starts a task. Dropping the returned handle does not cancel it. It ends at the latest when the node goes down.
     #[track_caller]
     pub fn spawn<F: Future<Output: 'static> + 'static>(&self, future: F) -> Task<F::Output> {
         self.spawn_boxed(Box::pin(future))

@@ -1,4 +1,5 @@
-//! When the process of a node may end without failing the run: after a disk error, and after a signal. Only the first excuses an error.
+//! Decides when the process of a node may exit without failing the run: after a disk error, or after a signal. It may
+//! exit with an error only after a disk error.
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};

@@ -52,7 +52,7 @@ pub struct Problem(Option<String>);
 
 impl View for Problem {}
 
-/// A command or an answer: of puts and gets, or of a [`Workload`].
+/// A command or an answer. `Plain` belongs to the default puts and gets, and `OfWorkload` to a [`Workload`].
 #[derive(Clone)]
 #[non_exhaustive]
 pub enum Either<Plain, OfWorkload> {

@@ -29,7 +29,7 @@ pub struct Received<P: Program> {
     pub from: NodeId,
     /// The message.
     pub message: P::Message,
-    /// For an answer to the sender.
+    /// The handle for replying to the sender.
     pub reply: Reply<P>,
 }
 
@@ -45,8 +45,8 @@ pub struct Reply<P: Program> {
 }
 
 impl<P: Program> Reply<P> {
-    /// Sends `message` back. It ends the call of the sender. If the sender waits for no reply, it gets an ordinary
-    /// message.
+    /// Sends `message` back. If the sender used `Node::call`, this completes that call. Otherwise the sender receives
+    /// an ordinary message.
     pub fn send(self, message: P::Message) {
         self.node.send_reply(self.to, self.call, message);
     }
@@ -64,7 +64,7 @@ impl<P: Program> Drop for Reply<P> {
 pub struct Request<P: Program> {
     /// What the client asks for.
     pub command: P::Command,
-    /// For the answer.
+    /// The handle for answering the client.
     pub client: Client<P>,
 }
 
@@ -88,7 +88,7 @@ impl<P: Program> Client<P> {
         self.respond(Response::Done { answer, index: None });
     }
 
-    /// Tells the client that its command has taken effect, and the checkers that it is at `index` of the log, or of the
+    /// Like `answer`, and also tells the checkers the position of the command: its `index` in the log, or in the
     /// sequence that the nodes [decide](Node::decide).
     pub fn answer_at(self, index: u64, answer: P::Answer) {
         self.respond(Response::Done { answer, index: Some(index) });
@@ -118,7 +118,7 @@ impl<P: Program> Drop for Client<P> {
     }
 }
 
-/// An operator asks for something. A node that does not support it drops this.
+/// A request of an operator, such as a membership change. A node that does not support it just drops this value.
 pub struct OperatorRequest<P: Program> {
     /// What the operator asks for.
     pub operation: Operation,
@@ -126,14 +126,15 @@ pub struct OperatorRequest<P: Program> {
     pub operator: Operator<P>,
 }
 
-/// An operator who waits until this is dropped, whatever the result.
+/// The operator who sent a request. Dropping this handle ends the request, whether or not it succeeded.
 pub struct Operator<P: Program> {
     pub(super) node: Node<P>,
     pub(super) is_given_up: bool,
 }
 
 impl<P: Program> Operator<P> {
-    /// Ends a change of members that is left unfinished. See [`Outputs::give_up_operation`](crate::Outputs::give_up_operation).
+    /// Ends a membership change that the node leaves unfinished. See
+    /// [`Outputs::give_up_operation`](crate::Outputs::give_up_operation).
     pub fn give_up(mut self) {
         self.is_given_up = true;
     }

@@ -24,7 +24,7 @@ pub trait MapService: Sized + 'static {
     /// See [`Program::OPTIONS`].
     const OPTIONS: Options = Options::new();
 
-    /// Runs the server `node`, which is one of so many `servers`. It starts again after each crash.
+    /// Runs the server `node` of a cluster with `servers` servers. It is called again after each crash.
     ///
     /// # Errors
     /// See [`Program::run`].
@@ -43,7 +43,7 @@ pub trait MapService: Sized + 'static {
     /// Returns a value, or `None` if the key has none.
     ///
     /// # Errors
-    /// If there is no reply. A key without a value is no error.
+    /// If the read got no reply. For a key without a value, return `Ok(None)` instead.
     fn get(&self, key: String) -> impl Future<Output = Result<Option<String>, AnyError>>;
 }
 

@@ -11,7 +11,7 @@ use crate::model::plan::Nemesis;
 const SHORTEST_TIMEOUT_NS: u64 = 100_000_000;
 
 impl<S: MapService> Map<S> {
-    /// The [standard](Scenario::standard) scenario with [`Nemesis::crashes`], for so many `servers` and up to four clients.
+    /// The [standard](Scenario::standard) scenario with [`Nemesis::crashes`], `servers` servers and up to four clients.
     ///
     /// `timeout` is the longest timeout of the service or its client. It decides how long faults last, and how soon the service must
     /// have recovered. Usual latencies and writes are short enough for any timeout of 100 ms or more.

@@ -225,11 +225,13 @@
 //! - A task can be stopped at the operations that spend tokio's [budget](https://docs.rs/tokio/1/tokio/task/coop/), which include
 //!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate. With the feature `hermetic`, a
 //!   task is stopped before it asks for a lock, or when it has just got it. Without it, it always has the lock.
-//! - With `hermetic`, a task of `tokio::spawn` may be held before it starts: one for each poll, and two at once. Such a
-//!   hold ends early if a timer of the node is due. It also holds some of the tasks that have started late before.
+//! - With `hermetic`, a task of `tokio::spawn` may be held before it starts: at most one per poll, and two at a time.
+//!   Such a hold ends early if a timer of the node is due. It also holds some of the tasks whose start was delayed
+//!   earlier.
 //! - With `hermetic`, a task may be held just after it has written to a socket. The write then returns `Pending`
-//!   although its bytes have left. No future of tokio or of this crate can complete before it. If the task drops the
-//!   write all the same, as when it is aborted, no real run is like this one, and it passes whatever follows.
+//!   although its bytes were sent. No future of tokio or of this crate can complete before it. If the task drops the
+//!   write anyway, for example because it is aborted, the run could not happen in reality, and no later failure is
+//!   reported.
 //! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other. Once
 //!   one of them has spawned a task into a `LocalSet`, they are held only before a poll.
 //! - tokio goes on polling a held task of `tokio::spawn`, without any budget. So a future that needs none can still complete,
@@ -334,9 +336,9 @@ pub use view::{Decided, RaftView, View};
 /// A program that runs on every node of a simulated cluster. The [module](self) has an example.
 ///
 /// [`run`](Self::run) is required. So is [`draw_command`](Self::draw_command), unless the [`Command`](Self::Command) is
-/// [`NoClients`](crate::NoClients). All other functions are optional, and have the
-/// same names and the same meaning as those of [`Subject`](crate::Subject). Its tables say what each one lets the checkers
-/// judge. What depends on the state of a node is in the [`View`].
+/// [`NoClients`](crate::NoClients). All other functions are optional, and have the same names and meanings as those of
+/// [`Subject`](crate::Subject), whose tables list the checkers that each one enables. The functions that depend on the
+/// state of a node are in the [`View`].
 ///
 /// A scenario takes the program as [`Process<MyProgram>`](Process).
 pub trait Program: Sized + 'static {
@@ -366,8 +368,8 @@ pub trait Program: Sized + 'static {
     /// [`std::future::pending`].
     ///
     /// # Errors
-    /// Where the program cannot go on. The run then fails, unless a fault has damaged the disk and the error comes before
-    /// the first `await` that has to wait.
+    /// Return an error if the program cannot continue. The run then fails, unless a fault has damaged the disk and the
+    /// error comes before the first `await` that has to wait.
     ///
     /// After an error of `sim::fs` that a fault has caused, and after a signal, any result ends the process instead. Its tasks are
     /// dropped, the node restarts later, and the run goes on.
@@ -392,8 +394,8 @@ pub trait Program: Sized + 'static {
     /// True if the program uses `sim::net`. This needs the feature `io` of this crate.
     const USES_TCP: bool = Self::CLIENT_HOSTS > 0;
 
-    /// The number of further nodes on which [`run_client`](Self::run_client) runs instead of [`run`](Self::run). They get all
-    /// commands, and reach the servers as real clients do. Faults strike them too.
+    /// The number of extra nodes that run [`run_client`](Self::run_client) instead of [`run`](Self::run). They receive
+    /// all commands, and reach the servers as real clients do. Faults affect them too.
     ///
     /// They come after the servers: with three servers, `n4` is the first. A nemesis adds them to each of its clusters. It drops the
     /// clusters that grow beyond seven nodes, unless no smaller one is left. In a plan that you write yourself, `nodes` includes them.
@@ -403,13 +405,13 @@ pub trait Program: Sized + 'static {
     /// [`Node::for_each_command`]. It starts again after each crash.
     ///
     /// # Errors
-    /// Where the client cannot go on. The run then fails.
+    /// Return an error if the client cannot continue. The run then fails.
     fn run_client(node: Node<Self>) -> impl Future<Output = Result<(), String>> + 'static {
         let _ = node;
         std::future::ready(Err("Program::CLIENT_HOSTS is set, but `run_client` is not implemented".to_owned()))
     }
 
-    /// The node that has this host name in `sim::net`, beside the names `n1`, `n2` and so on.
+    /// Resolves host names of your own for `sim::net`, in addition to `n1`, `n2` and so on. `None` for an unknown name.
     fn node_of_host(name: &str) -> Option<NodeId> {
         let _ = name;
         None
@@ -425,7 +427,7 @@ pub trait Program: Sized + 'static {
     /// the `Debug` text of the message begins.
     ///
     /// # Panics
-    /// Where `MESSAGE_KINDS` has several names, but not this one.
+    /// The default panics if `MESSAGE_KINDS` has several names and none of them matches the message.
     fn message_kind(message: &Self::Message) -> u8 {
         kind_of(message, Self::MESSAGE_KINDS, "Program")
     }
@@ -435,7 +437,8 @@ pub trait Program: Sized + 'static {
         format!("{message:?}")
     }
 
-    /// What the sender binds itself to by sending `message`, such as a vote. See [`Subject::claim`](crate::Subject::claim).
+    /// The promise that the sender makes by sending `message`, such as a vote. See
+    /// [`Subject::claim`](crate::Subject::claim).
     fn claim(from: NodeId, to: NodeId, message: &Self::Message) -> Option<Claim> {
         let _ = (from, to, message);
         None
@@ -455,8 +458,8 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// How `message` exceeds the settings of its sender, in words such as "5 entries in one message, and its settings
-    /// allow 4". The run then fails. `None` if the message is within the limits.
+    /// Checks `message` against the limits in its sender's settings. Return `None` if it is within them. Otherwise
+    /// return a description, such as "5 entries in one message, and its settings allow 4", and the run fails.
     fn over_limit(settings: &Self::Settings, message: &Self::Message) -> Option<String> {
         let _ = (settings, message);
         None
@@ -473,8 +476,8 @@ pub trait Program: Sized + 'static {
         digest_of(Self::WORKLOAD, command)
     }
 
-    /// What `command` reads or writes in a map from keys to values. With [`outcome`](Self::outcome), the checker
-    /// `linearizability` judges what clients saw.
+    /// What `command` reads or writes in a map from keys to values. Together with [`outcome`](Self::outcome), this
+    /// enables the checker `linearizability`.
     fn access(command: &Self::Command) -> Option<Access> {
         let _ = command;
         None
@@ -499,11 +502,11 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// Judges the commands that have a [`model_input`](Self::model_input), at the end of a run. See
-    /// [`Subject::check_model`](crate::Subject::check_model).
+    /// Checks the history of the commands that have a [`model_input`](Self::model_input). It is called at the end of a
+    /// run. See [`Subject::check_model`](crate::Subject::check_model).
     ///
     /// # Panics
-    /// The default panics if there are such commands: nothing would judge them.
+    /// The default panics if there are such commands, since they would go unchecked.
     fn check_model(history: &[Op<String, String>]) -> Verdict {
         assert!(history.is_empty(), "Program::model_input returns commands, but check_model is not implemented");
         Verdict::Linearizable
@@ -522,8 +525,8 @@ pub trait Program: Sized + 'static {
         false
     }
 
-    /// True if `command` is a read that a leader answers only after a quorum has answered a message that the leader sent
-    /// later.
+    /// True if `command` is a read that a leader answers only after confirming its leadership, as with ReadIndex: a
+    /// quorum must reply to a message that the leader sent after the read arrived.
     fn is_confirmed_read(command: &Self::Command) -> bool {
         let _ = command;
         false
@@ -535,7 +538,7 @@ pub trait Program: Sized + 'static {
     /// `nodes` has what each node shows, and `None` for a node that is down. `disks` has the disks of all nodes.
     ///
     /// # Errors
-    /// What does not hold, with the nodes and the numbers.
+    /// Describe the violation, with the nodes and the values involved. The run then fails.
     fn invariant(nodes: &[Option<&Self::View>], disks: &[Self::Disk]) -> Result<(), String> {
         let _ = (nodes, disks);
         note_default_invariant();
@@ -579,7 +582,8 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// Simpler versions of `settings` that shrinking tries, always as many and in the same order.
+    /// Simpler versions of `settings` for the shrinker to try. Always return the same number of them, in the same
+    /// order.
     fn simpler_settings(settings: &Self::Settings) -> Vec<Self::Settings> {
         let _ = settings;
         Vec::new()
@@ -595,10 +599,11 @@ pub trait Program: Sized + 'static {
         true
     }
 
-    /// The names of things that a run may exercise in the program. [`Node::exercised`] reports one.
+    /// The names of the program's coverage goals, such as a code path that some run should take. [`Node::exercised`]
+    /// reports that one was reached.
     const FEATURES: &'static [&'static str] = &[];
 
-    /// Those of the [`FEATURES`](Self::FEATURES) that are rare.
+    /// The [`FEATURES`](Self::FEATURES) that are too rare to require of an ordinary campaign.
     const MARKS: &'static [&'static str] = &[];
 
     /// Only for adapters whose users implement another trait than this one. See
@@ -626,7 +631,7 @@ pub trait Program: Sized + 'static {
 
     // ---- Only for a Raft ----
 
-    /// Leader stickiness: for how long a node ignores candidates after it has heard from a leader. Only for a program that
+    /// Leader stickiness: how long a node ignores candidates after it has heard from a leader. Only for a program that
     /// handles each message as soon as it arrives. See [`Subject::silence`](crate::Subject::silence).
     #[doc(alias = "leader stickiness")]
     fn silence(settings: &Self::Settings, node: NodeId) -> Option<Silence> {

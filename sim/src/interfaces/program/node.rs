@@ -122,9 +122,9 @@ impl<P: Program> Node<P> {
         poll_fn(move |context| result.poll_for(DISK, context).map(drop))
     }
 
-    /// Like [`write`](Self::write), but a write that fails returns its error, and the node goes on. With it fail all writes
-    /// that were started later, and the disk has nothing of them. If one of them was started with `write`, the node
-    /// stops.
+    /// Like [`write`](Self::write), but a failed write returns its error, and the node keeps running. All writes that
+    /// were started after it fail too, and none of them reaches the disk. If one of those was started with `write`, the
+    /// node stops.
     pub fn try_write(
         &self,
         record: <P::Disk as Disk>::Write,
@@ -164,10 +164,10 @@ impl<P: Program> Node<P> {
         self.executor().sleep_until(time)
     }
 
-    /// Waits for `future`, but not longer than `duration`. The future is dropped then.
+    /// Waits for `future` for at most `duration` on the node's clock. On a timeout, the future is dropped.
     ///
     /// # Errors
-    /// Where `duration` has passed first.
+    /// If `duration` passes before the future completes.
     pub fn timeout<F: Future>(
         &self,
         duration: Duration,
@@ -188,7 +188,8 @@ impl<P: Program> Node<P> {
         self.executor().rng()
     }
 
-    /// Starts a task. It goes on if the returned handle is dropped, and ends with the node. If it panics, the run fails.
+    /// Starts a task. Dropping the returned handle does not cancel it. It ends at the latest when the node goes down.
+    /// If it panics, the run fails.
     #[track_caller]
     pub fn spawn<F: Future<Output: 'static> + 'static>(&self, future: F) -> Task<F::Output> {
         self.executor().spawn(future)
@@ -212,12 +213,12 @@ impl<P: Program> Node<P> {
 
     /// Sends `request` to `to` at once, and completes with the [reply](Reply::send).
     ///
-    /// It ends after `within` at the latest. After half of that time, the node asks the other one whether it still handles
-    /// the call. If the other node has crashed and started again, it knows of no such call, and the call ends as
+    /// The call times out after `within`. After half of that time, this node asks `to` whether it is still handling the
+    /// call. If `to` has restarted meanwhile, it does not know the call, which then ends as
     /// [broken](CallError::Broken).
     ///
     /// # Errors
-    /// Where there is no reply. The request may have been handled all the same.
+    /// If no reply arrives. The request may have been handled anyway.
     pub fn call(&self, to: NodeId, request: P::Message, within: Duration) -> Call<P> {
         Call::new(self, to, request, within)
     }
@@ -285,8 +286,8 @@ impl<P: Program> Node<P> {
 
     // ---- Checkers and reports ----
 
-    /// Changes what the checkers see of this node. Each message is judged by what the node showed when it was sent, so call
-    /// this when the state changes, not later.
+    /// Applies `change` to the view that the checkers have of this node. They check each message against the view at
+    /// the time of sending, so call this as soon as the state changes.
     pub fn show(&self, change: impl FnOnce(&mut P::View) + 'static) {
         self.ask("shows its state", Ask::Show(Box::new(change)));
     }
@@ -369,8 +370,8 @@ impl<P: Program> Node<P> {
 }
 
 impl<P: Program<View = Decided>> Node<P> {
-    /// Shows that the node has decided `command`, after everything that it has decided before. Returns the position of the
-    /// command, counted from 1.
+    /// Tells the checkers that the node has decided `command`, as the next one in its sequence. Returns the position of
+    /// the command, counted from 1.
     ///
     /// A node that restarts begins at position 1 again, with what it finds on its disk or learns from other nodes.
     pub fn decide(&self, command: &P::Command) -> u64 {

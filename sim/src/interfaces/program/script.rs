@@ -1,5 +1,5 @@
-//! What the clients of a [`Test`](crate::Test) use: faults on request, values for one run, and an error that takes
-//! any other.
+//! The types that the client scripts of a [`Test`](crate::Test) use: `Faults` injects faults, `PerRun` shares a value
+//! within one run, and `Error` wraps any error.
 
 use std::any::type_name;
 use std::fmt::{self, Debug, Display};
@@ -40,10 +40,11 @@ pub struct Faults(pub(super) System);
 impl Faults {
     // ---- The network ----
 
-    /// Messages between `one` and `other` are lost, also those that are under way. Nobody gets an error: TCP sends them again, and
-    /// gives up after the timeouts of Linux.
+    /// Drops all messages between `one` and `other`, including those in flight. Neither side gets an error at once: TCP
+    /// retransmits, and gives up after the timeouts of Linux.
     ///
-    /// A host that is in both counts as one of the smaller set. So `partition("store-1", "store")` cuts that store off from the others.
+    /// A host that is named in both belongs to the smaller set. So `partition("store-1", "store")` cuts that store off
+    /// from the others.
     #[track_caller]
     pub fn partition(&self, one: &str, other: &str) {
         let (one, other) = self.sides(one, other);
@@ -92,8 +93,8 @@ impl Faults {
         );
     }
 
-    /// So many `percent` of the packets between `one` and `other` are lost, in both directions, until
-    /// [`heal`](Self::heal). The seed decides which. TCP sends them again.
+    /// Drops `percent` % (0 to 100) of the packets between `one` and `other`, in both directions, until
+    /// [`heal`](Self::heal). The seed decides which packets. TCP retransmits them.
     #[track_caller]
     pub fn set_loss(&self, one: &str, other: &str, percent: u32) {
         assert!(percent <= 100, "a loss of {percent} %: it must be from 0 to 100");
@@ -110,7 +111,8 @@ impl Faults {
 
     // ---- Processes ----
 
-    /// The power fails. Files lose what is not durable, and peers hear nothing until the [restart](Self::restart).
+    /// Cuts the power of `hosts`. Files lose what is not durable, and peers hear nothing until the
+    /// [restart](Self::restart).
     #[track_caller]
     pub fn crash(&self, hosts: &str) {
         let hosts = self.servers(hosts);
@@ -164,14 +166,14 @@ impl Faults {
         inject(&[(hosts, IO_ERRORS)], format!("I/O errors on the disks of {hosts:?}"));
     }
 
-    /// Like [`fail_disk`](Self::fail_disk), but what fails are the writes that make a file longer.
+    /// Like [`fail_disk`](Self::fail_disk), but the disks are full: writes that extend a file fail.
     #[track_caller]
     pub fn fill_disk(&self, hosts: &str) {
         let hosts = self.servers(hosts);
         inject(&[(hosts, NO_ROOM)], format!("no room on the disks of {hosts:?}"));
     }
 
-    /// The disks work again.
+    /// Ends the effects of `fail_disk` and `fill_disk` on `hosts`.
     #[track_caller]
     pub fn repair_disk(&self, hosts: &str) {
         let hosts = self.servers(hosts);

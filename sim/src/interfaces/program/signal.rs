@@ -10,10 +10,10 @@
 //! }
 //! ```
 //!
-//! If a scenario has crashes, servers [get SIGTERM](crate::faults::Effect::Terminate) in half of its runs. That kills a
-//! process that does not handle the signal. One that handles it must exit, or `liveness` fails. Both restart. To opt
-//! out, give `shutdowns` to [`without`](crate::Scenario::without). For SIGTERM without crashes, use
-//! [`with_shutdowns`](crate::Options::with_shutdowns).
+//! If a scenario has crashes, servers [get SIGTERM](crate::faults::Effect::Terminate) in half of its runs. A process
+//! that does not handle the signal is killed. A process that handles it must exit, or `liveness` fails. In both cases,
+//! the server restarts. To opt out, pass `shutdowns` to [`without`](crate::Scenario::without). For SIGTERM without
+//! crashes, use [`with_shutdowns`](crate::Options::with_shutdowns).
 //!
 //! # Panics
 //!
@@ -24,7 +24,7 @@ use std::io;
 /// Waits for SIGINT. The signal is handled from the first poll on.
 ///
 /// # Errors
-/// None. The type is that of tokio.
+/// It never returns one. The `Result` only matches tokio's signature.
 pub async fn ctrl_c() -> io::Result<()> {
     unix::signal(unix::SignalKind::interrupt())?.recv().await;
     Ok(())
@@ -41,7 +41,7 @@ pub mod unix {
     use crate::interfaces::program::local::Local;
     use crate::interfaces::program::promise::Promise;
 
-    /// A signal. Only [`terminate`](Self::terminate) and [`interrupt`](Self::interrupt) ever come.
+    /// A kind of signal. The simulator sends only [`terminate`](Self::terminate) and [`interrupt`](Self::interrupt).
     #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
     pub struct SignalKind(i32);
 
@@ -89,7 +89,7 @@ pub mod unix {
     /// Handles `kind` from now on, so that it no longer ends the process.
     ///
     /// # Errors
-    /// None. The type is that of tokio.
+    /// It never returns one. The `Result` only matches tokio's signature.
     pub fn signal(kind: SignalKind) -> io::Result<Signal> {
         Ok(Signal(Executor::current().exit().listen(kind.0).into()))
     }

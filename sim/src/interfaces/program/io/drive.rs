@@ -2,9 +2,10 @@
 //!
 //! # Blocking syncs
 //!
-//! The thread of the run cannot wait for a blocking sync. Such a sync returns at once, and the drive keeps a copy of the files from
-//! before it. Nothing that the node does from then on leaves it until the simulator has completed the write. If the node
-//! crashes earlier, the files go back to that copy. So for all others, the node has stood still during the sync.
+//! The thread of the run cannot wait for a blocking sync. So the sync returns at once, and the drive keeps a copy of
+//! the files from before it. All later output of the node is held back until the simulator has completed the write. If
+//! the node crashes before that, the files revert to the copy. To all other nodes, it looks as if the node had blocked
+//! in the sync.
 
 use std::cell::{Cell, RefCell, RefMut};
 use std::collections::VecDeque;
@@ -56,8 +57,8 @@ pub struct Sync {
 }
 
 impl Drive {
-    /// The bytes of a file, for an [invariant](crate::Program::invariant). They need not be durable. `None` if there is no such
-    /// file.
+    /// The current bytes of a file, durable or not, for use in an [invariant](crate::Program::invariant). `None` if
+    /// there is no such file.
     #[must_use]
     pub fn read(&self, path: impl AsRef<Path>) -> Option<Vec<u8>> {
         let stored = self.0.borrow();

@@ -1,4 +1,4 @@
-//! Holds tasks up, so that others overtake them as on a runtime with several workers.
+//! Preempts ("holds") tasks, so that others overtake them as on a runtime with several workers.
 //!
 //! tokio gives each poll of a task a budget of operations. Once that is spent, its locks, channels and timers return `Pending`,
 //! and tokio polls the task again later. So a task is stopped by leaving it a small budget, and kept waiting by leaving it none.
@@ -28,10 +28,10 @@ use crate::simulator::context::{RemarkKind, RunContext, TaskHold};
 
 /// Held tasks stay in tokio's queue. It polls 61 tasks in a round, and that must leave room for those that are not held.
 const MAX_HELD: usize = 32;
-/// More than tokio's budget.
+/// Bounds the loop in `leave_budget`. It is above tokio's budget of 128 operations per poll.
 const MAX_OPERATIONS: usize = 256;
 
-/// What can be held.
+/// A task, or a group of tasks, that is held as a whole.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unit {
     Task(Id),
@@ -43,7 +43,7 @@ pub(super) enum Unit {
     All,
 }
 
-/// The times are in ns on the node's clock.
+/// A hold in progress. The times are in ns on the node's clock.
 struct Held {
     unit: Unit,
     since_ns: u64,
@@ -54,9 +54,9 @@ struct Held {
 #[derive(Default)]
 pub(super) struct Holds {
     held: Vec<Held>,
-    /// The units that were released in this step. Their next poll is not stopped, so that they get on.
+    /// The units that were released in this step. Their next poll is not stopped, so that they make progress.
     released: Vec<Unit>,
-    /// The units that were stopped after a write, and have not got its result.
+    /// The units that were stopped just after a socket write, each with the write whose result it still awaits.
     writes: Vec<(Unit, Write)>,
     /// The node, if tasks may be stopped in this step.
     node: Option<NodeId>,
@@ -79,11 +79,14 @@ pub(super) enum Polled {
     Skipped,
 }
 
-// Callbacks from tokio cannot access the runtime, so it lends its holds to these variables.
+// tokio's callbacks cannot reach the node's `Runtime`, so a `Loan` moves its holds into these variables for one step.
+// All nodes share the thread, so the `Loan` resets the variables when it is dropped.
 thread_local! {
+    /// The holds of the node that is taking a step. Empty while `IS_ACTIVE` is false.
     static LENT: RefCell<Holds> = RefCell::default();
-    /// False if this step has nothing to do with holds, as most have.
+    /// True while `LENT` has the holds of a node. Most steps involve no hold, and the hooks then return early.
     static IS_ACTIVE: Cell<bool> = const { Cell::new(false) };
+    /// How the current poll is made. `Freely` between polls.
     static POLLED: Cell<Polled> = const { Cell::new(Polled::Freely) };
     /// The hold that may stop the current poll. For writes and spawns, its `after` counts down.
     static PLANNED: Cell<Option<TaskHold>> = const { Cell::new(None) };
@@ -105,7 +108,7 @@ impl Holds {
             released.extend((!goes_on).then_some(held.unit));
             goes_on
         });
-        // A node that is busy must stay so, or nobody would notice.
+        // A hold would make a busy node look idle, and so hide its busy loop.
         self.node = node.filter(|node| next_hold(*node).is_some() && !busy::is_busy());
         (self.now_ns, self.polls) = (now_ns, 0);
     }
@@ -122,7 +125,7 @@ impl Holds {
         self.is_held(Unit::All)
     }
 
-    /// Lets the polls that `run` makes on this thread use the holds.
+    /// Calls `run` with these holds in the thread-local `LENT`, where the hooks around each poll find them.
     pub(super) fn lend(&mut self, run: impl FnOnce()) {
         let is_active =
             self.node.is_some() || !self.held.is_empty() || !self.released.is_empty() || !self.writes.is_empty();
@@ -144,12 +147,15 @@ impl Holds {
         self.held.iter().any(|held| held.unit == unit)
     }
 
+    /// Starts a hold of `unit` for `for_ns`, counts it against the node's fault, and notes it in the timeline as
+    /// `name`.
     fn hold(&mut self, node: NodeId, unit: Unit, for_ns: u64, name: &dyn Fn() -> String) {
         self.held.push(Held { unit, since_ns: self.now_ns, until_ns: self.now_ns.saturating_add(for_ns.max(1)) });
         RunContext::change_process(node, |faults| faults.hold.iter_mut().for_each(|hold| hold.times -= 1));
         RunContext::remark(RemarkKind::Fault, &|| format!("HELD for {}: {}", in_ms(for_ns), name()));
     }
 
+    /// Decides how the next poll of `unit` is made, and reduces its tokio budget to match.
     fn begin_poll(&mut self, unit: Unit, origin: Origin) -> Polled {
         let write = self.writes.iter().position(|(stopped, _)| *stopped == unit);
         if let Some(place) = write {
@@ -163,6 +169,7 @@ impl Holds {
             freeze_tokio(true);
             return Polled::WhileHeld;
         }
+        // Bit k of `hold.polls` says whether the k-th poll of this step may be stopped. Polls after the 64th never are.
         let bit = 1_u64.checked_shl(self.polls).unwrap_or(0);
         self.polls += 1;
         if let Some(place) = self.released.iter().position(|released| *released == unit) {
@@ -187,7 +194,7 @@ impl Holds {
         Polled::UntilStop(hold.each_ns)
     }
 
-    /// Called after a poll that has not got the result of `write`.
+    /// Called after a poll that left `write` pending. Holds the unit, and stores the write for its next poll.
     fn keep_write(&mut self, unit: Unit, origin: Origin, write: Write) {
         if !self.is_held(unit) {
             let Some(node) = self.node else { return writes::abandon() };
@@ -197,11 +204,12 @@ impl Holds {
     }
 }
 
+/// The fault that may hold tasks of `node`. `None` if there is none, or if it has used up its number of holds.
 fn next_hold(node: NodeId) -> Option<TaskHold> {
     RunContext::process(node).hold.filter(|hold| hold.times > 0)
 }
 
-/// Takes the holds back, also after a panic.
+/// A guard that keeps a node's holds in `LENT`. Dropping it moves them back, also after a panic.
 struct Loan<'a>(&'a mut Holds);
 
 impl<'a> Loan<'a> {
@@ -216,6 +224,8 @@ impl Drop for Loan<'_> {
     fn drop(&mut self) {
         *self.0 = LENT.take();
         IS_ACTIVE.set(false);
+        // A panic may have skipped `end_poll`. Clear the state of that poll, so that the next node on this thread does
+        // not inherit a planned hold, a pending write or a frozen tokio.
         POLLED.set(Polled::Freely);
         PLANNED.set(None);
         writes::end_poll(true);
@@ -267,7 +277,8 @@ pub(super) fn hold_worker(worker: usize, for_ns: u64, origin: Origin) {
     LENT.with_borrow_mut(|holds| holds.node.inspect(|node| holds.hold(*node, Unit::Worker(worker), for_ns, &name)));
 }
 
-/// Counts a write or a spawn of the current poll. Returns the length in ns of the hold that is due there.
+/// Counts down the planned hold at a write or a spawn of the current poll. If the hold is due at this one, returns its
+/// length in ns.
 #[inline]
 pub(super) fn pass(point: HoldPoint) -> Option<u64> {
     let hold = PLANNED.get().filter(|hold| hold.at == point)?;
@@ -282,7 +293,7 @@ pub(super) fn is_unconstrained() -> bool {
     coop::has_budget_remaining()
 }
 
-/// Called before a poll, with its budget. Returns how it is to be made.
+/// Called before each poll, when tokio has already set the poll's budget. Returns how the poll is to be made.
 #[inline]
 pub(super) fn begin_poll(unit: Unit, origin: Origin) -> Polled {
     if IS_ACTIVE.get() {
@@ -309,7 +320,8 @@ pub(super) fn note_local_set() {
     }
 }
 
-/// Called after a poll, with what is left of its budget. Returns how it was made.
+/// Called after each poll, while its remaining budget is still set. Starts a hold if the task has spent a reduced
+/// budget. `has_ended` is true if the task has completed. Returns how the poll was made.
 #[inline]
 pub(super) fn end_poll(unit: Unit, origin: Origin, has_ended: bool) -> Polled {
     if !IS_ACTIVE.get() {
@@ -348,7 +360,8 @@ pub(in crate::interfaces::program) fn operation<T>(context: &Context<'_>, poll: 
     Poll::Ready(value)
 }
 
-/// Calls `work`, which has a thread of its own in production. There, tokio gives it no budget that a hold could spend.
+/// Calls `work` so that no hold can stop it. It is for blocking work, which in production has its own thread and no
+/// tokio budget.
 pub(in crate::interfaces::program) fn without_stops(work: &mut dyn FnMut()) {
     let (polled, planned) = (POLLED.replace(Polled::Freely), PLANNED.take());
     if polled == Polled::Freely {
@@ -360,7 +373,8 @@ pub(in crate::interfaces::program) fn without_stops(work: &mut dyn FnMut()) {
     PLANNED.set(planned);
 }
 
-/// Spends the budget of the current poll, except for so many `operations`.
+/// Spends the tokio budget of the current poll until only `operations` operations are left. Dropping the guard in
+/// `REFILL` undoes this.
 fn leave_budget(operations: u8) {
     let mut spent = Vec::new();
     while coop::has_budget_remaining()
@@ -375,7 +389,7 @@ fn leave_budget(operations: u8) {
     REFILL.set(spent.into_iter().next());
 }
 
-/// Called after a poll with a small budget. That budget stays as it is.
+/// Ends the restrictions of a poll: unfreezes tokio, and discards `REFILL` without restoring the budget.
 fn thaw() {
     REFILL.take().inspect(coop::RestoreOnPending::made_progress);
     freeze_tokio(false);

@@ -1,4 +1,5 @@
-//! Finds where a task waits for a future that tells nobody, such as a channel or a `Notify`.
+//! Finds the source location at which a task waits for a future that the simulator does not know, such as a channel or
+//! a `Notify`.
 //!
 //! Such a future keeps a clone of its waker, and the wakers of tokio's tasks report each clone through `tracing`.
 //! These events are frequent, so they stay off until a run of this process has stalled.

@@ -1,9 +1,9 @@
 //! Holds a task just after a write to a socket, so that the reply can arrive before its next statement.
 //!
-//! The bytes leave, but the write returns `Pending`, and its result only once the task is released. No real socket does
-//! that, so the task must not notice: until then, its other futures are [frozen](freeze_tokio), and cannot win a
-//! `select!` or a timeout. It can still drop the write, if it is aborted or a future of another crate wins. It would
-//! then take the bytes for unsent, so such a run [reports no failure](IS_UNREAL).
+//! The bytes are sent, but the write returns `Pending` until the task is released. No real socket does that, so the
+//! task must not notice: its other futures are [frozen](freeze_tokio) meanwhile, and cannot win a `select!` or a
+//! timeout. The task can still drop the write, if it is aborted or a future of another crate wins. It would then
+//! wrongly assume that the bytes were not sent, so such a run [reports no failure](IS_UNREAL).
 #![cfg_attr(not(feature = "io"), allow(dead_code))]
 
 use std::cell::Cell;

@@ -1,4 +1,4 @@
-//! What is known about files, and the lists of directories.
+//! File metadata and directory listings.
 
 use std::ffi::OsString;
 use std::io;
@@ -19,7 +19,7 @@ pub struct FileType(FileKind);
 
 #[expect(clippy::len_without_is_empty, reason = "as in the standard library")]
 impl Metadata {
-    /// The number of bytes.
+    /// The size of the file in bytes.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.0.length

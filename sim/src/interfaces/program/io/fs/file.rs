@@ -97,7 +97,8 @@ impl File {
         operate(move || file.set_len(size)).await
     }
 
-    /// Makes the bytes and the length of a file durable, or the names in a directory. It covers what was written before it began.
+    /// Makes the contents and the length of a file durable, or the entries of a directory. Only writes that were made
+    /// before the sync began are covered.
     pub async fn sync_all(&self) -> io::Result<()> {
         self.complete().await;
         let result = self.file.begin_sync(false)?;

@@ -13,7 +13,8 @@ use crate::simulator::context::RunContext;
 /// wait for the locks and channels of the standard library, of `parking_lot` and of tokio, unless they are in a
 /// `static`. Without that feature, this is like [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
 ///
-/// **Unlike in tokio, `abort` ends the handle at once even if `f` has begun.** `f` goes on, and a report says so.
+/// **Unlike in tokio, `abort` completes the handle at once even if `f` has started.** `f` keeps running, and the report
+/// of the run mentions that.
 #[track_caller]
 pub fn spawn_blocking<R: Send + 'static>(f: impl FnOnce() -> R + Send + 'static) -> tokio::task::JoinHandle<R> {
     let output = Arc::new(Mutex::new(None));

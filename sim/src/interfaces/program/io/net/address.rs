@@ -7,7 +7,8 @@ use crate::base::{HostSet, Names, NodeId};
 use crate::interfaces::program::io::sockets::address_of;
 use crate::interfaces::program::io::{NEEDS_TCP, Running};
 
-/// An address, or a host name with a port: all that tokio takes, and `(NodeId, u16)`.
+/// An address, or a host name with a port. It is implemented for the same types as tokio's trait, and for
+/// `(NodeId, u16)`.
 pub trait ToSocketAddrs {
     #[doc(hidden)]
     fn resolve(&self) -> io::Result<Vec<SocketAddr>>;

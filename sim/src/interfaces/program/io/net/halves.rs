@@ -18,7 +18,7 @@ pub struct WriteHalf<'a>(pub(super) &'a TcpStream);
 #[derive(Debug)]
 pub struct OwnedReadHalf(Arc<TcpStream>);
 
-/// The writing half from [`TcpStream::into_split`]. Dropping it ends the stream that the peer reads.
+/// The writing half from [`TcpStream::into_split`]. Dropping it shuts down writing, so the peer reads EOF.
 #[derive(Debug)]
 pub struct OwnedWriteHalf {
     stream: Arc<TcpStream>,
@@ -58,7 +58,7 @@ impl OwnedWriteHalf {
         other.reunite(self)
     }
 
-    /// Drops this half without ending the stream. It ends when the other half is dropped.
+    /// Drops this half without shutting down writing. The connection closes when the reading half is dropped.
     pub fn forget(mut self) {
         self.shuts_down = false;
     }

@@ -39,8 +39,8 @@ impl TcpStream {
         Self { socket, is_nodelay: false.into() }
     }
 
-    /// Connects to the first of these addresses that accepts. A node that is down does not reply, so that this takes up to 127
-    /// seconds.
+    /// Connects to the first of these addresses that accepts. A node that is down does not reply, so an attempt can
+    /// take up to 127 seconds, as on Linux.
     #[track_caller]
     pub fn connect<A: ToSocketAddrs>(addr: A) -> impl Future<Output = io::Result<Self>> {
         let place = Location::caller();
@@ -75,7 +75,7 @@ impl TcpStream {
         (ReadHalf(self), WriteHalf(self))
     }
 
-    /// Makes a value of each direction, so that two tasks can use them.
+    /// Splits the stream into an owned reading half and an owned writing half, so that two tasks can use them.
     #[must_use]
     pub fn into_split(self) -> (OwnedReadHalf, OwnedWriteHalf) {
         halves::split(self)
@@ -93,7 +93,8 @@ impl TcpStream {
         self.socket.peer_addr()
     }
 
-    /// Why the connection has failed, unless a read or a write has returned that.
+    /// Takes the socket's pending error (`SO_ERROR`). `None` if there is none, or a read or a write has already
+    /// returned it.
     pub fn take_error(&self) -> io::Result<Option<io::Error>> {
         self.socket.take_error()
     }
@@ -109,7 +110,7 @@ impl TcpStream {
         Ok(())
     }
 
-    /// Zero if closing resets the connection, and `None` otherwise.
+    /// The option `SO_LINGER`: zero if closing resets the connection, and `None` otherwise.
     pub fn linger(&self) -> io::Result<Option<Duration>> {
         self.socket.call(|sockets, id, _| Ok(sockets.network.options(id).resets_at_close.then_some(Duration::ZERO)))
     }
@@ -151,7 +152,8 @@ impl TcpStream {
         poll_fn(|context| self.socket.poll_ready(context, interest)).await
     }
 
-    /// Waits until a read may not block. As in tokio, this returns at once if the last read has succeeded.
+    /// Waits until a read might succeed. It can still return `WouldBlock`: as in tokio, this returns at once if the
+    /// last read succeeded.
     pub async fn readable(&self) -> io::Result<()> {
         self.ready(Interest::READABLE).await.map(drop)
     }

@@ -92,8 +92,8 @@ impl File {
         self.call(|system, inode| system.set_length(inode, size))
     }
 
-    /// Makes the bytes and the length of a file durable, or the names in a directory. The [module](super) says who waits
-    /// for that.
+    /// Makes the contents and the length of a file durable, or the entries of a directory. The [module](super) explains
+    /// when this blocks only the calling thread, and when the whole node.
     pub fn sync_all(&self) -> io::Result<()> {
         if tokio::is_on_thread() && RunContext::process(Running::owner(self.0.process)?.0.node()).file_delay.is_some() {
             let result = self.begin_sync(false)?;

@@ -48,24 +48,24 @@ pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
     steps::finish(steps::copy(from.as_ref(), to.as_ref()))
 }
 
-/// Moves a name, and replaces what `to` was.
+/// Renames a file or a directory, and replaces `to` if it exists.
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     let to = absolute(to.as_ref())?;
     at(from.as_ref(), |system, from| system.rename(from, &to))
 }
 
-/// Gives a file a further name.
+/// Creates `link` as a hard link to the file `original`.
 pub fn hard_link(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io::Result<()> {
     let link = absolute(link.as_ref())?;
     at(original.as_ref(), |system, original| system.link(system.find(original, false)?, &link))
 }
 
-/// Removes the name of a file. Those who have it open can still use it.
+/// Unlinks a file. Handles that are already open keep working.
 pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     at(path.as_ref(), |system, path| system.remove(path, false))
 }
 
-/// Makes a directory in one that exists.
+/// Creates a directory. Its parent must exist.
 pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
     at(path.as_ref(), |system, path| match system.find(path, false) {
         Ok(_) => Err(ErrorKind::AlreadyExists),
@@ -73,7 +73,7 @@ pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
     })
 }
 
-/// Makes a directory and those above it, as far as they are missing.
+/// Creates a directory and all its missing parents.
 pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     steps::finish(steps::create_dir_all(path.as_ref()))
 }
@@ -100,7 +100,7 @@ pub fn canonicalize(path: impl AsRef<Path>) -> io::Result<PathBuf> {
     })
 }
 
-/// True if `path` names something. `Path::exists` would look at the real disk.
+/// True if `path` exists in the node's simulated files. Use this instead of `Path::exists`, which reads the real disk.
 pub fn exists(path: impl AsRef<Path>) -> io::Result<bool> {
     match metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
