@@ -1,7 +1,7 @@
 //! Models of what an operating system gives a server: [sockets](Network) and [files](FileSystem).
 //!
-//! They do no I/O and read no clock. A node owns one of each, sends the [`Packet`]s as its messages, and completes each
-//! [`PendingSync`] with a write to its simulated disk. So all faults of the simulator reach them.
+//! The models do no I/O and read no clock. A node owns one of each. It sends the [`Packet`]s as its simulated messages,
+//! and completes each [`PendingSync`] with a write to its simulated disk. So all faults of the simulator apply to them.
 
 mod files;
 mod net;

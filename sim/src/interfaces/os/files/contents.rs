@@ -21,7 +21,7 @@ fn used_in((first, group): (&u64, &Arc<Group>)) -> impl Iterator<Item = u64> {
     (first * GROUP..).zip(group.iter()).filter_map(|(number, page)| page.as_ref().map(|_| number))
 }
 
-/// All bytes from `length` on are zero.
+/// The bytes of a file, stored in pages. Invariant: in the last page, all bytes from `length` on are zero.
 #[derive(Clone, Default)]
 pub struct Contents {
     length: u64,
@@ -39,7 +39,7 @@ impl fmt::Debug for Contents {
 }
 
 impl Contents {
-    /// In bytes.
+    /// The length of the file in bytes.
     #[must_use]
     pub fn length(&self) -> u64 {
         self.length
@@ -57,7 +57,7 @@ impl Contents {
         self.groups.iter().flat_map(used_in)
     }
 
-    /// Reads fewer than `most` bytes where the file ends.
+    /// Reads up to `most` bytes, starting at offset `from`. It returns fewer at the end of the file.
     #[must_use]
     pub fn read(&self, from: u64, most: usize) -> Vec<u8> {
         let end = self.length.min(from.saturating_add(most as u64));
@@ -70,7 +70,7 @@ impl Contents {
         bytes
     }
 
-    /// A gap before the bytes is filled with zeros.
+    /// Writes `bytes` at offset `at`. If that is beyond the end of the file, the gap reads as zeros.
     pub fn write(&mut self, mut at: u64, mut bytes: &[u8]) {
         self.version += 1;
         while !bytes.is_empty() {

@@ -1,4 +1,4 @@
-//! What a sync makes durable, and what a power failure leaves of the rest.
+//! What a sync makes durable, and which unsynced changes survive a power failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -10,7 +10,7 @@ use super::pages::{ALL_PAGES, Pages, pages_from, pages_of};
 use super::{Body, Edit, FileKind, FileSystem, Inode, Model, NameChange, ROOT, Resize};
 use crate::base::Choice;
 
-/// A sync that has begun. It covers what was written before then.
+/// A sync in progress. It covers the changes made before it began. Pass it to `end_sync` or `fail_sync`.
 #[derive(Clone)]
 pub struct PendingSync {
     /// The number of the last change that it covers.
@@ -56,14 +56,15 @@ impl FileSystem {
         PendingSync { change: self.changes, inode, files: files.collect(), commits }
     }
 
-    /// Begins to sync the data of a file, as `fdatasync` does. Only under [ext4](Self::ext4) is that less than a whole sync.
+    /// Begins to sync the data of a file, as `fdatasync` does. This differs from `begin_sync` only under
+    /// [ext4](Self::ext4), where it may skip the journal commit.
     #[must_use]
     pub fn begin_data_sync(&self, inode: u64) -> PendingSync {
         PendingSync { commits: self.needs_commit(inode, Some(ALL_PAGES)), ..self.begin_sync(Some(inode)) }
     }
 
-    /// Begins to sync a `part` of a file, as `msync` and `O_DSYNC` do. No other sync of it may be under way.
-    /// If its length has changed, the whole file is synced, except under [ext4](Self::ext4).
+    /// Begins to sync the byte range `part` of a file, as `msync` and `O_DSYNC` do. No other sync of the file may be in
+    /// progress. If the file's length has changed, the whole file is synced, except under [ext4](Self::ext4).
     #[must_use]
     pub fn begin_sync_of_part(&self, inode: u64, part: Range<u64>) -> PendingSync {
         if self.model == Model::Ext4 && self.metadata(inode).kind == FileKind::File {
@@ -211,14 +212,15 @@ impl FileSystem {
         self.inodes.retain(|number, inode| inode.is_alive() || named.contains(number));
     }
 
-    /// Leaves what is durable, and a part of the rest that `choice` decides. No file is open afterwards. Returns the paths
-    /// of the files that lost writes.
+    /// Simulates a power failure. Durable data survives, and `choice` decides which other changes do. No file is open
+    /// afterwards. Returns the paths of the files that lost writes.
     pub fn fail_power(&mut self, choice: &mut Choice) -> Vec<String> {
         self.fail_power_and_list(choice, &mut |_| {}).into_iter().map(|(path, _)| path).collect()
     }
 
-    /// Like [`fail_power`](Self::fail_power). Calls `undone` for each change of names that is lost, with words such as `the rename
-    /// of /a to /b`. Each path comes with the smallest range that has all its lost bytes.
+    /// Like [`fail_power`](Self::fail_power), with details. Each returned path comes with the smallest range that
+    /// contains all its lost bytes. `undone` is called for each lost directory change, with a description such as
+    /// `the rename of /a to /b`.
     pub fn fail_power_and_list(
         &mut self,
         choice: &mut Choice,

@@ -32,25 +32,25 @@ pub enum FileKind {
     Directory,
     /// A symbolic link.
     Symlink,
-    /// The name of a Unix socket.
+    /// A Unix domain socket.
     Socket,
-    /// The name of a pipe.
+    /// A named pipe (FIFO).
     Pipe,
 }
 
-/// What is known about an inode.
+/// The attributes of an inode, as `stat` returns them.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Metadata {
-    /// What it is.
+    /// The type of the inode.
     pub kind: FileKind,
-    /// The number of its bytes.
+    /// The size in bytes.
     pub length: u64,
-    /// The number of its names.
+    /// The number of hard links.
     pub links: u32,
-    /// Its permissions. They are stored, but not enforced.
+    /// The permission bits. They are stored, but not enforced.
     pub mode: u32,
-    /// The [time](FileSystem::set_time) of its last change.
+    /// The [time](FileSystem::set_time) of the last modification, in ns.
     pub modified_ns: u64,
 }
 
@@ -124,7 +124,7 @@ struct Edit {
     inode: Option<u64>,
 }
 
-/// The files of one machine. Paths are absolute, and files are known by the numbers of their inodes.
+/// The files of one machine. Paths are absolute, and open files are identified by their inode numbers.
 ///
 /// Every change is visible at once, and durable after a [sync](Self::begin_sync). A [power failure](Self::fail_power) loses,
 /// tears and reorders the other writes, in sectors of 512 bytes.
@@ -160,8 +160,8 @@ impl fmt::Debug for FileSystem {
 }
 
 impl FileSystem {
-    /// An empty journalling file system. Changes of names become durable in their order, and any sync makes all of them
-    /// durable. Of bytes that were appended to a file, a power failure leaves a prefix.
+    /// An empty journalling file system. Directory changes become durable in order, and any sync makes all of them
+    /// durable. If unsynced bytes were appended to a file, a prefix of them survives a power failure.
     #[must_use]
     pub fn journalling() -> Self {
         let body = Body::Directory { entries: BTreeMap::new(), durable: BTreeMap::new() };
@@ -179,12 +179,12 @@ impl FileSystem {
         Self { model: Model::Posix, ..Self::journalling() }
     }
 
-    /// Sets the time that changes get from now on.
+    /// Sets the current time in ns, which later changes get as their modification time.
     pub fn set_time(&mut self, now_ns: u64) {
         self.now_ns = now_ns;
     }
 
-    /// While the disk is full, files get only the room that others have freed since it became full.
+    /// Makes the disk full, or ends that. While it is full, a file can grow only into space that has been freed since.
     pub fn set_full(&mut self, is_full: bool) {
         self.capacity = is_full.then(|| self.capacity.unwrap_or_else(|| self.used_pages()));
     }
@@ -193,20 +193,20 @@ impl FileSystem {
         self.inodes.values().filter(|inode| inode.is_alive()).map(|inode| inode.room.count()).sum()
     }
 
-    /// The size of all files, each rounded up to whole pages.
+    /// The total size of all files in bytes, each rounded up to whole pages.
     #[must_use]
     pub fn used_bytes(&self) -> u64 {
         let alive = self.inodes.iter().filter(|(_, inode)| inode.is_alive());
         alive.map(|(number, _)| self.metadata(*number).length.next_multiple_of(PAGE)).sum()
     }
 
-    /// The room that an inode takes. A hole takes none, and a reservation does.
+    /// The disk space of an inode in bytes. Holes do not count, and reserved space does.
     #[must_use]
     pub fn room_of(&self, inode: u64) -> u64 {
         self.inodes[&inode].room.count() * PAGE
     }
 
-    /// The room that is left on a [full](Self::set_full) disk. `None` if it is not full.
+    /// The free space in bytes on a [full](Self::set_full) disk. `None` if the disk is not full: it then has no limit.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
         self.capacity.map(|pages| pages.saturating_sub(self.used_pages()) * PAGE)
@@ -216,7 +216,7 @@ impl FileSystem {
         self.inodes.get_mut(&number).expect("the inode has a name or is held")
     }
 
-    /// Keeps an inode although it may lose its names, as an open file does.
+    /// Keeps an inode alive even after its last link is removed. Call it when a file is opened.
     pub fn hold(&mut self, inode: u64) {
         self.inode(inode).holders += 1;
     }
@@ -229,7 +229,7 @@ impl FileSystem {
         }
     }
 
-    /// What is known about an inode.
+    /// The attributes of an inode.
     #[must_use]
     pub fn metadata(&self, inode: u64) -> Metadata {
         let Inode { body, links, mode, modified_ns, .. } = &self.inodes[&inode];
@@ -242,7 +242,8 @@ impl FileSystem {
         Metadata { kind, length, links: *links, mode: *mode, modified_ns: *modified_ns }
     }
 
-    /// Sets the permissions of an inode.
+    /// Sets the permissions of an inode. Only the low 12 bits of `mode` are kept: `rwx` three times, setuid, setgid and
+    /// sticky.
     pub fn set_mode(&mut self, inode: u64, mode: u32) {
         self.inode(inode).mode = mode & 0o7777;
         if let Some((inode, change)) = self.next_journalled(inode) {
@@ -266,14 +267,14 @@ impl FileSystem {
         }
     }
 
-    /// The parts of a file that may hold anything but zeros, each with its position.
+    /// The pages of a file that may contain non-zero bytes, each as `(offset, bytes)`. Empty for other inodes.
     #[must_use]
     pub fn parts(&self, inode: u64) -> Vec<(u64, Vec<u8>)> {
         let Body::File { cached, .. } = &self.inodes[&inode].body else { return Vec::new() };
         cached.used_pages().map(|page| (page * PAGE, cached.read(page * PAGE, PAGE as usize))).collect()
     }
 
-    /// Writes at position `at`, and returns how many bytes there was room for.
+    /// Writes `bytes` at offset `at`, and returns how many were written. On a full disk, that may be fewer than all.
     pub fn write(&mut self, inode: u64, at: u64, bytes: &[u8]) -> Result<usize, ErrorKind> {
         self.write_with(inode, at, bytes, false)
     }
@@ -314,12 +315,13 @@ impl FileSystem {
         part.start..end.clamp(part.start, part.end)
     }
 
-    /// Gives room to a `part` of a file, so that it can be written while the disk is full. The length stays.
+    /// Reserves space for the byte range `part` of a file, so that writes to it succeed even on a full disk. The length
+    /// does not change.
     pub fn reserve(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
         self.reserve_with(inode, part, 0)
     }
 
-    /// The same, but a shorter file grows to the end of the `part`.
+    /// Like `reserve`, but also extends a shorter file to the end of `part`, as `fallocate` does.
     pub fn allocate(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
         let end = part.end;
         self.reserve_with(inode, part, end)?;
@@ -340,7 +342,8 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Fills a `part` of a file with zeros, and frees the room of its whole pages. The length stays.
+    /// Zeroes the byte range `part` of a file, and frees the pages that lie wholly inside it. The length does not
+    /// change.
     pub fn punch_hole(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
         let length = self.metadata(inode).length;
         if self.model == Model::Ext4 && part.start < part.end.min(length) {
@@ -381,7 +384,7 @@ impl FileSystem {
         Ok(())
     }
 
-    /// The length up to which there is room to append to a file.
+    /// The greatest length in bytes that appends to this file can reach with the space that is left.
     #[must_use]
     pub fn longest(&self, inode: u64) -> u64 {
         self.with_room(inode, self.metadata(inode).length..LONGEST_FILE).end

@@ -56,7 +56,8 @@ impl FileSystem {
         }
     }
 
-    /// The path that an inode was last given. `None` if that name is removed.
+    /// An absolute path of an inode, in the directory in which it was last created, linked or renamed. `None` if it no
+    /// longer has a name there.
     #[must_use]
     pub fn path_of(&self, inode: u64) -> Option<String> {
         if inode == ROOT {
@@ -100,12 +101,12 @@ impl FileSystem {
         self.create(path, 0o777, Body::Symlink(target.to_owned()))
     }
 
-    /// Makes the name of a Unix socket, and returns its inode.
+    /// Creates the directory entry of a Unix domain socket, and returns its inode.
     pub fn create_socket(&mut self, path: &str) -> Result<u64, ErrorKind> {
         self.create(path, 0o755, Body::Name(FileKind::Socket))
     }
 
-    /// Makes the name of a pipe, and returns its inode.
+    /// Creates a named pipe (FIFO), and returns its inode.
     pub fn create_pipe(&mut self, path: &str, mode: u32) -> Result<u64, ErrorKind> {
         self.create(path, mode, Body::Name(FileKind::Pipe))
     }
@@ -124,7 +125,7 @@ impl FileSystem {
         Ok(number)
     }
 
-    /// Gives a file a further name.
+    /// Creates `path` as a hard link to `inode`, which must not be a directory.
     pub fn link(&mut self, inode: u64, path: &str) -> Result<(), ErrorKind> {
         let entry = self.entry(path)?;
         if entry.inode.is_some() {
@@ -140,7 +141,7 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Removes the name of an empty directory if `is_directory`, and that of anything else otherwise.
+    /// Removes `path`: as `rmdir` does if `is_directory`, and otherwise as `unlink` does.
     pub fn remove(&mut self, path: &str, is_directory: bool) -> Result<(), ErrorKind> {
         let entry = self.entry(path)?;
         self.check_removal(entry.inode.ok_or(ErrorKind::NotFound)?, is_directory)?;
@@ -160,7 +161,7 @@ impl FileSystem {
         }
     }
 
-    /// Moves a name, and replaces what `to` was. A power failure leaves the old state or the new one.
+    /// Renames `from` to `to`, and replaces `to` if it exists. This is atomic, even across a power failure.
     pub fn rename(&mut self, from: &str, to: &str) -> Result<(), ErrorKind> {
         let (old, new) = (self.entry(from)?, self.entry(to)?);
         let moved = old.inode.ok_or(ErrorKind::NotFound)?;

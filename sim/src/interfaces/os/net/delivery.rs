@@ -7,7 +7,7 @@ use super::tcp::{Connection, State};
 use super::{Network, Role, SECOND, Socket, SocketId};
 
 impl Network {
-    /// Takes a packet from the network. One for another address is dropped.
+    /// Handles a packet that has arrived from the network. If it is not addressed to this machine, it is dropped.
     pub fn deliver(&mut self, packet: Packet, now_ns: u64) {
         let to = *packet.to.ip();
         if !(self.is_own(to) || packet.header.is_none() && self.is_member_of(to)) {
@@ -141,7 +141,8 @@ impl Network {
         }
     }
 
-    /// When [`take_packets`](Self::take_packets) must be called again, if nothing else happens.
+    /// The time in ns of the next TCP timer, at which the owner must call [`take_packets`](Self::take_packets) again.
+    /// `None` if no timer is set.
     #[must_use]
     pub fn deadline_ns(&self) -> Option<u64> {
         self.sockets.deadline_ns()

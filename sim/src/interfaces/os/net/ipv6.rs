@@ -11,7 +11,7 @@ use super::{Network, Socket, SocketId};
 pub(super) const LOOPBACK: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 254);
 
 impl Network {
-    /// Converts an address that a program passes to a socket into the form that the other functions take.
+    /// Converts an address that a program passes for the socket `id` into the IPv4 form that the other methods take.
     ///
     /// # Errors
     /// [`ErrorKind::AddrNotAvailable`] if no machine has this address, or the socket is not for its family.
@@ -44,7 +44,8 @@ impl Network {
         Ok(())
     }
 
-    /// Converts an address that another function returns for a socket into the form that its program gets.
+    /// The inverse of `address_from_program`: converts an IPv4 address from another method into the address family of
+    /// the socket `id`.
     #[must_use]
     pub fn address_for_program(&self, id: SocketId, address: SocketAddrV4) -> SocketAddr {
         let ip = match *address.ip() {

@@ -47,7 +47,8 @@ pub struct SocketOptions {
     pub resets_at_close: bool,
     /// `SO_REUSEPORT`. A hash of the sender chooses among the sockets on a port.
     pub shares_port: bool,
-    /// `SO_REUSEADDR`. Without it, a port is in use for a minute after this side has closed a connection on it first.
+    /// `SO_REUSEADDR`. Without it, a port stays in use for a minute (TIME_WAIT) after this side was the first to close
+    /// a connection on it.
     pub reuses_address: bool,
     /// `IP_MULTICAST_LOOP`.
     pub loops_multicast: bool,
@@ -57,7 +58,7 @@ pub struct SocketOptions {
     pub is_ipv6_only: bool,
     /// `SO_BROADCAST`.
     pub may_broadcast: bool,
-    /// `SO_SNDBUF`, as Linux reports it. It limits the bytes that a connection has not got acknowledged.
+    /// `SO_SNDBUF`, as Linux reports it. It limits the bytes that were written but not yet acknowledged.
     pub send_buffer_bytes: usize,
     /// `SO_RCVBUF`, as Linux reports it. It limits the bytes that have arrived and are not read.
     pub receive_buffer_bytes: usize,
@@ -87,7 +88,7 @@ pub struct Readiness {
     pub has_hung_up: bool,
     /// [`Network::take_error`] would return an error.
     pub has_error: bool,
-    /// Grows whenever Linux would wake those who wait for the socket. For edge-triggered polling.
+    /// A counter that grows whenever Linux would wake the waiters of the socket. For edge-triggered polling.
     pub wakeups: u64,
 }
 
@@ -121,9 +122,10 @@ enum Role {
 
 /// The sockets of one machine.
 ///
-/// No function blocks: it returns [`ErrorKind::WouldBlock`] instead. After calls, [`deliver_locally`](Self::deliver_locally)
-/// carries packets between the machine's own sockets, and [`take_packets`](Self::take_packets) returns those for other
-/// machines. A power failure is a new `Network`, which leaves the peers' connections half-open.
+/// No method blocks: it returns [`ErrorKind::WouldBlock`] instead. No method sends by itself either. After a batch of
+/// calls, call [`deliver_locally`](Self::deliver_locally) to carry packets between the machine's own sockets, and
+/// [`take_packets`](Self::take_packets) to get those for other machines. To simulate a power failure, replace the
+/// `Network` with a new one, which leaves the peers' connections half-open.
 ///
 /// # Panics
 /// Functions panic if they get a socket that is closed.
@@ -147,7 +149,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// A machine with this address beside the loopback addresses.
+    /// A machine without sockets, which has `address` and the loopback addresses. `choice` supplies its random numbers.
     #[must_use]
     pub fn new(address: Ipv4Addr, choice: Choice) -> Self {
         Self {
@@ -214,7 +216,7 @@ impl Network {
         &mut self.socket(id).options
     }
 
-    /// Lets a TCP socket accept connections. One more than `backlog` may wait.
+    /// Lets a TCP socket accept connections. As on Linux, up to `backlog + 1` connections may wait to be accepted.
     ///
     /// # Errors
     /// If the socket is connected or is for UDP, or if another one has begun to listen on its port.
@@ -245,7 +247,7 @@ impl Network {
         Ok((accepted, socket.connection().ok_or(ErrorKind::ConnectionAborted)?.remote))
     }
 
-    /// Begins to connect, or says how that has ended. For UDP, it sets the only peer.
+    /// Starts a TCP handshake with `to`. Call it again to get the result. For UDP, it sets the socket's only peer.
     ///
     /// # Errors
     /// [`ErrorKind::WouldBlock`] during the handshake, and the reason if that has failed.
@@ -284,8 +286,8 @@ impl Network {
         }
     }
 
-    /// Returns at most `most` bytes of a stream, which are none at its end. For UDP, returns one whole datagram and its
-    /// sender. With `is_peek`, the bytes stay in the socket.
+    /// For TCP, returns up to `most` bytes, and an empty vector at the end of the stream. For UDP, returns one whole
+    /// datagram and its sender. With `is_peek`, the bytes stay in the socket.
     ///
     /// # Errors
     /// If nothing has arrived, or the connection has failed.
@@ -331,9 +333,8 @@ impl Network {
         }
     }
 
-    /// Closes a socket. Bytes that were written are still delivered. But if some that arrived were never read, or with
-    /// [`resets_at_close`](SocketOptions::resets_at_close), only those leave that the peer has room for, and a reset
-    /// follows.
+    /// Closes a socket. Bytes that were written are normally still delivered. But if the socket has unread bytes or
+    /// [`resets_at_close`](SocketOptions::resets_at_close), it sends only what the peer has room for, and then a reset.
     pub fn close(&mut self, id: SocketId) {
         let socket = self.sockets.change(id);
         let resets = socket.options.resets_at_close;
@@ -403,7 +404,7 @@ impl Network {
         self.sockets[&id].address
     }
 
-    /// The address of its peer, while it is connected.
+    /// The address of the socket's peer. `None` if the socket is not connected.
     #[must_use]
     pub fn peer_address(&self, id: SocketId) -> Option<SocketAddrV4> {
         match &self.sockets[&id].role {
@@ -432,19 +433,20 @@ impl Network {
         }
     }
 
-    /// False if the [readiness](Self::readiness) of a socket is as at the last
-    /// [`forget_changes`](Self::forget_changes).
+    /// False if the [readiness](Self::readiness) of a socket has certainly not changed since the last
+    /// [`forget_changes`](Self::forget_changes). A poller can then skip the socket.
     #[must_use]
     pub fn may_have_changed(&self, id: SocketId) -> bool {
         self.sockets.changed.contains(&id)
     }
 
-    /// Makes [`may_have_changed`](Self::may_have_changed) true, for someone who has not looked at the socket yet.
+    /// Makes [`may_have_changed`](Self::may_have_changed) true for this socket. Call it for a new waiter, which has not
+    /// seen the socket's readiness yet.
     pub fn note_change(&mut self, id: SocketId) {
         self.sockets.change(id);
     }
 
-    /// See [`may_have_changed`](Self::may_have_changed).
+    /// Makes [`may_have_changed`](Self::may_have_changed) false for all sockets. Call it after polling them.
     pub fn forget_changes(&mut self) {
         self.sockets.changed.clear();
     }

@@ -108,7 +108,7 @@ impl Packet {
         }
     }
 
-    /// The bytes that it carries for a program.
+    /// The application data in the packet, without headers.
     #[must_use]
     pub fn payload(&self) -> &[u8] {
         &self.bytes

@@ -1,4 +1,5 @@
-//! The sockets of a machine, and which of them need attention. So the cost of a call does not grow with idle sockets.
+//! The table of a machine's sockets. It tracks which of them need attention, so that idle sockets do not slow down
+//! calls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;

@@ -1,5 +1,5 @@
-//! One end of a TCP connection, with the timers and limits of Linux. It has flow control. Of congestion control, it has
-//! only the silence after a timeout.
+//! One end of a TCP connection, with the timers and limits of Linux. It models flow control. The only congestion
+//! control is that, after a timeout, the sender sends nothing but the retransmitted segment.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::ErrorKind;

@@ -93,7 +93,7 @@ impl Network {
         Ok(())
     }
 
-    /// Lets a UDP socket forget its peer, and the address that it has got only for that peer.
+    /// Disconnects a UDP socket from its peer. Any local address or port that was assigned automatically is released.
     pub fn disconnect(&mut self, id: SocketId) {
         let socket = self.socket(id);
         let Role::Datagrams(udp) = &mut socket.role else { return };
@@ -144,7 +144,7 @@ impl Network {
         }
     }
 
-    /// The address that the next datagram of a socket was sent to. `None` if it has none.
+    /// The destination address of the oldest unread datagram of a socket. `None` if no datagram is waiting.
     #[must_use]
     pub fn next_destination(&self, id: SocketId) -> Option<SocketAddrV4> {
         let Role::Datagrams(udp) = &self.sockets[&id].role else { return None };

@@ -1,8 +1,8 @@
 //! The rules of ext4 with its default options: `data=ordered`, `delalloc`, `dioread_nolock` and `auto_da_alloc`.
 //!
-//! Names, lengths and the blocks of files go through one journal, of which a power failure leaves a prefix. Data goes
-//! to the cache of the disk, which each sync and each commit flushes. This file decides what a sync commits, and logs
-//! the steps of each file. [`replay`] makes a file from them after a power failure.
+//! Directory entries, file lengths and block mappings go through one journal, of which a prefix survives a power
+//! failure. Data goes to the disk's cache, which each sync and each commit flushes. This file decides what a sync
+//! commits, and logs the operations on each file. After a power failure, [`replay`] rebuilds the file from that log.
 //!
 //! The functions named here are those of Linux 6.1, in `fs/ext4`. `sim/exec/tests/ext4` compares the model with it.
 
@@ -52,7 +52,7 @@ pub(super) struct Journalled {
 }
 
 impl FileSystem {
-    /// The time between two calls of [`write_back`](Self::write_back), in ns.
+    /// The interval at which the owner must call [`write_back`](Self::write_back), in ns.
     pub const WRITE_BACK_NS: u64 = 5_000_000_000;
 
     /// An empty file system that behaves as ext4 does with its default options.
