@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 
 /// One operation of a client, from its call to its return.
 ///
-/// Moments are numbers that grow with time, in any unit. One operation is before another if its return is less than the
-/// other's call. A history is a slice of operations in any order. It is checked fastest if it is sorted by call.
+/// A moment is a number that grows with time, in any unit. One operation precedes another if its return is less than
+/// the other's call. A history is a slice of operations in any order, and is checked fastest if it is sorted by call.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Op<Input, Output> {
-    /// The client. Only for messages: a client may have any number of operations at once.
+    /// The client that made the call. Only reports use it: a client may have any number of concurrent operations.
     pub client: u16,
     /// The moment of the call.
     pub called: u64,
@@ -24,7 +24,7 @@ impl<Input, Output> Op<Input, Output> {
         self.returned.as_ref().map(|(_, output)| output)
     }
 
-    /// The moment of the return. The largest number if the operation may still take effect.
+    /// The moment of the return, or `u64::MAX` if the outcome is unknown.
     pub fn ended(&self) -> u64 {
         self.returned.as_ref().map_or(u64::MAX, |(at, _)| *at)
     }

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::model::{Footprint, Model};
 
-/// A short stand-in for the bytes of a value. Different bytes have different stand-ins, except by chance.
+/// A digest of the bytes of a value. Different bytes have different digests, except for hash collisions.
 ///
-/// It consists of the length and a polynomial hash modulo 2^61 - 1. So the stand-in of two values joined together can
-/// be [computed](Value::then) from those of the two.
+/// It consists of the length and a polynomial hash modulo 2^61 - 1. So the digest of a concatenation can be
+/// [computed](Value::then) from the digests of its two parts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Value {
     hash: u64,
@@ -27,7 +27,7 @@ impl Value {
     /// The empty value.
     pub const EMPTY: Self = Self { hash: 0, length_and_one: NonZeroU32::MIN };
 
-    /// The value with these `bytes`.
+    /// The digest of `bytes`.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         // The byte plus one, so that zeros count too.

@@ -1,5 +1,5 @@
-//! Checks whether a history is linearizable. It is if each operation can be given one moment between its call and its
-//! return, such that the operations in the order of these moments do what a service without any concurrency would do.
+//! Checks whether a history is linearizable: whether each operation can be given one moment between its call and its
+//! return, such that executing the operations one by one in that order gives the same answers.
 //!
 //! ```text
 //!   history ──▶ one history a key ──┬─▶ zones.rs   every value written once: polynomial, however many clients
@@ -33,7 +33,8 @@ pub use stuck::Stuck;
 use ops::Ops;
 use search::SearchResult;
 
-/// A limit for the steps per key that is enough for any history of a few dozen clients, and takes less than a second.
+/// The usual value for the `work` argument of `check`, in search steps per key. It is enough for any history of a few
+/// dozen clients, and takes less than a second.
 pub const WORK: u64 = 2_000_000;
 
 /// The result of a linearizability check.
@@ -44,9 +45,9 @@ pub enum Verdict {
     Linearizable,
     /// The history is not linearizable, because of at least one key.
     Violated(Box<Stuck>),
-    /// The limit of steps was reached for some keys, and no other key has a violation.
+    /// The check is inconclusive: the search reached its step limit for some keys, and no other key has a violation.
     Unknown {
-        /// The keys for which nothing is known.
+        /// The keys whose search reached the limit.
         keys: Vec<u64>,
     },
 }
@@ -62,7 +63,7 @@ impl Verdict {
 /// Checks whether `history` is linearizable for the service that `model` describes. `work` limits the steps of the
 /// search for each key. A key that reaches it may get [a second search](Model::changes_nothing).
 ///
-/// If several keys have violations, the result names the one that shows up first.
+/// If several keys have violations, the result names the one whose violation becomes visible earliest.
 pub fn check<M: Model>(model: &M, history: &[Op<M::Input, M::Output>], work: u64) -> Verdict {
     let mut by_key: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
     for (place, op) in (0..).zip(history) {

@@ -12,8 +12,8 @@ pub trait Model {
     /// The state at the beginning.
     fn initial(&self) -> Self::State;
 
-    /// The state after `input`, if the service is in `state` before. `None` if the service would not have answered with
-    /// `output`. Where `output` is `None`, the answer is not known, and any answer is possible.
+    /// Applies `input` to `state`, and returns the next state. Returns `None` if the service could not have answered
+    /// with `output` in this state. If `output` is `None`, the answer is unknown, so accept any.
     fn step(&self, state: &Self::State, input: &Self::Input, output: Option<&Self::Output>) -> Option<Self::State>;
 
     /// The key that the operation is about. Operations on different keys must not influence each other.
@@ -22,15 +22,17 @@ pub trait Model {
         0
     }
 
-    /// A short description of what [`step`](Self::step) does with this operation, if one is possible without knowing
-    /// the state. The more operations have one, the faster the check.
+    /// The state that this operation needs and the state that it leaves, if both are known without looking at the
+    /// current state. It must agree with [`step`](Self::step). The more operations have a footprint, the faster the
+    /// check.
     fn footprint(&self, input: &Self::Input, output: Option<&Self::Output>) -> Option<Footprint<Self::State>> {
         let _ = (input, output);
         None
     }
 
-    /// True if an operation with this answer has certainly changed nothing. This matters only if it has no footprint. It
-    /// shortens the search, and a key that is still too costly to check is checked again without such operations.
+    /// True if an operation with this answer has certainly changed nothing. This matters only for operations without a
+    /// footprint. It shortens the search. If a key still reaches the step limit, it is checked again without such
+    /// operations.
     fn changes_nothing(&self, input: &Self::Input, output: &Self::Output) -> bool {
         let _ = (input, output);
         false

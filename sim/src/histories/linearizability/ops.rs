@@ -1,4 +1,4 @@
-//! The operations of one key. Small numbers stand for the states of the key.
+//! The operations of one key, with its states replaced by small integers.
 
 use std::collections::BTreeMap;
 

@@ -7,16 +7,17 @@ use super::history::Op;
 /// A key whose history is not linearizable: a longest order of operations that works, and the operation that does not
 /// fit into it. Operations are named by their index in the history.
 ///
-/// Just before that operation returned, the history was still linearizable. With its return, it is not. For a key that was
-/// too costly to check whole, all this ignores the operations that [change nothing](super::Model::changes_nothing).
+/// The history was still linearizable just before that operation returned. If the key was too costly to check in full,
+/// the result ignores the operations that [change nothing](super::Model::changes_nothing).
 ///
-/// If an operation needs a state that no write can have left for it, the key is refuted without a search. The search
-/// for the operations before it may still give up. The order is then empty, and an earlier operation may be wrong too.
+/// One case needs no search: an operation needs a state that no write can have left for it. The search for an order of
+/// the earlier operations may then reach its limit. In that case `linearized` is empty, and an earlier operation may be
+/// wrong too.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Stuck {
     /// The key.
     pub key: u64,
-    /// The operations that fit, in order. Some of them had not returned at that moment.
+    /// The operations that fit, in order. Some may not have returned yet when `unplaced` returned.
     pub linearized: Vec<usize>,
     /// The operation that does not fit anywhere.
     pub unplaced: usize,
@@ -29,7 +30,8 @@ impl Stuck {
         history[self.unplaced].ended()
     }
 
-    /// The last `most` operations that fit, in order, and then the one that does not. Each has a line.
+    /// Describes the violation, one operation per line: the last `most` operations that fit, in order, and then the one
+    /// that does not.
     #[must_use]
     pub fn words<I: Debug, O: Debug>(&self, history: &[Op<I, O>], most: usize) -> String {
         let skipped = self.linearized.len().saturating_sub(most);
