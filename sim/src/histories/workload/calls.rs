@@ -15,7 +15,8 @@ pub struct Call {
     pub number: u32,
     /// What the client asks for.
     pub action: Action,
-    /// True for the reads after the faults, which must see all that was acknowledged, and for the last releases of a lock.
+    /// True for the calls that follow the faults: the final reads, which must see all acknowledged writes, and the
+    /// final releases of a lock.
     pub is_final: bool,
 }
 
@@ -28,7 +29,7 @@ pub enum Action {
     Get { key: u64 },
     /// Sets the register `key` to `value`. The reply is [`Reply::Done`].
     Put { key: u64, value: u64 },
-    /// Only in imported histories.
+    /// Sets the register `key` to `value` if it holds `expected`. It occurs only in imported histories.
     #[doc(hidden)]
     CompareAndSet { key: u64, expected: u64, value: u64 },
     /// Adds `value` to the set. The reply is [`Reply::Done`].
@@ -47,7 +48,8 @@ pub enum Action {
     Dequeue,
     /// Carries out these steps in one transaction. The reply is [`Reply::Lists`], or [`Reply::Failed`] if it was aborted.
     Transaction(Vec<Step>),
-    /// Tries to take the lock for `owner`, which is new for each try. The reply is [`Reply::Token`], [`Reply::Done`] or [`Reply::Busy`].
+    /// Tries to take the lock for `owner`, a number that is new for each attempt. On success, the reply is
+    /// [`Reply::Token`], or [`Reply::Done`] without fencing tokens. Otherwise it is [`Reply::Busy`].
     Acquire { owner: u64 },
     /// Frees the lock, if `owner` has it. The reply is [`Reply::Done`] in either case.
     Release { owner: u64 },
@@ -74,7 +76,7 @@ pub enum Reply {
     Failed,
     /// Another owner has the lock.
     Busy,
-    /// The value of a register, or a message. `None` if there is none.
+    /// The value of a register, or the dequeued message. `None` if the register is unset or the queue is empty.
     Value(Option<u64>),
     /// The elements of the set, in any order.
     Values(Vec<u64>),
@@ -162,14 +164,14 @@ impl Reply {
 }
 
 impl Call {
-    /// A call that is in no history.
+    /// A call that belongs to no client, and is not recorded in the history.
     #[doc(hidden)]
     #[must_use]
     pub fn probe(action: Action) -> Self {
         Self { client: u16::MAX, number: 0, action, is_final: false }
     }
 
-    /// A number that no other call of the run has, and that is not 0.
+    /// A non-zero id that is unique within the run: `client + 1` in the high 32 bits, and `number` in the low ones.
     #[doc(hidden)]
     #[must_use]
     pub fn digest(&self) -> u64 {

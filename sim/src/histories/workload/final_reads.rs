@@ -1,8 +1,8 @@
 //! The reads after the faults, which show what was lost.
 //!
-//! They are sent in rounds. A system whose reads may be stale gets further rounds until nothing is missing, or its time for recovery is
-//! over. One replica may be stuck, so there must be as many complete rounds in a row as there are nodes. Only these, or the last round
-//! with a miss, stay marked as final.
+//! The reads are sent in rounds. A system whose reads may be stale gets further rounds, until nothing is missing or the
+//! recovery deadline has passed. A single replica may be stuck, so success needs as many consecutive complete rounds as
+//! there are nodes. Only those rounds, or else the last round that missed a value, stay marked as final.
 //!
 //! A log or a queue is read once, to its end. Each node is then asked for the last entry of the log. A lock has no reads: instead, each
 //! owner that may still have it is released.

@@ -5,16 +5,18 @@ use std::fmt;
 use super::names::{self, OTHER_LEVELS, is};
 use crate::base::{About, one_line};
 
-/// Something that a system promises its clients. The first guarantee of each [workload](super::Workload) here is its default.
+/// A guarantee that a system gives its clients. For each [workload](super::Workload), the first variant that applies to
+/// it is the default.
 ///
-/// A session is the calls of one client, until the outcome of one is unknown or the client turns to another node, as it does after a refusal.
+/// A session is a sequence of calls by one client. It ends when a call has an unknown outcome, or when the client
+/// switches to another node, as it does after a refusal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Guarantee {
     /// Registers and sets: each call takes effect at one moment between its beginning and its end.
     Linearizable,
-    /// Registers and sets: reads may be stale, but catch up after the faults. Writes to a register still take effect in the order of time.
-    /// The next four guarantees include this one.
+    /// Registers and sets: reads may be stale, but catch up after the faults. Writes to a register still take effect in
+    /// real-time order. Each of the next four guarantees implies this one.
     Eventual,
     /// Registers: a read returns the last write of its session, or a later one.
     ReadYourWrites,
@@ -29,16 +31,16 @@ pub enum Guarantee {
     ExactlyOnce,
     /// Logs and queues: values may be stored and delivered several times.
     AtLeastOnce,
-    /// Queues: messages may be lost.
+    /// Queues: messages may be lost, but not duplicated.
     AtMostOnce,
     /// Logs: old entries may be removed, if readers are [told](super::Event::Truncated).
     Truncation,
 
-    /// Transactions: serializable, in the order of time.
+    /// Transactions: serializable, in an order that respects real time.
     StrictSerializable,
-    /// Transactions: serializable, in the order of each session.
+    /// Transactions: serializable, in an order that respects the order within each session.
     StrongSessionSerializable,
-    /// Transactions: some order explains all that they have read.
+    /// Transactions: some serial order explains all their reads.
     Serializable,
     /// Transactions: Adya's level, which forbids write skew. For lists, it is the same as serializable. The level of this name in
     /// PostgreSQL is snapshot isolation.
@@ -47,7 +49,7 @@ pub enum Guarantee {
     StrongSnapshotIsolation,
     /// Transactions: snapshot isolation, and each snapshot has the earlier transactions of its session.
     StrongSessionSnapshotIsolation,
-    /// Transactions: each reads one snapshot, and no two that overlap write to the same key.
+    /// Transactions: each reads from one snapshot, and no two concurrent ones write to the same key.
     SnapshotIsolation,
     /// Transactions: each reads only what is committed, and its own writes.
     ReadCommitted,

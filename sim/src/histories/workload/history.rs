@@ -1,4 +1,4 @@
-//! The operations of a run or of a file, and how reports spell them.
+//! The operations of a run or of a history file, and their text in reports.
 
 use std::fmt::Write;
 use std::sync::Arc;

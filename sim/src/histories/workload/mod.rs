@@ -73,7 +73,8 @@ pub(crate) use self::guarantees::{CHECKER, Kind, Rules};
 pub(crate) use self::history::{History, Moment, Op};
 pub(crate) use self::report::Report;
 
-/// What clients do, and what the system promises them. Without a call of [`promises`](Self::promises), that is its first [`Guarantee`].
+/// What clients do, and what the system guarantees them. Unless you call [`promises`](Self::promises), the first
+/// [`Guarantee`] that applies to the workload is checked.
 ///
 /// The type parameters are the commands and answers of the subject. Leave them as they are.
 #[non_exhaustive]
@@ -137,7 +138,8 @@ impl Workload {
         Self::of(self.rules.with(guarantee))
     }
 
-    /// The number of registers, or of lists that are in use at a time. The default is 3. With fewer keys, more calls meet.
+    /// Sets the number of registers, or of lists that are in use at a time. The default is 3. Fewer keys mean more
+    /// conflicts.
     ///
     /// # Panics
     /// If `keys` is 0.
@@ -148,7 +150,8 @@ impl Workload {
         Self::of(Rules { keys, ..self.rules })
     }
 
-    /// The workload and the guarantees that have these names, in any letter case. An error names the ones that exist.
+    /// Looks up a workload and its guarantees by name, ignoring case. The error for an unknown name lists the valid
+    /// ones.
     #[doc(hidden)]
     pub fn named(name: &str, guarantees: &[String]) -> Result<Self, String> {
         Rules::named(name, guarantees).map(Self::of)
@@ -161,7 +164,8 @@ impl Workload {
         self.rules.has_sessions()
     }
 
-    /// For a subject whose commands and answers are not only those of workloads.
+    /// Embeds the workload in a subject that has its own command and answer types. The three functions convert between
+    /// those types and `Call` and `Reply`.
     #[doc(hidden)]
     #[must_use]
     pub const fn within<Command, Answer>(

@@ -1,5 +1,5 @@
-//! Ordered logs. Acknowledgements and readers together tell what the log has at each position. Each reader must then have got
-//! exactly the entries in the range that it has passed.
+//! Checks ordered logs. Acknowledgements and reads together show which entry is at each position. Each reader must then
+//! have received exactly the entries in the range that it has passed.
 
 use super::index::{self, Row};
 use super::log_ends::Ends;

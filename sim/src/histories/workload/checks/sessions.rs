@@ -1,7 +1,8 @@
 //! Registers whose reads may be stale.
 //!
-//! The writes to a key take effect in some order that keeps to their times. Each session guarantee says that the value of a read is no
-//! older than certain writes. The history is valid if all these conditions together have no cycle.
+//! The writes to a key take effect in some order that respects real time. Each session guarantee says that the value of
+//! a read is no older than certain writes. The history is valid if all these ordering constraints together have no
+//! cycle.
 
 use std::ops::Range;
 

@@ -1,4 +1,5 @@
-//! Tells a value that a replica lacks from one that is gone. Both are `lost`, but their causes differ.
+//! Distinguishes a value that only some replica lacks from one that is gone everywhere. Both are reported as `lost`,
+//! but their causes differ.
 
 use crate::histories::workload::{History, Op};
 

@@ -1,5 +1,5 @@
-//! Finds reads of values that nobody has written. That is wrong under every guarantee, so it gives a verdict on a
-//! history that its own checker cannot take, such as one in which a value is written twice.
+//! Finds reads of values that nobody has written. Those violate every guarantee. So this can reject even a history that
+//! the workload's checker cannot handle, such as one in which a value is written twice.
 
 use super::index::{self, Row};
 use crate::histories::workload::report::{Report, UNEXPECTED};

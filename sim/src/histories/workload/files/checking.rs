@@ -1,4 +1,4 @@
-//! Checks the history of a file, with each of its independent keys alone.
+//! Checks the history in a file. Independent keys are checked separately.
 
 use super::reading::{File, Options, read_file};
 use crate::histories::workload::report::Report;

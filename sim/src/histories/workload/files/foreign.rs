@@ -1,4 +1,5 @@
-//! Tells from the operations of a file which workload it has. Called after the file was refused.
+//! Guesses the workload of a history file from its operations. Called after the file was rejected for the given
+//! workload.
 
 use super::datum::Datum;
 use super::syntax::Entries;

@@ -1,7 +1,7 @@
 //! Finds the key of each operation, in a history of several registers, sets, logs, queues, locks or databases.
 //!
-//! An entry has a member `key`, or its value is `[key value]`, as in `jepsen.independent`. Since a value may be a pair
-//! too, the calls that need no value decide: with keys, they have `[key nil]`.
+//! An entry has a member `key`, or its value is `[key value]`, as in `jepsen.independent`. A plain value may be a pair
+//! too, so the form is detected from the calls that take no value: in a history with keys, they have `[key nil]`.
 
 use super::datum::Datum;
 use super::syntax::{Entries, Place};
