@@ -50,13 +50,13 @@ const MAX_REQUESTS: u64 = 5_000_000;
 pub struct Tape<Settings> {
     /// The name of the scenario that the run comes from.
     pub scenario: String,
-    /// The seed, for everything that the tape does not name.
+    /// The seed for all random choices that `decisions` leaves open.
     pub seed: u64,
-    /// How the run ends: with the signature of a failure, or with [`CLEAN`].
+    /// The expected result of the run: the signature of a failure, or [`CLEAN`].
     pub expects: String,
     /// The plan of the run.
     pub plan: Plan<Settings>,
-    /// The decisions of the run.
+    /// The recorded choices, such as which messages arrive and when. They override the seed.
     pub decisions: Decisions,
 }
 
@@ -177,7 +177,7 @@ struct Head {
     subject: String,
 }
 
-/// What a tape says about itself, readable without knowing the subject's type.
+/// The header of a tape, which can be read without knowing the subject's type.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Label {
     /// The name of the subject.
@@ -202,10 +202,10 @@ impl fmt::Display for TapeError {
 
 impl std::error::Error for TapeError {}
 
-/// Reads from the tape `json` for which subject it is.
+/// Reads only the header of the tape `json`, to find out which subject it is for.
 ///
 /// # Errors
-/// Where the text is no tape, or a tape of another version.
+/// If the text is not a tape, is larger than 64 MiB, or has a format version that this program cannot read.
 pub fn label(json: &str) -> Result<Label, TapeError> {
     if json.len() > MAX_BYTES {
         return Err(TapeError(format!("it has {} bytes; the limit is {} MiB", json.len(), MAX_BYTES >> 20)));
@@ -233,8 +233,8 @@ impl<Settings> Tape<Settings> {
     /// Reads a tape for the subject `S`.
     ///
     /// # Errors
-    /// Where the text is no tape, is for another version or another subject, has a misspelled key or a
-    /// value that makes no sense, or is larger than 64 MiB.
+    /// If the text is not a tape, has an unsupported format version, is for another subject, has an unknown key or an
+    /// invalid value, or is larger than 64 MiB.
     pub fn read<S: Subject<Settings = Settings>>(json: &str) -> Result<Self, TapeError>
     where
         Settings: for<'a> Deserialize<'a>,
@@ -242,7 +242,7 @@ impl<Settings> Tape<Settings> {
         AnyTape::from_json(SubjectInfo::of::<S>(), json).map(|tape| tape.typed::<S>())
     }
 
-    /// The tape as text, for [`read`](Self::read) and for people.
+    /// The tape as JSON, which people can edit and [`read`](Self::read) accepts.
     #[must_use]
     pub fn write<S: Subject<Settings = Settings>>(&self) -> String
     where

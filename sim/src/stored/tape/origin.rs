@@ -1,4 +1,4 @@
-//! Where the tape of a remembered failure comes from. That tells later runs of its test whether it still fits.
+//! The origin of a remembered tape. Later runs of the test use it to decide whether the tape still applies.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::Value;

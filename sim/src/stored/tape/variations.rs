@@ -1,4 +1,4 @@
-//! How often the variations of a tape have failed, and how many clean ones therefore show that its bug is gone.
+//! Counts how often the variations of a tape failed, and derives how many must pass to confirm that its bug is fixed.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,15 +15,15 @@ const FALSE_PASS_ONE_IN: u128 = 100;
 /// How often the variations of a tape failed while its bug was there. A variation is the run of the tape with other
 /// times, orders and random numbers.
 ///
-/// [`check_tape`](crate::check_tape) tries more variations the fewer have failed. [`Tape`](crate::tape::Tape) does not keep
-/// these counts, since they do not hold for a changed run.
+/// The fewer variations failed, the more [`check_tape`](crate::check_tape) tries. [`Tape`](crate::tape::Tape) does not
+/// keep these counts, since an edit of the run would invalidate them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Variations {
-    /// The variations that were clean, or failed as the tape expects.
+    /// The number of variations that passed or had the expected failure. Those with another failure do not count.
     pub tried: u64,
-    /// Those that failed as the tape expects.
+    /// The number of variations that had the expected failure.
     pub failed: u64,
 }
 
@@ -70,7 +70,7 @@ impl Variations {
     /// Reads the counts in the text of a tape. `None` if it has none.
     ///
     /// # Errors
-    /// If `json` is no tape, or the counts make no sense.
+    /// If `json` is not a tape, or the counts are invalid.
     pub fn read(json: &str) -> Result<Option<Self>, TapeError> {
         Ok(Evidence::read(json)?.map(|evidence| evidence.counts))
     }
