@@ -1,4 +1,4 @@
-//! How thorough runs were, and searches that try all orders of events.
+//! Measures which states the runs of a campaign reached, and searches all orders of events exhaustively.
 
 pub mod engine;
 pub mod states;

@@ -28,7 +28,7 @@ use crate::simulator::world::Bounds;
 
 /// The plan of a search by [`explore`], for a cluster of `nodes`.
 ///
-/// If `loses` is set, disk writes take time, and a crash may lose those under way. Otherwise writes complete at once.
+/// If `loses` is true, disk writes take time, and a crash may lose the pending ones. Otherwise writes complete at once.
 #[must_use]
 pub fn search_plan<Settings>(nodes: u8, settings: Settings, loses: bool) -> Plan<Settings> {
     let write_ns = if loses { (1, 1) } else { (0, 0) };
@@ -47,7 +47,7 @@ pub struct Exploration {
     pub depth: u32,
     /// The number of different states in these runs.
     pub states: u64,
-    /// The number of moves that were tried.
+    /// The number of moves that were tried. A move is the execution of one event in one state.
     pub moves: u64,
     /// The number of states by the number of terms that have had a leader: `by_elections[2]` counts the states with two
     /// such terms.
@@ -60,15 +60,15 @@ pub struct Exploration {
 #[doc(alias = "model checking")]
 #[derive(Clone, PartialEq, Debug)]
 pub enum Verdict {
-    /// No run does.
+    /// No run within the limits violates a property.
     Clean {
-        /// True if there are no longer runs within the other limits either.
+        /// True if the search also covered all longer runs: a greater depth would find no new state.
         is_whole: bool,
     },
     /// The failure, and a shortest run that ends with it, event by event. Its times have little meaning, since each
     /// node has its own clock.
     Violated(Failure, Vec<Record>),
-    /// There are more states than could be remembered. Nothing is known about runs longer than
+    /// Inconclusive: the search reached its limit on the number of states. Nothing is known about runs longer than
     /// [`depth`](Exploration::depth).
     Unknown,
 }
@@ -78,7 +78,7 @@ pub enum Verdict {
 /// ignored: the search has its own.
 ///
 /// # Errors
-/// Where the plan makes no sense, or has drifting clocks.
+/// If the plan is invalid, or has drifting clocks.
 pub fn explore<S: Explorable>(plan: &Plan<S::Settings>, bounds: &Bounds) -> Result<Exploration, PlanError> {
     explore_watched(&Searched::<S>(PhantomData), &AnyPlan::of::<S>(plan), bounds, 1, false, &mut |_, _| {})
         .map(|(found, _)| found)

@@ -45,7 +45,7 @@ impl Coverage {
         self.0.get(&state.0).map_or(0, |(_, runs)| *runs)
     }
 
-    /// The number of states that no seed below `seed` reached.
+    /// The number of states that were first reached by `seed` or a higher seed.
     #[must_use]
     pub fn new_from(&self, seed: u64) -> u64 {
         self.0.values().filter(|(first, _)| *first >= seed).count() as u64
@@ -53,8 +53,8 @@ impl Coverage {
 
     /// The seeds that reached a state which no other run reached. Those with the most such states come first.
     ///
-    /// If runs are independent, the share of these seeds estimates the chance that one more run reaches a new state: any
-    /// run could have been the last one (the Good-Turing estimate).
+    /// If runs are independent, the number of these seeds divided by the number of runs estimates the chance that one
+    /// more run reaches a new state (the Good-Turing estimate).
     #[must_use]
     pub fn seeds_with_own_states(&self) -> Vec<u64> {
         let mut own_states = BTreeMap::<u64, u64>::new();

@@ -28,7 +28,7 @@ use crate::simulator::subject::{AnyAdapter, Subject};
 /// Like [`run_seed`](crate::run::run_seed), and also returns the distinct states of the run.
 ///
 /// # Errors
-/// If the plan of the scenario makes no sense.
+/// If the scenario or its plan is invalid.
 pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
     of_any_seed(&scenario.erased(), seed)
 }
