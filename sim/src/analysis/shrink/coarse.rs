@@ -1,4 +1,5 @@
-//! The first passes. Each of their few tries can remove much, and makes all later ones shorter.
+//! The first passes of the shrinker. They make few attempts, but each can remove a large part of the run, which speeds
+//! up all later ones.
 
 use std::mem::{Discriminant, discriminant};
 

@@ -1,7 +1,7 @@
-//! Passes for real servers that keep the beginning of a run exactly as it was, and so its race.
+//! Shrinking passes for real servers that leave the beginning of a run unchanged, so that a race in it still happens.
 //!
-//! A cluster that fails to recover was often damaged early. The later faults then only keep a server away and the
-//! requests from succeeding, so that nothing repairs it. One long fault and a lull can do the same.
+//! A cluster that fails to recover was often damaged early. The later faults then only prevent the repair, by keeping a
+//! server away and making requests fail. One long fault and a pause in the requests can have the same effect.
 
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::HostSet;

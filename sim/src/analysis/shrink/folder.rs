@@ -84,13 +84,13 @@ struct Report<'a> {
 }
 
 /// Writes everything that is known about a failing run into `folder`, and creates that folder if necessary. `replay` is
-/// the command that repeats the original run, before it was shrunk. It is printed in the report. Unlike commands and
-/// tests, this function replaces whatever has the name of one of its [files](FILES).
+/// the command that repeats the original, unshrunk run, and is printed in the report. Unlike the command line and
+/// `check`, this function overwrites any existing file that has the name of one of its [files](FILES).
 ///
 /// The tape gets the counts of its [`Variations`], except for real servers, where counting can take minutes.
 ///
 /// # Errors
-/// Where a file cannot be written. The message names the file.
+/// If a file cannot be written. The message names the file.
 pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
     let Shrunk { ref tape, ref failure, steps, tries, is_done } = *shrunk;
     let (tape, failure) = (AnyTape::of::<S>(tape), failure.clone());
@@ -277,7 +277,7 @@ fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, O
     (excerpt_page(world, failure, Title { whole: WHOLE_PAGE, ..title }), Some(whole))
 }
 
-/// One sentence on how much shorter the run became, after how many tries, and why it became no shorter.
+/// One sentence that says how much shorter the run became, after how many attempts, and why shrinking stopped.
 #[must_use]
 pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
     match shrunk.failure.code.is_failure_to_recover() {

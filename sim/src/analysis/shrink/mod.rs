@@ -6,12 +6,14 @@
 //! step is needed. At last the plan is simplified, and the times are made shorter and rounder. Other seeds that fail in
 //! the same way are shrunk too, if the failure is late or the result is long.
 //!
-//! In some long runs, nearly every removal changes all that follows, and the failure is gone. So removals end when they
-//! stop paying (`turn.rs`). The budget then goes to a search for a smaller run that fails in the same way, with less
-//! time, another load or fewer servers (`search.rs`). The two take turns until the run is short or the budget is spent.
+//! In some long runs, nearly every removal changes all later events, and the failure disappears. So removals stop when
+//! they make too little progress (`turn.rs`). The budget then goes to a search for a smaller run that fails in the same
+//! way, with less time, another load or fewer servers (`search.rs`). The two alternate until the run is short or the
+//! budget is spent.
 //!
-//! If a cluster fails to [recover](crate::Scenario::with_liveness), only the plan is shrunk, and no single message is left out.
-//! So the shrunk run passes once the bug is fixed.
+//! If a cluster fails to [recover](crate::Scenario::with_liveness), only the plan is shrunk, and no single message is
+//! left out. Dropping messages could make a correct protocol fail too, and the shrunk run must pass once the bug is
+//! fixed.
 
 pub(crate) mod claim;
 mod coarse;
@@ -54,9 +56,9 @@ pub use self::folder::{FILES, shrink_summary, write_folder};
 pub struct Shrinking<'a> {
     /// The number of threads, at least 1. The result does not depend on it.
     pub jobs: usize,
-    /// The largest number of events to simulate.
+    /// The budget: the most events to simulate, in all attempts together.
     pub most_events: u64,
-    /// Called between tries. If it returns `false`, the best run so far is the result.
+    /// Called between attempts. If it returns `false`, shrinking stops, and the best run so far is the result.
     pub may_go_on: &'a dyn Fn() -> bool,
 }
 
@@ -111,7 +113,7 @@ pub(crate) fn small_budget(subject: &SubjectInfo) -> u64 {
     subject.platform.shrink_work / 3
 }
 
-/// A failing run, as short as it became.
+/// The result of shrinking: the shortest failing run that was found.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Shrunk<Settings> {
     /// The shrunk run.
@@ -124,7 +126,7 @@ pub struct Shrunk<Settings> {
     pub steps: (usize, usize),
     /// The number of runs that were tried.
     pub tries: u64,
-    /// True if no step can be left out. False if the work ended before that was known.
+    /// True if no step can be left out. False if shrinking stopped before that was known.
     pub is_done: bool,
 }
 
@@ -152,7 +154,7 @@ impl AnyShrunk {
 /// the result. Returns `None` if the run does not fail.
 ///
 /// # Errors
-/// Where the plan of the scenario makes no sense.
+/// If the scenario or its plan is invalid.
 pub fn shrink_seed<S: Subject>(
     scenario: &Scenario<S>,
     seed: u64,
@@ -181,10 +183,10 @@ pub(crate) fn shrink_any_seed(
 /// Shrinks the run of `tape`. If another run with the same plan and other small choices fails in the same way and
 /// becomes shorter, that run is the result. Returns `None` if the run does not fail.
 ///
-/// The cluster keeps its size: which other sizes the protocol allows is not known.
+/// The cluster keeps its size, because a tape does not say which other sizes the protocol supports.
 ///
 /// # Errors
-/// Where the plan of the tape makes no sense.
+/// If the plan of the tape is invalid.
 #[allow(clippy::needless_pass_by_value, reason = "the signature is public")]
 pub fn shrink_tape<S: Subject>(
     tape: Tape<S::Settings>,
@@ -325,11 +327,11 @@ fn shrink_one(tape: &AnyTape, failing: FailingRun, scope: Scope<'_>, how: &Effor
     }
 }
 
-/// Makes a tape of the same run that names everything that happens while the faults last. Only the random numbers of
-/// the protocol, and what clients ask for, still come from the seed.
+/// Returns a tape of the same run with an explicit decision for everything that happens before the recovery phase. Only
+/// the protocol's own random numbers and the commands of clients still come from the seed.
 ///
 /// # Errors
-/// Where the plan of the tape makes no sense.
+/// If the plan of the tape is invalid.
 pub fn spell_out<S: Subject>(tape: &Tape<S::Settings>) -> Result<Tape<S::Settings>, PlanError> {
     Ok(spell_out_any(&AnyTape::of::<S>(tape))?.typed::<S>())
 }

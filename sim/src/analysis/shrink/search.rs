@@ -1,8 +1,8 @@
-//! Searches for a smaller run with the same failure, when removals have stopped paying.
+//! Searches for a smaller run with the same failure, once removing steps makes too little progress.
 //!
-//! A removal needs the rest of the run to stay as it was. Here the seed decides again, so each try is a new chance for
-//! the failure. Most tries have a part of the plan that has failed, since its faults and its network suit the bug. Each
-//! smaller run that fails becomes the model for the next tries.
+//! A removal works only if the rest of the run stays the same. Here the seed decides everything again, so each attempt
+//! is a new chance for the failure. Most attempts reuse a part of the failing plan, since its faults and its network
+//! suit the bug. Each smaller run that fails becomes the template for the next attempts.
 
 use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::{is_progress, work_for_each_step};

@@ -1,7 +1,7 @@
 //! Builds a [short plan](crate::plan::short_plan) from the facts of a failing run.
 //!
-//! The removal of one fault changes all later timing, so most faults of a seed cannot be removed. But a bug of a Raft
-//! mostly needs only a few leaders that go at the right moments, and the facts tell those moments.
+//! Removing one fault changes all later timing, so most faults of a seed cannot be removed. But a bug in a Raft usually
+//! needs only a few leaders to be deposed at the right moments, and the logged facts reveal those moments.
 
 use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};

@@ -1,4 +1,4 @@
-//! Decides when removals have stopped paying.
+//! Decides when removing steps makes too little progress, so that the shrinker should switch to its search.
 
 use super::small_budget;
 use crate::analysis::run::any_world::EVENTS_FOR_A_START;

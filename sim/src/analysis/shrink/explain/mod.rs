@@ -1,8 +1,8 @@
 //! Finds out why a run fails: which parts of its plan the failure needs, and after which event it became likely.
 //!
-//! Parts of the plan are removed one by one, as long as the run still fails in the same way. How much depends on chance
-//! is seen from repeated runs, in which the small choices (such as latencies) are drawn again, either all of them or
-//! only those after a certain event.
+//! Parts of the plan are removed one by one, as long as the run still fails in the same way. Reruns then show how much
+//! depends on chance. They redraw the *small choices*, such as latencies: either all of them, or only those after a
+//! certain event.
 
 mod turning_point;
 
@@ -18,10 +18,10 @@ use crate::model::plan::{Decision, Decisions, Otherwise, Plan, PlanError};
 use crate::simulator::subject::{AnyPlan, Subject};
 use crate::stored::tape::{AnyTape, Tape};
 
-/// The number of repeated runs from which the share of failing ones is computed.
+/// The number of reruns, each with redrawn small choices, from which a `Share` is computed.
 pub const REROLLS: u64 = 16;
 
-/// For tapes with more decisions than this, the decisions are not tried one by one.
+/// If a tape has more decisions than this, `explain` does not test which of them the failure needs.
 pub const MAX_DECISIONS: usize = 200;
 
 /// What is known about the cause of a failure.
@@ -31,14 +31,14 @@ pub struct Explanation {
     pub necessary: Vec<Necessity>,
     /// The number of parts that the failure does not need.
     pub needless: usize,
-    /// How many runs fail in the same way with only the necessary parts, if all small choices are drawn again.
+    /// The share of reruns that fail in the same way, with only the necessary parts and all small choices redrawn.
     pub with_all: Share,
     /// For a tape that leaves nothing to chance: each of its decisions, and whether the failure needs it. Empty for
     /// other runs, and for tapes with more than [`MAX_DECISIONS`] decisions.
     pub decisions: Vec<(Decision, bool)>,
     /// The events after which the failure became likely, and certain.
     pub turns: Turns,
-    /// The number of runs that this took.
+    /// The number of runs that computing this explanation took.
     pub reruns: u64,
 }
 
@@ -47,11 +47,11 @@ pub struct Explanation {
 pub struct Necessity {
     /// The part.
     pub part: Part,
-    /// The part, in words.
+    /// A description of the part, for reports.
     pub words: String,
-    /// How many runs fail in the same way without this part, but with all other necessary ones, if all small choices
-    /// are drawn again. Where this is as many as with the part, the part has no influence on the bug itself and only
-    /// matters for this seed.
+    /// The share of reruns that fail in the same way without this part, with all other necessary parts and all small
+    /// choices redrawn. If this is as high as `Explanation::with_all`, the part matters only for this seed, not for the
+    /// bug.
     pub without: Share,
 }
 
@@ -59,7 +59,7 @@ pub struct Necessity {
 /// and always gives the same answer.
 ///
 /// # Errors
-/// Where the plan makes no sense.
+/// If the plan is invalid.
 pub fn explain<S: Subject>(
     plan: &Plan<S::Settings>,
     seed: u64,
@@ -70,10 +70,10 @@ pub fn explain<S: Subject>(
     explain_any(&Tape { scenario, seed, expects, plan: AnyPlan::of::<S>(plan), decisions }, failure)
 }
 
-/// Explains why `tape` ends in `failure`, like [`explain`], with the checkers switched off that the tape names.
+/// Like [`explain`], for the run of `tape`. The tape's opt-outs apply.
 ///
 /// # Errors
-/// Where the plan makes no sense.
+/// If the plan is invalid.
 pub fn explain_tape<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> Result<Explanation, PlanError> {
     explain_any(&AnyTape::of::<S>(tape), failure)
 }

@@ -39,25 +39,26 @@ impl fmt::Display for Share {
     }
 }
 
-/// An event that made the failure more likely.
+/// An event that made the failure more likely. This is measured with *futures*: reruns that are the same up to some
+/// point, and from there on redraw small choices such as latencies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TurningPoint {
     /// The number of the event. 0 is the start of the run.
     pub event: u64,
-    /// How many futures fail if the choices are drawn again just before this event.
+    /// The share of futures that fail, if they branch off just before this event.
     pub before: Share,
-    /// How many futures fail if they are drawn again just after it.
+    /// The share of futures that fail, if they branch off just after this event.
     pub after: Share,
 }
 
 /// When the failure became likely, and when it became certain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Turns {
-    /// How many futures fail from the start on.
+    /// The share of reruns that fail if all small choices, such as latencies, are redrawn from the start.
     pub at_the_start: Share,
-    /// The event after which at least half of the futures fail.
+    /// The event after which at least half of the reruns fail, if they redraw only the later choices.
     pub likely: TurningPoint,
-    /// The event after which all futures fail.
+    /// The event after which all such reruns fail.
     pub certain: TurningPoint,
 }
 

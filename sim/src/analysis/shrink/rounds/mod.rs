@@ -1,9 +1,11 @@
 //! The first passes for real servers, where any change to a plan changes all later timing.
 //!
-//! A race is lost if anything before it is removed. So these passes try a few rounds of faults alone, with other seeds. Those runs are
-//! short, and have all that the race needs except for luck. If that is not enough, they look for the round at fault, and aim at its call.
+//! Removing anything before a race makes the race disappear. So these passes try a few rounds of faults alone, with
+//! other seeds. Those runs are short, and have all that the race needs except for luck. If that is not enough, the
+//! passes look for the round that causes the failure, and target the call that it waits for.
 //!
-//! A race between requests may need no fault at all. Many short runs would spend their time on starting servers, so it gets a few runs of load alone.
+//! A race between requests may need no fault at all. It gets a few runs with load only, since many short runs would
+//! spend their time on starting servers.
 //!
 //! A round begins with each step that waits for a call.
 
