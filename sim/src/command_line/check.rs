@@ -1,4 +1,4 @@
-//! `check`: checks a history from a file. `check_logs/` has its form for log files.
+//! `check`: checks a history from a file. `check_logs/` implements `check --raft`, which reads log files.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -72,7 +72,7 @@ struct Document<'a> {
 /// The command `check`, for [`Program::command`](super::Program::command).
 ///
 /// # Errors
-/// One line about a wrong argument or file.
+/// A one-line message, if an argument or a file is invalid.
 pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
     let args = match Args::try_parse_from(arguments) {
         Ok(args) => args,

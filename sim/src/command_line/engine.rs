@@ -67,7 +67,8 @@ impl EngineArgs {
         Ok(Engine::Pct(pct))
     }
 
-    /// The options that choose the same engine again, for a command that the user can copy.
+    /// The options that select this engine again, for a command that the user can copy. The text begins with a space,
+    /// and is empty for the default engine.
     #[must_use]
     pub fn options(&self) -> String {
         match self.engine() {

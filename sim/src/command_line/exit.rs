@@ -15,7 +15,7 @@ pub(super) const USAGE: u8 = 2;
 /// Nothing failed, but the runs did not test all that they should.
 pub(super) const UNMET: u8 = 6;
 
-/// The code for these failures. If they are of several kinds, the gravest decides.
+/// The exit code for these failures. If they are of several kinds, the most severe decides. 0 if there is none.
 #[must_use]
 pub fn code<'a>(failures: impl Iterator<Item = &'a Failure>) -> u8 {
     failures.map(of_failure).min().unwrap_or(CLEAN)

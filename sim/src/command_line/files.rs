@@ -1,4 +1,4 @@
-//! Writes files so that a kill or a power failure leaves no half of one.
+//! Writes files atomically, so that a kill or a power failure never leaves a partial file.
 
 use std::fmt::Display;
 use std::path::Path;

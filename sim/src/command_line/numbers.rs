@@ -23,14 +23,14 @@ pub fn counted(number: u64, noun: &str) -> String {
     format!("{} {noun}{plural}", grouped(number))
 }
 
-/// `total / count` with one digit after the point.
+/// Formats `total / count` with one decimal, rounded down. A `count` of 0 is treated as 1.
 #[must_use]
 pub fn average(total: u64, count: u64) -> String {
     let tenths = u128::from(total) * 10 / u128::from(count.max(1));
     format!("{}.{}", tenths / 10, tenths % 10)
 }
 
-/// `count` per second of `time`.
+/// The rate per second, rounded down, if `count` things happened in `time`.
 #[must_use]
 pub fn per_second(count: u64, time: Duration) -> u64 {
     u64::try_from(u128::from(count) * 1_000_000_000 / time.as_nanos().max(1)).unwrap_or(u64::MAX)

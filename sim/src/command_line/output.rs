@@ -12,10 +12,11 @@ use super::exit;
 use crate::base::WIDTH;
 use crate::simulator::subject::SubjectInfo;
 
-/// Prints `text` to standard output. If the reader has closed the pipe, as `head` does, that is no error.
+/// Prints `text` and a newline to standard output, in colour on a terminal. If the reader has closed the pipe, as
+/// `head` does, that is no error.
 ///
 /// # Errors
-/// One line, if the text cannot be written.
+/// A one-line message, if the text cannot be written.
 pub fn print(text: &str) -> Result<(), String> {
     let out = io::stdout();
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
@@ -85,8 +86,8 @@ pub(super) fn tell(news: &str) {
     let _ = writeln!(io::stderr(), "{clear}{news}");
 }
 
-/// The first paragraph of clap's error message, which says what is wrong, and what the user may have meant, as one
-/// line. The rest repeats parts of `--help`.
+/// Condenses clap's error to one line: what is wrong, and what the user may have meant. The rest of clap's message is
+/// dropped, since it repeats parts of `--help`.
 #[must_use]
 pub fn usage_error(error: &clap::Error) -> String {
     let text = error.to_string();

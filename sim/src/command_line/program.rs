@@ -25,7 +25,8 @@ const WITH_SCENARIO: [&str; 4] = ["fuzz", "replay", "shrink", "explain"];
 const LATER_OPTIONS: [(&str, &str); 3] =
     [("nodes", "fixed_nodes"), ("faults", "fixed_faults"), ("verbose", "all_counters")];
 
-/// A program that tests one or more protocols. [`command_line`](super::command_line) is the short way to one.
+/// A command-line program that tests one or more protocols. For a single protocol,
+/// [`command_line`](super::command_line) is shorter.
 ///
 /// The first protocol is the default one. With several, users choose with `--subject`.
 pub struct Program {
@@ -93,7 +94,7 @@ struct OwnCommand {
 }
 
 impl Program {
-    /// A program without protocols. Its name and version stand in the titles of its reports.
+    /// A program that has no protocols yet. `name` and `version` appear in the titles of its reports.
     #[must_use]
     pub fn new(name: &'static str, version: &'static str) -> Self {
         Self {
@@ -128,8 +129,8 @@ impl Program {
         self
     }
 
-    /// Says that `cargo run` starts this program with these options, such as `-p NAME`, or with none. By default, reports
-    /// suggest commands with `--bin NAME`.
+    /// Sets the options with which `cargo run` starts this program, such as `-p NAME`, or `""` for none. Reports use
+    /// them in the commands that they suggest. The default is `--bin NAME`.
     #[must_use]
     pub fn started_by(mut self, cargo_options: &'static str) -> Self {
         self.cargo_options = Some(cargo_options);
@@ -176,23 +177,24 @@ impl Program {
         self
     }
 
-    /// Adds an option that takes a file. [`Protocol::from_files`] gets the file, and draws its scenarios from it.
+    /// Adds the option `--name FILE`, with the help text `about`. The closure of [`Protocol::from_files`] gets the
+    /// path, and builds its scenarios from the file.
     #[must_use]
     pub fn file_option(mut self, name: &'static str, about: &'static str) -> Self {
         self.files.push(FileOption { name, about, subject: None });
         self
     }
 
-    /// Adds a protocol that needs a file, and the option that takes the file. The option has the name of the subject, and
-    /// chooses the protocol.
+    /// Adds a protocol that needs a file, and an option that takes the file. The option is named after the subject, and
+    /// giving it also selects the protocol. `about` is its help text.
     #[must_use]
     pub fn with_file<S: Subject + 'static>(mut self, protocol: Protocol<S>, about: &'static str) -> Self {
         self.files.push(FileOption { name: S::NAME, about, subject: Some(S::NAME) });
         self.with(protocol)
     }
 
-    /// Adds a command. `run` gets its arguments, beginning with the name of the program and the command. An error is one
-    /// line about a wrong argument or file.
+    /// Adds the subcommand `name`, with the help text `about`. `run` gets its arguments, beginning with the name of the
+    /// program and the subcommand. Its error should be a one-line message about an invalid argument or file.
     #[must_use]
     pub fn command(
         mut self,
@@ -204,7 +206,8 @@ impl Program {
         self
     }
 
-    /// Gives `replay` further `options`. `around` gets its arguments, and a function that does the usual work.
+    /// Extends the subcommand `replay`. `options` adds arguments to it. `around` is called in its place, with the
+    /// parsed arguments and a function that performs the usual replay.
     #[doc(hidden)]
     #[must_use]
     pub fn extend_replay(self, options: fn(Command) -> Command, around: AroundReplay) -> Self {

@@ -1,4 +1,4 @@
-//! The line on a terminal that says how far a command is.
+//! The progress line that a command shows on a terminal.
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};

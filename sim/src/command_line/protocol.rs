@@ -106,8 +106,8 @@ impl<S: Subject + 'static> Protocol<S> {
         Self::from_files(about, move |_| Ok(scenarios.clone()))
     }
 
-    /// A protocol whose scenarios depend on files that the user names. `scenarios` returns them, or one line about a
-    /// wrong file. Without files, it must return at least one.
+    /// A protocol whose scenarios depend on files that the user names. `scenarios` returns them, or a one-line message
+    /// about an invalid file. If the user names no file, it must still return at least one scenario.
     #[must_use]
     pub fn from_files(
         about: &'static str,
@@ -123,12 +123,12 @@ impl<S: Subject + 'static> Protocol<S> {
         Self { any, subject: PhantomData }
     }
 
-    /// Lets `explore` search with `E`, which is faster than the usual way if `E` is a protocol that can be cloned and
-    /// compared. `settings` returns the settings of the searched cluster. Its argument says whether the user wants
-    /// PreVote and CheckQuorum (`--pre-vote`).
+    /// Lets `explore` search with the protocol `E` instead of `S`. That is faster, because the nodes of `E` can be
+    /// cloned and compared. `settings` returns the settings of the searched cluster. Its argument is true if the user
+    /// asks for PreVote and CheckQuorum (`--pre-vote`).
     ///
-    /// Without this, `explore` works for every protocol: it takes the settings from a scenario, and starts nodes
-    /// again to copy them ([`Replayed`]).
+    /// Without this call, `explore` still works: it takes the settings from a scenario, and copies a node by replaying
+    /// its inputs on a new one ([`Replayed`]).
     #[must_use]
     pub fn explored_as<E: Explorable + 'static>(mut self, settings: fn(bool) -> E::Settings) -> Self {
         self.any.searched = searched::<E>();

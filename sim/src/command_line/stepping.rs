@@ -16,11 +16,11 @@ use crate::simulator::subject::{Subject, SubjectInfo};
 pub struct Unstarted(AnyWorld);
 
 impl Unstarted {
-    /// The run that `replay` makes with these arguments. `file` is the value of the subject's own option. `scenario` is
-    /// called only for a seed.
+    /// Prepares the run that `replay` would make with these arguments. `file` is the value of the subject's own option,
+    /// such as a cluster file. `scenario` is called only if `seed_or_tape` is a seed.
     ///
     /// # Errors
-    /// One line about a wrong argument or file.
+    /// A one-line message, if an argument or a file is invalid.
     pub fn find<S: Subject + 'static>(
         seed_or_tape: &str,
         file: Option<&Path>,
@@ -42,32 +42,33 @@ impl Unstarted {
         world.map(|world| Self(world.recorded_with_log_lines())).map_err(|problem| problem.to_string())
     }
 
-    /// `S` must be the subject that [`find`](Self::find) had.
+    /// Returns a fresh copy of the run, ready to be stepped. `S` must be the subject that was given to
+    /// [`find`](Self::find).
     #[must_use]
     pub fn world<S: Subject>(&self) -> World<S> {
         World::of(self.0.clone())
     }
 }
 
-/// When the next event happens, or the current phase ends.
+/// The virtual time in ns of the next event, or of the end of the current phase.
 #[must_use]
 pub fn next_ns<S: Subject>(world: &World<S>) -> u64 {
     world.any.next_ns()
 }
 
-/// Like [`World::node`]. The run must not go on afterwards.
+/// Like [`World::node`], with mutable access. Do not continue the run afterwards.
 pub fn node_mut<S: Subject>(world: &mut World<S>, node: NodeId) -> Option<&mut S> {
     world.node(node)?;
     world.adapter.nodes[node.index()].as_deref_mut()
 }
 
-/// The number and the time in ns of the event that the recorded run of this thread has begun last.
+/// The number and the time in ns of the latest event that a recorded run has begun on this thread.
 #[must_use]
 pub fn current_event() -> (u64, u64) {
     crate::simulator::trace::current::EVENT.get()
 }
 
-/// From now on, the slow runs of this process do not say how far they are.
+/// Turns off the progress messages of slow runs, for the rest of this process.
 pub fn hide_progress() {
     SHOWS_PROGRESS.store(false, Ordering::Relaxed);
 }

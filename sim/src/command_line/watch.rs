@@ -1,4 +1,4 @@
-//! Watches a search of many runs: shows how far it is, and ends it at its time limit or at Ctrl-C.
+//! Watches a search of many runs: shows its progress, and ends it at its time limit or at Ctrl-C.
 
 use std::cell::{Cell, RefCell};
 use std::sync::atomic::{AtomicU8, Ordering};

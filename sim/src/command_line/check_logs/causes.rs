@@ -1,4 +1,4 @@
-//! What else than a bug of the Raft could have led to a contradiction, and what to do then.
+//! The possible causes of a contradiction other than a bug in the Raft, and what the user can do about each.
 
 use crate::base::visible;
 use crate::histories::raft_facts::logs::{Cluster, Statement, first_fall};

@@ -1,7 +1,7 @@
 //! `check --raft`: checks Raft's rules in log files, or in the output of tests.
 //!
-//! `violation.rs` describes a contradiction, `table.rs` shows the facts around it, and `causes.rs` says what else than
-//! a bug could have led to it.
+//! `violation.rs` describes a contradiction, `table.rs` shows the facts around it, and `causes.rs` lists its possible
+//! causes other than a bug.
 
 mod causes;
 mod table;

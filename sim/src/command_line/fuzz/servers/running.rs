@@ -1,4 +1,4 @@
-//! Runs the seeds of real servers: as few of them twice as possible, and none for long after `--time`.
+//! Runs the seeds of real servers. Such runs are slow, so it repeats as few as possible, and stops soon after `--time`.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
