@@ -1,11 +1,12 @@
-//! What messages promise, and what they say about leadership. The checkers hold senders and receivers to it.
+//! What messages promise, and what they say about leadership. The checkers verify that senders and receivers act
+//! accordingly.
 
 use crate::base::NodeId;
 
-/// What the sender of a message binds itself to.
+/// What a node asserts by sending a message. `Subject::claim` returns it, and the checkers verify it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Claim {
-    /// The sender will remember this, whatever happens to it.
+    /// The sender must remember this promise, even after a crash.
     Promises(Promise),
     /// The sender would vote for `candidate` in `term`, as the reply to a PreVote says. This does not bind it to vote.
     /// But, like a vote, it says that the sender knows of no leader.
@@ -56,8 +57,8 @@ impl From<Promise> for Claim {
 pub struct Silence {
     /// The time in nanoseconds on the node's own clock, from the last message of a leader.
     pub for_ns: u64,
-    /// True if a node goes on ignoring them after a restart, and after it has learned of a later term. Leases need
-    /// both.
+    /// True if the node keeps ignoring candidates for that time even if it restarts or learns of a later term. Leases
+    /// need both.
     pub outlives_restart: bool,
 }
 
@@ -83,20 +84,22 @@ pub struct Candidacy {
     pub last: (u64, u64),
 }
 
-/// What a wrapper knows of a step, and the messages alone do not say. Users cannot name this type.
+/// A fact about a step that the checkers cannot read from its messages. The wrappers `sim::raft` and `Synchronous`
+/// report it with `Outputs::imply`. Users cannot name this type.
 #[derive(Clone, Copy, Debug)]
 pub enum ImplicitClaim {
     /// The node, which is in `term`, tells `to` the term and the index of its last entry.
     Position { to: NodeId, term: u64, last: (u64, u64) },
     /// The node grants the request of `candidate` for a pre-vote in `term`.
     GrantsPreVote { candidate: NodeId, term: u64 },
-    /// The node gets a pre-vote that names no election. It may count it for `term`, its next one.
+    /// The node gets a pre-vote that names no election. The node may count the pre-vote for `term`, the term of its
+    /// next election.
     GetsPreVote { voter: NodeId, term: u64 },
-    /// The node gets a pre-vote for an earlier election. Its next one is that of `term`.
+    /// The node gets a pre-vote for an earlier election. `term` is the term of the node's next election.
     GetsOldPreVote { voter: NodeId, term: u64 },
-    /// The step goes on when the next write is durable.
+    /// The step is blocked on the write that the node starts next. It continues when that write is durable.
     Waits,
-    /// The input has arrived during such a step, and waits for its turn.
+    /// The current input has arrived while an earlier step is blocked on a write, and is queued.
     Queues,
     /// The node handles a message that has waited for the end of an earlier step. The last two fields are the results
     /// of `says_of_leader` and `follows_leader_of`.

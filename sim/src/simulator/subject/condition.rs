@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::Subject;
 use crate::base::NodeId;
 
-/// The type of [`Subject::EVENTUALLY`] and [`Subject::AT_END`]. The error says what does not hold, with the nodes and the
-/// numbers.
+/// The type of [`Subject::EVENTUALLY`] and [`Subject::AT_END`]. It returns `Ok` if the condition holds. Otherwise the
+/// error should name the nodes and the values that break it.
 pub type Condition<S> = fn(&ClusterState<'_, S, <S as Subject>::Settings, <S as Subject>::Disk>) -> Result<(), String>;
 
 /// The cluster as a [`Condition`] sees it. `Node` is the subject, or the [`View`](crate::program::View) of a program.
@@ -62,8 +62,8 @@ macro_rules! conditions_of {
 
 pub(crate) use conditions_of;
 
-/// The [`Command`](Subject::Command) and the [`Answer`](Subject::Answer) of a protocol without clients. Its runs have no
-/// clients, whatever the plan says, and it need not implement [`draw_command`](Subject::draw_command).
+/// The [`Command`](Subject::Command) and the [`Answer`](Subject::Answer) of a protocol without clients. Its runs have
+/// no clients, whatever the plan says, and it need not implement [`draw_command`](Subject::draw_command).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum NoClients {}
@@ -73,7 +73,8 @@ pub(crate) const fn has_values<T>() -> bool {
     size_of::<Option<T>>() > 0
 }
 
-/// Called at compile time by the default of `draw_command`, which is only for a protocol without clients or with a workload.
+/// Fails the build if a subject has commands, but neither a workload nor its own `draw_command`. The default of
+/// `draw_command` calls this at compile time.
 pub(crate) const fn assert_draws_nothing<Command>(has_workload: bool) {
     assert!(
         has_workload || !has_values::<Command>(),

@@ -10,19 +10,21 @@ thread_local! {
     static WAS_CALLED: Cell<bool> = const { Cell::new(false) };
 }
 
+/// Records that the default of `Subject::invariant` has run. Only the default implementations call this.
 pub(crate) fn was_called() {
     WAS_CALLED.set(true);
 }
 
-/// True if `ask`, which calls the invariant of a subject, does not end in the default.
+/// True if the subject overrides the default invariant. `ask` must call the subject's invariant once.
 pub(crate) fn has_own_invariant(ask: impl FnOnce() -> Result<(), String>) -> bool {
     WAS_CALLED.set(false);
-    // What the invariant says of the nodes does not matter here.
+    // Only the flag matters here, not whether the invariant holds.
     let _ = ask();
     !WAS_CALLED.get()
 }
 
-/// Refuses a subject that has an invariant, but has not set the constant that lets the simulator call it.
+/// Returns an error if the subject implements an invariant, but its options lack `with_invariant`, so that the
+/// simulator would never check it. `ask` must call the subject's invariant once.
 pub(crate) fn check_invariant_is_asked(
     subject: &SubjectInfo,
     ask: impl FnOnce() -> Result<(), String>,

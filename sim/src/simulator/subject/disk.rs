@@ -7,8 +7,8 @@ use crate::base::Choice;
 
 /// What survives a crash of a node.
 ///
-/// Most subjects need only [`write`](Disk::write). The functions that return what a Raft has on its disk let the
-/// checkers judge it.
+/// Most subjects need only [`write`](Disk::write). A Raft also implements the functions that return its durable term,
+/// vote and log, so that the checkers can verify them.
 ///
 /// A power failure leaves only durable writes. A killed process leaves more: its writes are still in the page cache of
 /// the machine, even if they were not synced. A disk that sets [`HAS_CACHE`](Disk::HAS_CACHE) distinguishes the two.
@@ -30,8 +30,9 @@ pub trait Disk: Clone + Default + Debug {
     /// True if some writes are [compound](Disk::is_compound).
     const HAS_COMPOUND_WRITES: bool = false;
 
-    /// True if `write` takes several steps, such as creating, filling and removing files. Such writes are rare, so runs with
-    /// torn writes aim crashes at them, and at the recovery afterwards. [`torn`](Disk::torn) should then end after any step.
+    /// True if `write` takes several steps, such as creating, filling and removing files. Such writes are rare, so runs
+    /// with torn writes time crashes to hit them, and to hit the recovery afterwards. [`torn`](Disk::torn) should be
+    /// able to cut such a write after any of its steps.
     ///
     /// It is called only if [`HAS_COMPOUND_WRITES`](Disk::HAS_COMPOUND_WRITES) is true.
     fn is_compound(write: &Self::Write) -> bool {
@@ -52,24 +53,25 @@ pub trait Disk: Clone + Default + Debug {
         false
     }
 
-    /// The power fails: drop everything that is not durable.
+    /// Called when the power fails. Drops every cached write that is not durable.
     fn lose_cache(&mut self) {}
 
-    /// Takes the place of [`lose_cache`](Disk::lose_cache) for a disk that [has files](Disk::HAS_FILES). `seed` decides what is left.
+    /// Takes the place of [`lose_cache`](Disk::lose_cache) for a disk that [has files](Disk::HAS_FILES). `seed` decides
+    /// what is left.
     #[doc(hidden)]
     fn lose_power(&mut self, seed: u64) {
         let _ = seed;
     }
 
-    /// The part that is left of a write when a crash cuts it in the middle. `choice` decides where. `None` where
-    /// nothing is left.
+    /// Returns the part of `write` that reaches the disk if a crash interrupts it. Draw the cut from `choice`. `None`,
+    /// the default, if nothing reaches the disk.
     fn torn(write: &Self::Write, choice: &mut Choice) -> Option<Self::Write> {
         let _ = (write, choice);
         None
     }
 
-    /// Removes every log entry after index `kept`, although it was durable: the disk had lied. Returns true if there
-    /// was such an entry. By default it does nothing.
+    /// Removes every log entry after index `kept`, although it was reported as durable. This simulates a disk that
+    /// loses synced writes. Returns true if there was such an entry. By default it does nothing.
     fn lose_log_after(&mut self, kept: u64) -> bool {
         let _ = kept;
         false

@@ -42,7 +42,7 @@ pub enum Input<S: Subject> {
         command: S::Command,
     },
     /// An operator asks for something. A node that does not support it, or cannot do it now, ignores it. Report the end
-    /// with at most one [`Outputs::end_operation`](super::Outputs::end_operation), now or in a later step. It is
+    /// with at most one [`Outputs::end_operation`](super::Outputs::end_operation), now or in a later step. That call is
     /// required for subjects with [`Options::ends_requests`](crate::Options::ends_requests).
     Operate {
         /// What the operator asks for.
@@ -93,7 +93,7 @@ impl<S: Subject> Clone for Input<S> {
     }
 }
 
-/// A client as people see it: `c1` for the first one.
+/// Displays the index of a client as reports name it: client 0 is `c1`.
 pub(crate) struct ShownClient(pub(crate) u16);
 
 impl fmt::Display for ShownClient {

@@ -1,4 +1,4 @@
-//! What a subject needs whose node is a whole machine with real processes, as that of `sim-exec` is.
+//! Hooks for a subject whose nodes are whole machines with real processes, such as the subject of `sim-exec`.
 
 use std::io;
 use std::path::Path;
@@ -14,8 +14,9 @@ use crate::simulator::context::{RemarkKind, RunContext};
 
 /// The value of [`Subject::MACHINE`].
 ///
-/// Such a node stays up when a fault kills, pauses or upgrades its processes, sets its clock or fails its writes: it is told, and
-/// carries the fault out itself. Its runs are slow, so only their plans are shrunk.
+/// Such a node stays up when a fault kills, pauses or upgrades its processes, sets its clock or fails its writes. The
+/// simulator notifies the node, and the node carries out the fault itself. Runs of machines are slow, so the shrinker
+/// reduces only their plans, and no single steps.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Machine<S: Subject> {
@@ -29,20 +30,22 @@ pub struct Machine<S: Subject> {
     pub(super) locate: Locate<S::Settings>,
 }
 
+/// The function `locate` of `Machine::with_tapes`. Its arguments are the settings, the tape and the cluster file.
 type Locate<Settings> = fn(&Settings, Option<&Path>, Option<&Path>) -> Result<Settings, String>;
 
 /// The arguments for [`Machine::with_tapes`].
 #[derive(Clone, Copy, Default)]
 pub(crate) struct TapePaths<'a> {
     pub(crate) tape: Option<&'a Path>,
-    /// The file that the user has named with the option of the subject.
+    /// The cluster file that the user has named on the command line, if any.
     pub(crate) cluster: Option<&'a Path>,
 }
 
 impl<S: Subject> Machine<S> {
-    /// - `notify` tells a node of an event. A step with [`Input::DeadlineReached`](super::Input::DeadlineReached) follows.
-    /// - `report` is called after each step. It returns a digest of what the processes have done, for the trace hash, and
-    ///   the limit of the simulator that they have met, if any. That ends the run.
+    /// - `notify` tells a node of an event. A step with [`Input::DeadlineReached`](super::Input::DeadlineReached)
+    ///   follows.
+    /// - `report` is called after each step. It returns a digest of what the processes have done, for the trace hash,
+    ///   and a description of the simulator's limit that they have hit, if any. Hitting a limit ends the run.
     /// - `export` writes the files of a disk into a new folder.
     #[must_use]
     pub const fn new(
@@ -62,10 +65,11 @@ impl<S: Subject> Machine<S> {
         }
     }
 
-    /// For a cluster whose settings say how it is deployed.
+    /// Adds the hooks for a cluster whose settings describe its deployment.
     ///
-    /// - `describe` returns what the simulator must know of that.
-    /// - `prepare` is called before each run, on a thread of its own. It may make other runs. An error is the failure of this run.
+    /// - `describe` returns the `Deployment` for the given settings.
+    /// - `prepare` is called before each run, on a thread of its own. It may make other runs. An error is the failure
+    ///   of this run.
     /// - `begin` tells each node that the cluster is [ready](Deployment::ready_within). A step with
     ///   [`Input::DeadlineReached`](super::Input::DeadlineReached) follows.
     #[must_use]
@@ -78,19 +82,21 @@ impl<S: Subject> Machine<S> {
         Self { describe, prepare, begin, ..self }
     }
 
-    /// For settings that name real files. `locate` is called for each tape that is read. It gets the settings, the path
-    /// of the tape if that is known, and the file that the user has named with the subject's option, if any. It returns
-    /// the settings for this machine, or one line that says what is missing.
+    /// Adds the hook for settings that contain paths of real files. `locate` is called for each tape that is read. It
+    /// gets the settings, the path of the tape if that is known, and the file that the user has named with the
+    /// subject's option, if any. It returns the settings with the paths on the computer that reads the tape, or one
+    /// line that says what is missing.
     ///
-    /// The key `origin` of such settings may describe the machine. The shards of a campaign may differ in it.
+    /// The key `origin` of such settings may describe the computer that made the run. The shards of a campaign may
+    /// differ in it.
     #[must_use]
     pub const fn with_tapes(self, locate: Locate<S::Settings>) -> Self {
         Self { locate, ..self }
     }
 
-    /// For machines that count calls when they are told of a [`CallTrigger`]. `awaited_call` is called after each step. If the
-    /// step has ended with the call that the fault waits for, it returns a number for the kind of that call, and what the machine
-    /// did, such as `syncs /data/log`.
+    /// Adds the hook for machines that count system calls for a [`CallTrigger`]. `awaited_call` is called after each
+    /// step. If the step has ended with the call that the fault waits for, it returns a number for the kind of that
+    /// call and a description, such as `syncs /data/log`. Otherwise it returns `None`.
     #[must_use]
     pub const fn with_awaited_call(self, awaited_call: fn(&mut S) -> Option<(u32, String)>) -> Self {
         Self { awaited_call, ..self }
@@ -103,18 +109,22 @@ impl<S: Subject> Machine<S> {
 pub struct Deployment {
     /// The names of all machines. If there are none, they are `n1`, `n2` and so on.
     pub names: Vec<String>,
-    /// So many of the last machines run only clients. They get all requests, and only faults of the network reach them.
+    /// The number of machines that run only clients. They have the highest ids. They get all requests, and only faults
+    /// of the network reach them.
     pub client_hosts: u8,
-    /// If this is set, faults and clients begin once [`Subject::EVENTUALLY`] is true, and the times of the plan count from then. The run
-    /// fails if that takes longer.
+    /// The time limit for the start of the cluster. If it is set, faults and clients begin once [`Subject::EVENTUALLY`]
+    /// is true, and the times of the plan count from then. The run fails if the condition is not true within this
+    /// limit.
     pub ready_within: Option<Duration>,
-    /// Ends the first line of each failure.
+    /// A suffix for the signature and the first line of each failure, such as ` (in a first start)`.
     pub remark: &'static str,
     /// Takes the place of [`Subject::WORKLOAD`], which only converts commands and answers.
     pub workload: Option<Workload>,
-    /// True if the polls of a log are watches. Some clients then keep theirs for long, or wait far ahead of the log.
+    /// True if the polls of a log are watches. Some clients then keep a watch open for a long time, or wait far ahead
+    /// of the log.
     pub has_watches: bool,
-    /// True if machines are to be told [`MachineEvent::Recovered`].
+    /// True if the cluster file has checks that run after recovery. The simulator then sends the machines
+    /// [`MachineEvent::Recovered`].
     pub has_checks: bool,
     /// The processes that a kill or a pause can hit [one by one](Fault::role): the name of each, and its machines.
     pub roles: Vec<(String, Vec<NodeId>)>,
@@ -123,36 +133,39 @@ pub struct Deployment {
     /// Each entry is `(feature, condition, warning)`. A campaign prints the warning if no run has the feature. If the
     /// condition names another feature, it does so only if some run has that one. No run has the feature `""`.
     pub expected: &'static [(&'static str, Option<&'static str>, &'static str)],
-    /// What the seed has chosen among the alternatives of that file, in words. Each failure ends with it.
+    /// A description of each alternative in the cluster file that the seed has chosen. Each failure ends with this
+    /// list.
     pub choices: Vec<String>,
-    /// All that any seed can have among its `choices`. A campaign counts the runs with each.
+    /// Every value that `choices` can contain, for any seed. A campaign counts the runs with each value.
     pub alternatives: Vec<String>,
     /// The hashes of programs that commands start through another, such as a shell. If one changes, a campaign does not
     /// continue its earlier runs.
     pub wrapped_programs: Vec<String>,
-    /// `None` unless the servers must state facts of Raft.
+    /// The patterns that find Raft facts in log lines. `None` unless the servers must log such facts.
     pub(crate) raft_patterns: Option<Patterns>,
     /// The stages that the keys of a stored cluster file opt out of.
     pub(crate) skipped_stages: Vec<&'static str>,
     /// True if clients ask only some of the servers.
     pub(crate) has_unasked_servers: bool,
-    /// So many packets and syncs that nothing explains may be a livelock. `None` if the run looks for none.
+    /// The threshold for a livelock: the number of packets and syncs beyond those that elapsed time, requests and
+    /// applied entries explain. `None` if the run does not look for livelocks.
     pub(crate) needless_messages: Option<u64>,
 }
 
-/// What a [`Machine`] is told.
+/// An event of which the simulator notifies a [`Machine`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum MachineEvent {
-    /// A fault strikes the machine. If it has a [role](Fault::role), it hits only that process.
+    /// A fault begins on the machine. If the fault has a [role](Fault::role), it hits only that process.
     Begins(Fault),
-    /// A fault is over. The machine may have started after it began.
+    /// A fault is over. The machine may have started after the fault began.
     Ends(Fault),
-    /// A step begins to wait for a system call.
+    /// A step of the plan begins to wait for a system call. The machine must count the calls that match this trigger.
     CountCalls(CallTrigger),
     /// All faults are over.
     Healed,
-    /// The cluster has done all that it must after the faults. [`Subject::EVENTUALLY`] must become true once more.
+    /// The cluster has recovered from the faults, so the machine may run its checks. [`Subject::EVENTUALLY`] must
+    /// become true once more.
     Recovered,
     /// All faults are over, but the machine must send no request until it is told [`Healed`](Self::Healed).
     Quiet,
@@ -168,14 +181,15 @@ pub fn count_exit(cause: &str) {
     RunContext::with(|context| context.assertions.exits.add_cause(cause, 1));
 }
 
-/// Tells reports which server a client machine asks for the request that has just arrived.
+/// Records, for reports, the server to which a client machine sends the request that it has just received. `name`
+/// returns the server's host name, and is called only in a recorded run.
 pub fn note_asked_server(name: &dyn Fn() -> String) {
     if let Some(server) = RunContext::is_recorded().then(name).as_deref().and_then(crate::base::host_named) {
         RunContext::remark(RemarkKind::AskedServer(server), &String::new);
     }
 }
 
-/// Gives reports what a client has noted about the request `id`.
+/// Records a client's `note` about the request `id`, for reports. Does nothing unless the run is recorded.
 pub fn note_on_request(id: RequestId, note: &str) {
     RunContext::remark(RemarkKind::OnRequest(id), &|| note.to_owned());
 }

@@ -63,8 +63,9 @@ pub(crate) use system::{System, find_hosts};
 pub use within::PassedOn;
 pub(crate) use within::delegate_to_inner;
 
-/// A busy node gets so many polls before the recovery phase gives up on it. It may be doing a long job that ends.
-/// A failing test makes about ten such runs, so a larger number would delay its report by minutes in a debug build.
+/// The minimum number of task polls that a node may spend without a break before the recovery phase reports that it
+/// never comes to rest. The node may be doing a long but finite job. A failing test makes about ten such runs, so a
+/// larger number would delay its report by minutes in a debug build.
 pub(crate) const POLLS_TO_REST: u32 = 1_000_000;
 
 /// The default of [`Subject::command_digest`].
@@ -104,12 +105,13 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 ///
 /// The first three are required. So is `draw_command`, unless the [`Command`](Self::Command) is [`NoClients`].
 ///
-/// A node that sends or writes before anything happens to it does that in [`after_start`](Self::after_start). A node whose
-/// state changes between two messages of one step calls [`Outputs::show`] before each change.
+/// A node that sends or writes before anything happens to it does that in [`after_start`](Self::after_start). A node
+/// whose state changes between two messages of one step calls [`Outputs::show`] before each change.
 ///
-/// Beside these, a subject names five types, and has a [`NAME`](Self::NAME). The [front page](crate#a-first-test) shows a complete
-/// subject. `sim/examples/token_ring.rs` is a small protocol with an invariant, `examples/own-protocol` is a
-/// crate whose protocol shows what it has decided, and `scenarios/light/src/subjects/raft_core_subject` is a whole Raft.
+/// Beside these, a subject names five types, and has a [`NAME`](Self::NAME). The [front page](crate#a-first-test) shows
+/// a complete subject. `sim/examples/token_ring.rs` is a small protocol with an invariant, `examples/own-protocol` is a
+/// crate whose protocol shows what it has decided, and `scenarios/light/src/subjects/raft_core_subject` is a whole
+/// Raft.
 ///
 /// With these functions alone, a run fails where a node panics, [stops](Outputs::stop), [refuses a
 /// message](Outputs::refuse) or answers a request that nobody sent, where timers or messages multiply without end, and
@@ -287,9 +289,9 @@ pub trait Subject: Sized {
         None
     }
 
-    /// False while the node is in the middle of a step, and so has done more than it may show: [`Synchronous`] returns
-    /// false while it waits for a write. Until this is true again, the checkers keep what the node showed before, and
-    /// [`invariant`](Self::invariant) gets `None` for it.
+    /// False while the node is in the middle of a step, so that the checkers must not look at its state yet:
+    /// [`Synchronous`] returns false while it waits for a write. Until this is true again, the checkers keep what the
+    /// node showed before, and [`invariant`](Self::invariant) gets `None` for it.
     fn shows_state(&self) -> bool {
         true
     }
@@ -301,11 +303,11 @@ pub trait Subject: Sized {
     }
 
     /// The cluster configuration that the entry at `index` of the node's log holds. `None` where it holds none. Called
-    /// when the checkers see an entry for the first time in any log. Where it holds a configuration, they ask every
-    /// further log for it too.
+    /// when the checkers see an entry for the first time in any log. If the entry holds a configuration, it is also
+    /// called for every other log that gets the entry.
     ///
-    /// A subject that answers here must follow Raft's rules for membership changes. For a subject that only shows its
-    /// [`membership`](Observation::membership), the checkers use that to count quorums.
+    /// A subject that implements this function must follow Raft's rules for membership changes. For a subject that only
+    /// shows its [`membership`](Observation::membership), the checkers use that configuration only to count quorums.
     fn log_membership(&self, index: u64) -> Option<Membership> {
         let _ = index;
         None
@@ -347,21 +349,22 @@ pub trait Subject: Sized {
 
     // ---- The state of any other protocol ----
 
-    /// A condition of your own that must hold at every moment. Called after each step and each crash, with
-    /// the option [`with_invariant`](crate::Options::with_invariant). `nodes` has `None` for each node that is down, or that is in the
-    /// [middle of a step](Self::shows_state). `disks` has the disks of all nodes.
+    /// A condition of your own that must hold at every moment. Called after each step and each crash, with the option
+    /// [`with_invariant`](crate::Options::with_invariant). `nodes` has `None` for each node that is down, or that is in
+    /// the [middle of a step](Self::shows_state). `disks` has the disks of all nodes.
     ///
     /// # Errors
-    /// What does not hold, with the nodes and the numbers. The run then fails in the checker `invariant` with this
-    /// text.
+    /// A text that names the nodes and the values that break the condition. The run then fails in the checker
+    /// `invariant` with this text.
     fn invariant(nodes: &[Option<&Self>], disks: &[Self::Disk]) -> Result<(), String> {
         let _ = (nodes, disks);
         default_invariant::was_called();
         Ok(())
     }
 
-    /// A condition on all nodes that must become true after the faults, and then stay true: for example, that all replicas
-    /// agree. It switches on the [check of liveness](crate::Scenario::with_liveness) in every scenario of the subject.
+    /// A condition on all nodes that must become true after the faults, and then stay true: for example, that all
+    /// replicas agree. It switches on the [check of liveness](crate::Scenario::with_liveness) in every scenario of the
+    /// subject.
     ///
     /// ```
     /// # use sim::subject::{Condition, NodeId};
@@ -390,42 +393,44 @@ pub trait Subject: Sized {
     const EVENTUALLY: Option<Condition<Self>> = None;
 
     /// A condition on all nodes that is checked once, at the end of a run in which the cluster has recovered. Like
-    /// [`EVENTUALLY`](Self::EVENTUALLY), it switches on the check of liveness. If there is no `EVENTUALLY`, the cluster first
-    /// gets the whole bound to settle.
+    /// [`EVENTUALLY`](Self::EVENTUALLY), it switches on the check of liveness. If there is no `EVENTUALLY`, the cluster
+    /// first runs until the recovery deadline, so that it can settle.
     const AT_END: Option<Condition<Self>> = None;
 
     /// Further checkers for this subject: its own, which a step reports with [`Outputs::violate`], and those of
     /// [`checkers`](crate::checkers) that a subject must ask for. Users can switch each of them off.
     const CHECKERS: &'static [About] = &[];
 
-    /// Sizes that must level off in [long runs](crate::Scenario::with_long_runs), such as `("open sessions", 12)`. A failure
-    /// names the one that grew. [`Disk::sizes`] has those of the disk.
+    /// Sizes that must level off in [long runs](crate::Scenario::with_long_runs), such as `("open sessions", 12)`. A
+    /// failure names the one that grew. [`Disk::sizes`] has those of the disk.
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
 
-    /// Only for programs, whose sizes include what the simulator counts: true if the program has named one itself.
+    /// True if the user's code reports a size of its own. Programs override this, because their `sizes` also include
+    /// sizes that the simulator measures.
     #[doc(hidden)]
     fn names_sizes(&self) -> bool {
         !self.sizes().is_empty()
     }
 
-    /// False if nodes with these settings grow by design, for example because they never compact their log. Such settings get
-    /// no [long runs](crate::Scenario::with_long_runs).
+    /// False if nodes with these settings grow by design, for example because they never compact their log. Such
+    /// settings get no [long runs](crate::Scenario::with_long_runs).
     fn is_bounded(settings: &Self::Settings) -> bool {
         let _ = settings;
         true
     }
 
     /// Where the tasks of the node were spawned, for the report of a stalled node. Only programs have tasks. A
-    /// [machine](Self::MACHINE) says what its server has printed last.
+    /// [machine](Self::MACHINE) returns the last output of its server instead.
     #[doc(hidden)]
     fn waiting_tasks(&self) -> Vec<String> {
         Vec::new()
     }
 
-    /// The time since which tasks have kept the node busy without a break, how many of `POLLS_TO_REST` they have had, and
-    /// where they were spawned. `None` if the node is at rest at `now_ns`. Both times are on its clock.
+    /// For a node whose tasks run without a break, returns `(since_ns, polls, places)`: when they became busy, how many
+    /// polls count towards `POLLS_TO_REST`, and where the tasks were spawned. `None` if the node is idle at `now_ns`.
+    /// Both times are on the node's own clock.
     #[doc(hidden)]
     fn busy_tasks(&self, now_ns: u64) -> Option<(u64, u32, Vec<String>)> {
         let _ = now_ns;
@@ -449,8 +454,8 @@ pub trait Subject: Sized {
     /// shows the part before its first gap. After a restart a node may show less than before, until it has learned the
     /// rest again.
     ///
-    /// Called after each step, from the last position that the node has shown, with
-    /// the option [`shows_decided`](crate::Options::shows_decided).
+    /// Called after each step, with `from` set to the last position that the node has shown. Needs the option
+    /// [`shows_decided`](crate::Options::shows_decided).
     fn decided(&self, from: u64) -> impl Iterator<Item = u64> {
         let _ = from;
         std::iter::empty()
@@ -458,36 +463,38 @@ pub trait Subject: Sized {
 
     // ---- What messages promise, and when a node campaigns ----
 
-    /// What the sender binds itself to by sending `message` from `from` to `to`: a vote, an acknowledgement, or that it
-    /// would vote or hand over. `None` where the message binds it to nothing.
+    /// What node `from` asserts by sending `message` to `to`: a vote, an acknowledgement, a pre-vote or a transfer of
+    /// leadership. `None` for all other messages.
     fn claim(from: NodeId, to: NodeId, message: &Self::Message) -> Option<Claim> {
         let _ = (from, to, message);
         None
     }
 
-    /// What `message` tells its receiver about leadership. The checkers use it to judge the receiver's votes and its
+    /// What `message` tells its receiver about leadership. The checkers use it to check the receiver's votes and its
     /// [`silence`](Self::silence). `None` for messages that neither come from a leader nor ask for a vote.
     fn says_of_leader(message: &Self::Message) -> Option<LeadershipMessage> {
         let _ = message;
         None
     }
 
-    /// The leader's term, if `message` tells a leader that its sender follows it. That is so for an answer to an append, to a
-    /// heartbeat or to a part of a snapshot. The checkers use it to judge leaders that step down. `None` for all other messages.
+    /// The leader's term, if `message` tells a leader that its sender follows it. Examples are the replies to an
+    /// append, to a heartbeat and to a part of a snapshot. The checkers use it to decide whether a leader was right to
+    /// step down. `None` for all other messages.
     fn follows_leader_of(message: &Self::Message) -> Option<u64> {
         let _ = message;
         None
     }
 
-    /// The size of `message`, for the slow link in the [calm](crate::checkers::CALM) time of a Raft. It is enough to count
-    /// entries and snapshots. By default, messages take no bandwidth.
+    /// The size of `message` in bytes. It sets the transfer time on the slow link in the [calm](crate::checkers::CALM)
+    /// stage of a Raft's recovery. It is enough to count entries and snapshots. By default, messages take no bandwidth.
     fn message_bytes(message: &Self::Message) -> u64 {
         let _ = message;
         0
     }
 
-    /// What `message` has too much of for the settings of its sender, in words such as "5 entries in one message, and its
-    /// settings allow 4". `None` if it keeps to them. Called for every message, with the option [`with_limits`](crate::Options::with_limits).
+    /// Describes how `message` exceeds a limit in the settings of its sender, such as "5 entries in one message, and
+    /// its settings allow 4". `None` if the message is within all limits. Called for every message, with the option
+    /// [`with_limits`](crate::Options::with_limits).
     fn over_limit(settings: &Self::Settings, message: &Self::Message) -> Option<String> {
         let _ = (settings, message);
         None
@@ -510,7 +517,8 @@ pub trait Subject: Sized {
     }
 
     /// The CheckQuorum timeout: the longest time in nanoseconds that `node`, with these settings, goes on leading
-    /// without hearing from a quorum. It must notice this at a deadline of its own. `None` where it leads on for ever.
+    /// without hearing from a quorum. It must notice this at a deadline of its own. `None` if the node does not use
+    /// CheckQuorum.
     #[doc(alias = "CheckQuorum", alias = "check_quorum")]
     fn patience_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
@@ -533,24 +541,26 @@ pub trait Subject: Sized {
         None
     }
 
-    /// The longest time in nanoseconds that `node`, with these settings, may lead without sending a message to some member.
-    /// `None` if it is not known. Otherwise a leader must always have a deadline, also while it waits for a write.
+    /// The longest time in nanoseconds that `node`, with these settings, may lead without sending a message to some
+    /// member. `None` if it is not known. Otherwise a leader must always have a deadline, also while it waits for a
+    /// write.
     fn heartbeat_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
         None
     }
 
     /// Only for adapters whose users implement another trait than this one. Reports call it before they advise users to
-    /// implement or check an `item`, such as `Subject::claim` or `Outputs::write`. Returns the name by which those users know
-    /// the item, or `None` if they have no such item.
+    /// implement or check an `item`, such as `Subject::claim` or `Outputs::write`. Returns the name by which those
+    /// users know the item, or `None` if they have no such item.
     fn name_in_hints(item: &str) -> Option<String> {
         Some(item.to_owned())
     }
 
     // ---- Clients' operations ----
 
-    /// Ready-made clients with their checker: see [`workload`](crate::workload). The commands are then [`Call`](crate::workload::Call)s,
-    /// the answers are [`Reply`](crate::workload::Reply)s, and [`draw_command`](Self::draw_command) is not needed. It switches on the [check of
+    /// Ready-made clients with their checker: see [`workload`](crate::workload). The commands are then
+    /// [`Call`](crate::workload::Call)s, the answers are [`Reply`](crate::workload::Reply)s, and
+    /// [`draw_command`](Self::draw_command) is not needed. It switches on the [check of
     /// liveness](crate::Scenario::with_liveness) in every scenario of the subject.
     const WORKLOAD: Option<Workload<Self::Command, Self::Answer>> = None;
 
@@ -568,26 +578,26 @@ pub trait Subject: Sized {
         None
     }
 
-    /// `command` as text for [`check_model`](Self::check_model), if it does more than an [`access`](Self::access) can say:
-    /// for example, a transaction on several keys. A violation quotes this text.
+    /// `command` as text for [`check_model`](Self::check_model), if it does more than an [`access`](Self::access) can
+    /// say: for example, a transaction on several keys. A violation quotes this text.
     fn model_input(command: &Self::Command) -> Option<String> {
         let _ = command;
         None
     }
 
-    /// The answer to a command that has a [`model_input`](Self::model_input), as text. `None` where it does not say what
-    /// the command did.
+    /// The answer to a command that has a [`model_input`](Self::model_input), as text. `None` where it does not say
+    /// what the command did.
     fn model_output(answer: &Self::Answer) -> Option<String> {
         let _ = answer;
         None
     }
 
-    /// Judges the commands that have a [`model_input`](Self::model_input), at the end of a run. Call
-    /// [`linearizability::check`](crate::linearizability::check) with your own [`Model`](crate::linearizability::Model),
-    /// and keep the order of `history`.
+    /// Checks the history of the commands that have a [`model_input`](Self::model_input), at the end of a run. Call
+    /// [`linearizability::check`](crate::linearizability::check) with your own
+    /// [`Model`](crate::linearizability::Model), and keep the order of `history`.
     ///
     /// # Panics
-    /// The default panics if there are such commands: nothing would judge them.
+    /// The default panics if there are such commands: nothing would check them.
     fn check_model(history: &[Op<String, String>]) -> Verdict {
         assert!(history.is_empty(), "Subject::model_input returns commands, but check_model is not implemented");
         Verdict::Linearizable
@@ -595,8 +605,9 @@ pub trait Subject: Sized {
 
     /// The kind of `command`, such as `"deposit"`. After the faults, the service must carry out each kind.
     ///
-    /// By default it is the first word of the command's `Debug` text, which for an enum is its variant. Commands that
-    /// differ only in later words must each get a response, but one of them may be refused for good unnoticed.
+    /// By default it is the first word of the command's `Debug` text, which for an enum is its variant. Commands with
+    /// the same first word then count as one kind. Each of them must still get a response, but the checker does not
+    /// notice if one of them is always refused.
     fn command_kind(command: &Self::Command) -> Option<&'static str> {
         let _ = command;
         None
@@ -634,8 +645,8 @@ pub trait Subject: Sized {
         false
     }
 
-    /// Other settings than `settings` for a node that restarts in the middle of a rolling upgrade. Change only what may
-    /// differ from node to node. `None`, the default, where no setting may differ.
+    /// Returns the new settings with which `node` restarts in a rolling upgrade. `settings` are those of the plan.
+    /// Change only what may differ from node to node. `None`, the default, where no setting may differ.
     fn upgraded(settings: &Self::Settings, node: NodeId, choice: &mut Choice) -> Option<Self::Settings> {
         let _ = (settings, node, choice);
         None
@@ -663,7 +674,8 @@ pub trait Subject: Sized {
         format!("{message:?}")
     }
 
-    /// Only for `sim::raft`: what a message means. A short report shows this in place of most of a long one.
+    /// Only for `sim::raft`: a short description of what the message means in Raft. A short report shows it in front of
+    /// a message whose text it has to cut.
     #[doc(hidden)]
     fn meaning_in_words(_message: &Self::Message) -> Option<String> {
         None
@@ -689,9 +701,9 @@ pub trait Subject: Sized {
         let _ = (now_ns, place, out);
     }
 
-    /// The file that `write` goes to. Writes to the same file complete in the order in which they were started, also with
-    /// the option [`writes_may_overtake`](crate::Options::writes_may_overtake). `None`, the default, for a write that may overtake all
-    /// others.
+    /// The file that `write` goes to. Writes to the same file complete in the order in which they were started, also
+    /// with the option [`writes_may_overtake`](crate::Options::writes_may_overtake). `None`, the default, for a write
+    /// that may overtake all others.
     fn file(write: &<Self::Disk as Disk>::Write) -> Option<u8> {
         let _ = write;
         None

@@ -2,8 +2,8 @@
 
 use std::fmt::{self, Debug, Write};
 
-/// The place in `kinds` of the name with which the `Debug` text of `message` begins. If there is only one name, every
-/// message is of that type. `owner` is the trait that has the list.
+/// The index in `kinds` of the name with which the `Debug` text of `message` begins. Returns 0 if `kinds` has only one
+/// name. Panics if the name is not in `kinds`; `owner` is the trait that the panic message names.
 pub(crate) fn kind_of(message: &dyn Debug, kinds: &[&str], owner: &str) -> u8 {
     if kinds.len() == 1 {
         return 0;
@@ -18,12 +18,12 @@ pub(crate) fn kind_of(message: &dyn Debug, kinds: &[&str], owner: &str) -> u8 {
 /// The name with which the `Debug` text of `value` begins, such as the variant of an enum.
 pub(crate) fn name_of(value: &dyn Debug) -> String {
     let mut name = Name(String::new());
-    // The text is cut off after the name, which is reported as an error.
+    // `Name` returns an error to stop the formatting at the end of the name, so the error is expected.
     let _ = write!(name, "{value:?}");
     name.0
 }
 
-/// The beginning of a text, up to the first character that no name has.
+/// A writer that keeps the beginning of a text, up to the first character that is no letter, digit or `_`.
 struct Name(String);
 
 impl Write for Name {

@@ -27,8 +27,9 @@ pub struct Observation {
     pub applied: Option<AppliedDigest>,
     /// The index of the last entry in its log, in memory.
     pub last_index: u64,
-    /// The lowest index at which the log has changed since the last observation. It may also be lower: 1 is always right,
-    /// and takes time. Replacing entries by a snapshot of them is no change.
+    /// The lowest index at which the log has changed since the last observation. `None` if the log has not changed. A
+    /// lower index is allowed: 1 is always correct, but makes the checkers slower. Replacing entries by a snapshot of
+    /// them is no change.
     pub log_changed_from: Option<u64>,
     /// The last index that a snapshot covers, by compaction or because the leader sent it. 0 where there is none. Each
     /// entry must be observed once before a snapshot replaces it. So a lone voter that appends, commits and applies an
@@ -39,8 +40,8 @@ pub struct Observation {
     pub membership: Option<Membership>,
 }
 
-/// A digest of all entries that a state machine has applied, in order. Snapshots contain it, so that it goes on from
-/// there.
+/// A digest of all entries that a state machine has applied, in order. Store it in each snapshot, so that a node that
+/// loads the snapshot can continue the digest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct AppliedDigest(u64);
 
@@ -60,6 +61,7 @@ impl AppliedDigest {
     /// Adds an applied entry. `digest` is [`LogEntry::digest`], or [`LogEntry::NO_COMMAND`] for an entry without a
     /// command.
     pub fn give(&mut self, digest: u64) {
+        // A rolling hash that depends on the order. Adding 1 makes a `digest` of 0 change the empty hash too.
         self.0 = (self.0.rotate_left(5) ^ digest).wrapping_mul(0x9E37_79B9_7F4A_7C15).wrapping_add(1);
     }
 }

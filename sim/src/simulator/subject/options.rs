@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::model::plan::without::Without;
 
-/// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in `OPTIONS`.
+/// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in
+/// `OPTIONS`.
 ///
 /// ```
 /// const OPTIONS: sim::Options = sim::Options::new().on_one_thread();
@@ -13,7 +14,7 @@ use crate::model::plan::without::Without;
 #[non_exhaustive]
 pub struct Options {
     pub(crate) uses_tokio: bool,
-    /// True if a node may be left without tasks.
+    /// True if all tasks of a node may end without failing the run.
     pub(crate) may_end: bool,
     pub(crate) is_on_one_thread: bool,
     pub(crate) allows_held_tasks: bool,
@@ -24,7 +25,7 @@ pub struct Options {
     pub(crate) relays_reads: bool,
     pub(crate) has_raft_facts: bool,
     pub(crate) definitions: &'static [(&'static str, &'static str)],
-    /// The length of a tick. `None` if nodes report none.
+    /// The length of a tick in nanoseconds. `None` if nodes report none.
     pub(crate) tick_ns: Option<u64>,
     pub(crate) without: Without,
     pub(crate) only_members_campaign: bool,
@@ -42,11 +43,11 @@ pub struct Options {
     pub(crate) applies_only_durable: bool,
     pub(crate) leads_only_by_durable_votes: bool,
     // The rest are set by the rules of a `sim::raft::Raft`.
-    /// False if a node may restart its election timer at any input but its deadline.
+    /// False if a node may restart its election timer on any input other than its deadline.
     pub(crate) has_exact_timer: bool,
-    /// True if some plans have many more operations.
+    /// True if some plans have a busy operator, who asks for many more operations than usual.
     pub(crate) has_busy_operator: bool,
-    /// The message type of snapshots, if some plans are to lose one.
+    /// The message type of snapshots, as an index into `MESSAGE_KINDS`. If it is set, some plans lose a snapshot.
     pub(crate) snapshot_kind: Option<u8>,
     /// False if operators ask for no learners.
     pub(crate) has_learners: bool,
@@ -58,16 +59,17 @@ pub struct Options {
     pub(crate) has_leader_hints: bool,
     /// True if clients only put and get, and each committed put takes effect.
     pub(crate) has_plain_puts: bool,
-    /// True if a node has PreVote from its first request for a pre-vote on.
+    /// True if the checkers assume that a node uses PreVote once it has sent its first request for a pre-vote.
     pub(crate) infers_pre_vote: bool,
-    /// What runs must show if the connection of the Raft is right.
+    /// Features that a campaign must exercise if the Raft is connected to the simulator correctly.
     pub(crate) signs: &'static [Sign],
     /// True if the checkers see a node before [`after_start`](super::Subject::after_start) too.
     pub(crate) shows_start: bool,
-    /// True if the applied index 0 means that nothing is applied.
+    /// True if the applied index 0 means that nothing is applied. If false, 0 may also mean that the subject does not
+    /// report the index.
     pub(crate) shows_applied_index: bool,
-    /// `None` if every finding fails its run. Otherwise those that cost only time are advice, and so are those of these
-    /// own checkers.
+    /// `None` if every finding fails its run. Otherwise findings that can cost only time are warnings, and so are the
+    /// findings of the checkers in this list.
     pub(crate) advice: Option<&'static [&'static str]>,
 }
 
@@ -76,7 +78,7 @@ pub struct Options {
 pub(crate) struct Sign {
     pub(crate) after: u8,
     pub(crate) shown: u8,
-    /// What is wrong otherwise, and what to change.
+    /// The message for a campaign that has exercised `after` but not `shown`: what is wrong, and what to change.
     pub(crate) problem: &'static str,
 }
 
@@ -140,40 +142,44 @@ impl Options {
         Self { without: self.without.and(names), ..self }
     }
 
-    /// For a program on tokio whose tasks share one thread in production, as on a `current_thread` runtime or in a `LocalSet`.
-    /// No task is then [held up](crate::program#held-tasks) alone. All tasks of a node still wait together now and then, so
-    /// that several inputs arrive before they run.
+    /// For a program on tokio whose tasks share one thread in production, as on a `current_thread` runtime or in a
+    /// `LocalSet`. No task is then [held up](crate::program#held-tasks) alone. All tasks of a node still wait together
+    /// now and then, so that several inputs arrive before they run.
     #[must_use]
     pub const fn on_one_thread(self) -> Self {
         Self { is_on_one_thread: true, ..self }
     }
 
-    /// Tasks on tokio are never [held up](crate::program#held-tasks): they handle each input at once. Most races between them are
-    /// then not found.
+    /// Tasks on tokio are never [held up](crate::program#held-tasks): they handle each input at once. Most races
+    /// between them are then not found.
     #[must_use]
     pub const fn without_held_tasks(self) -> Self {
         Self { allows_held_tasks: false, ..self }
     }
 
-    /// For a server that survives a graceful shutdown, but no crash. It then [gets SIGTERM](crate::faults::Effect::Terminate) although its
-    /// scenario has no crashes. With crashes, it does so anyway.
+    /// For a server that survives a graceful shutdown, but no crash. It then [gets
+    /// SIGTERM](crate::faults::Effect::Terminate) although its scenario has no crashes. A scenario with crashes sends
+    /// SIGTERM without this option too.
     #[must_use]
     pub const fn with_shutdowns(self) -> Self {
         Self { has_shutdowns: true, ..self }
     }
 
-    /// For a Raft: the `names` of those [sizes](crate::Subject::sizes) that measure work in progress, such as `"bytes in flight"`. Once
-    /// the cluster has recovered and is idle, each must come down to 0 on each member that works (`leftovers`).
+    /// For a Raft: the `names` of those [sizes](crate::Subject::sizes) that measure work in progress, such as
+    /// `"bytes in flight"`. Once the cluster has recovered and is idle, each must come down to 0 on each member that
+    /// works (`leftovers`).
     ///
-    /// Other members may stay broken, so do not count what waits for them. For a size with a limit, count what is above the limit.
+    /// Other members may stay broken, so do not count what waits for them. For a size with a limit, count what is above
+    /// the limit.
     #[must_use]
     pub const fn empty_when_idle(self, names: &'static [&'static str]) -> Self {
         Self { empty_when_idle: names, ..self }
     }
 
-    /// For a Raft in which a new voter is elected even if it needs the vote of a server that has missed the change of
-    /// members, and campaigns more often. In plain Raft that server can stay a term ahead for ever, so without this
-    /// option no [recovery phase](crate::plan::RecoveryPhase) depends on such a vote.
+    /// For a Raft that can elect a new voter even if the election needs the vote of a stale voter: a server that has
+    /// missed the membership change. In plain Raft, a stale voter that campaigns more often than the new voter can stay
+    /// a term ahead for ever. So without this option no [recovery phase](crate::plan::RecoveryPhase) depends on such a
+    /// vote.
     #[must_use]
     pub const fn outpaces_stale_voters(self) -> Self {
         Self { outpaces_stale_voters: true, ..self }
@@ -189,7 +195,7 @@ impl Options {
 
     /// For a Raft that measures its timeouts in ticks of this `length`, and may lose some in a pause. It calls
     /// [`Outputs::tick`](crate::Outputs::tick) for each one that it counts. Its election timeouts, CheckQuorum and
-    /// leader stickiness are then judged by the sum of its ticks, and not by its clock.
+    /// leader stickiness are then checked against the sum of its ticks, and not against its clock.
     #[must_use]
     pub const fn reports_ticks(self, length: Duration) -> Self {
         let tick_ns = if length.as_nanos() > u64::MAX as u128 { u64::MAX } else { length.as_nanos() as u64 };
@@ -197,8 +203,8 @@ impl Options {
     }
 
     /// For a protocol whose followers may pass a read on to another server, and its answer back to the client. Such a
-    /// follower need not have applied what is committed, if it has since heard from a server that has
-    /// (`linearizable_reads`).
+    /// follower may answer without having applied all committed entries, if it has since heard from a server that has
+    /// applied them (`linearizable_reads`).
     #[must_use]
     pub const fn relays_reads(self) -> Self {
         Self { relays_reads: true, ..self }
@@ -223,9 +229,9 @@ impl Options {
         Self { only_members_campaign: true, ..self }
     }
 
-    /// For a Raft whose leader may go on leading after it has committed a configuration that gives it no vote. Raft lets
-    /// it step down then (dissertation §4.2.2). To lead on is safe, as long as the leader does not count itself in a
-    /// quorum.
+    /// For a Raft whose leader may go on leading after it has committed a configuration that gives it no vote. In plain
+    /// Raft, such a leader steps down (dissertation §4.2.2). Staying leader is safe, as long as the leader does not
+    /// count itself in a quorum.
     #[must_use]
     pub const fn leads_without_vote(self) -> Self {
         Self { leads_without_vote: true, ..self }
@@ -253,8 +259,8 @@ impl Options {
         Self { has_invariant: true, ..self }
     }
 
-    /// The simulator calls [`decided`](crate::Subject::decided). It then calls [`observe`](crate::Subject::observe) only
-    /// when a node starts, and not after steps. For a `Program`, the type of its view decides this.
+    /// The simulator calls [`decided`](crate::Subject::decided). It then calls [`observe`](crate::Subject::observe)
+    /// only when a node starts, and not after steps. For a `Program`, the type of its view decides this.
     #[must_use]
     pub const fn shows_decided(self) -> Self {
         Self { shows_decided: true, ..self }
@@ -275,17 +281,18 @@ impl Options {
     }
 
     /// For a Raft whose new leader answers [confirmed reads](crate::Subject::is_confirmed_read) before any client has
-    /// written. A leader can do so if it begins its term with an entry of its own (dissertation §6.4). Some runs then
-    /// begin their recovery phase with reads alone.
+    /// written. A leader can do so if it begins its term with an entry of its own (dissertation §6.4). With this
+    /// option, some runs begin their recovery phase with reads alone.
     #[must_use]
     pub const fn reads_when_idle(self) -> Self {
         Self { reads_when_idle: true, ..self }
     }
 
-    /// Runs spend fewer events on a cluster that cannot make progress. That suits only a protocol that answers its
-    /// clients, and need not find its bugs sooner.
+    /// Runs spend fewer events on a cluster that cannot make progress. Use this only for a protocol that answers its
+    /// clients. It does not always find bugs sooner.
     ///
-    /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times as much.
+    /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times the
+    ///   usual pause.
     /// - A scenario that is made from a [`Nemesis`](crate::Nemesis) has faults further apart, but more classes of them,
     ///   more operations, more late messages, and longer latencies and writes. In your own function that draws plans,
     ///   call [`Nemesis::draw_paced`](crate::Nemesis::draw_paced).
@@ -318,9 +325,9 @@ impl Options {
         Self { applies_only_durable: true, ..self }
     }
 
-    /// For a Raft in which the only voter leads only after its vote for itself is on disk (`election_safety`). Raft lets
-    /// such a node lead earlier, if no other node hears of the term and nothing is committed in it until the vote is on
-    /// disk.
+    /// For a Raft in which the only voter leads only after its vote for itself is on disk (`election_safety`). Raft
+    /// lets such a node lead earlier, if no other node hears of the term and nothing is committed in it until the vote
+    /// is on disk.
     #[must_use]
     pub const fn leads_only_by_durable_votes(self) -> Self {
         Self { leads_only_by_durable_votes: true, ..self }

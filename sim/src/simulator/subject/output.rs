@@ -15,12 +15,12 @@ pub trait Outputs<S: Subject> {
     /// disk is.
     fn write(&mut self, write: <S::Disk as Disk>::Write);
 
-    /// Shows the state of the node in the middle of a step. The checkers judge what the node has sent so far, and then this
-    /// state. A node whose state changes between two messages of one step calls this before the change, so that each message
-    /// is judged by the state that it was sent in. The state at the end of a step is always shown.
+    /// Shows the state of the node in the middle of a step. The checkers check what the node has sent so far, and then
+    /// this state. A node whose state changes between two messages of one step calls this before the change, so that
+    /// each message is checked against the state that it was sent in. The state at the end of a step is always shown.
     ///
-    /// Under a wrapper ([`Synchronous`](super::Synchronous), [`Replayed`](super::Replayed)) this does nothing: the checkers
-    /// then see only the state at the end of a step.
+    /// Under a wrapper ([`Synchronous`](super::Synchronous), [`Replayed`](super::Replayed)) this does nothing: the
+    /// checkers then see only the state at the end of a step.
     fn show(&mut self, node: &mut S) {
         let _ = node;
     }
@@ -35,38 +35,42 @@ pub trait Outputs<S: Subject> {
     /// result.
     fn end_operation(&mut self);
 
-    /// Like [`end_operation`](Self::end_operation), for a change of members that the node has begun and leaves unfinished. This
-    /// matters only to [`CHANGES_END`](crate::checkers::CHANGES_END).
+    /// Like [`end_operation`](Self::end_operation), for a change of members that the node has begun and leaves
+    /// unfinished. This matters only to [`CHANGES_END`](crate::checkers::CHANGES_END).
     fn give_up_operation(&mut self) {
         self.end_operation();
     }
 
     /// Like [`end_operation`](Self::end_operation), for a change of members, with its result. With
-    /// [`CHANGES_END`](crate::checkers::CHANGES_END), [`Done`](ChangeOutcome::Done) must be true.
+    /// [`CHANGES_END`](crate::checkers::CHANGES_END), the run fails if the node reports [`Done`](ChangeOutcome::Done)
+    /// for a configuration that is not committed.
     fn end_change(&mut self, outcome: ChangeOutcome) {
         if outcome == ChangeOutcome::Unknown { self.give_up_operation() } else { self.end_operation() }
     }
 
-    /// For a Raft: says that the node handles a request or a reply with this `term`. If that is later than its own, the node must have
-    /// adopted it by the end of this step, or once its writes are complete ([`LATER_TERMS`](crate::checkers::LATER_TERMS)).
+    /// For a Raft: says that the node handles a request or a reply with this `term`. If that is later than its own, the
+    /// node must have adopted it by the end of this step, or once its writes are complete
+    /// ([`LATER_TERMS`](crate::checkers::LATER_TERMS)).
     ///
-    /// Leave out the messages that it may ignore: pre-votes that are asked for or granted, and vote requests under leader stickiness.
+    /// Leave out the messages that it may ignore: pre-votes that are asked for or granted, and vote requests under
+    /// leader stickiness.
     fn hears_term(&mut self, term: u64) {
         let _ = term;
     }
 
-    /// For a Raft that [reports ticks](crate::Options::reports_ticks): it counts one. Call this only in a step for
-    /// [`Input::DeadlineReached`](super::Input::DeadlineReached).
+    /// For a Raft that [reports ticks](crate::Options::reports_ticks): reports that the node has counted one tick. Call
+    /// this only in a step for [`Input::DeadlineReached`](super::Input::DeadlineReached).
     fn tick(&mut self) {}
 
-    /// Only [`Synchronous`](super::Synchronous) calls this, at the end of a step that has waited or that another
-    /// follows at once.
+    /// Only [`Synchronous`](super::Synchronous) calls this, to show the node's state when a step of the wrapped subject
+    /// ends. That step may have waited for a write, and a queued input may follow at once.
     #[doc(hidden)]
     fn end_step(&mut self, node: &mut S) {
         self.show(node);
     }
 
-    /// Only `sim::raft` and [`Synchronous`](super::Synchronous) call this.
+    /// Tells the checkers a fact about this step that its messages do not show. Only `sim::raft` and
+    /// [`Synchronous`](super::Synchronous) call this.
     #[doc(hidden)]
     fn imply(&mut self, claim: ImplicitClaim) {
         let _ = claim;
@@ -82,8 +86,8 @@ pub trait Outputs<S: Subject> {
     /// Stops the node because it found itself in an impossible state. The run fails, as for a crash.
     fn stop(&mut self, reason: String);
 
-    /// Reports that this step breaks the rule of one of the subject's own [`CHECKERS`](Subject::CHECKERS). The run fails,
-    /// unless that checker is switched off.
+    /// Reports that this step breaks the rule of one of the subject's own [`CHECKERS`](Subject::CHECKERS). The run
+    /// fails, unless that checker is switched off.
     fn violate(&mut self, checker: &'static str, detail: String) {
         self.stop(format!("{checker}: {detail}"));
     }
@@ -129,7 +133,7 @@ pub enum Response<Answer> {
 }
 
 impl<Answer> Response<Answer> {
-    /// The same response with another answer.
+    /// Converts the answer of a `Done` with `change`. Other responses stay as they are.
     pub(crate) fn map<T>(self, change: impl FnOnce(Answer) -> T) -> Response<T> {
         match self {
             Self::Done { answer, index } => Response::Done { answer: change(answer), index },

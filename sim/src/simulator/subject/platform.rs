@@ -2,11 +2,12 @@
 
 use crate::model::plan::{Effect, FaultClass, WriteError};
 
-/// What the nodes of a subject run on. Other code asks for one of these properties, and never which platform it has.
+/// What the nodes of a subject run on. Other code tests these properties, and never compares platforms.
 #[derive(Debug)]
 pub(crate) struct Platform {
     // ---- Faults ----
-    /// The class of an effect that a node is told of, and carries out itself. `None` if the simulator carries it out.
+    /// Returns the fault class of an effect that the node carries out itself, after the simulator has notified it.
+    /// Returns `None` if the simulator carries out the effect.
     pub(crate) own_faults: fn(&Effect) -> Option<FaultClass>,
     /// True if nodes are told when all faults are over.
     pub(crate) ends_own_faults: bool,
@@ -17,7 +18,7 @@ pub(crate) struct Platform {
 
     // ---- Nodes ----
     /// True if the user has written the subject. Reports then have hints about its traits, and with the feature
-    /// `hermetic`, it is kept from the real machine.
+    /// `hermetic`, the subject is isolated from the real machine.
     pub(crate) is_users_code: bool,
     /// True if clients run on the nodes, so that a crash ends their sessions.
     pub(crate) has_clients_on_nodes: bool,
@@ -28,13 +29,13 @@ pub(crate) struct Platform {
     pub(crate) has_kernel: bool,
 
     // ---- Reports ----
-    /// What a crash is called.
+    /// The word that reports use for the crash of a node.
     pub(crate) crash: &'static str,
     /// What reports call the nodes that are no client hosts. `None` if they count all nodes.
     pub(crate) server: Option<&'static str>,
-    /// The heading of what nodes are doing in a run that makes no progress.
+    /// In the report of a stalled run, the heading above the list of what the nodes are doing.
     pub(crate) stalled_heading: &'static str,
-    /// True if the subject's condition says why requests fail, such as a wrong port.
+    /// True if the error of the subject's `EVENTUALLY` condition says why requests fail, such as a wrong port.
     pub(crate) explains_stalls: bool,
     /// True if runs have so many events that a report has a story, and plots of the load.
     pub(crate) has_story: bool,
@@ -44,17 +45,19 @@ pub(crate) struct Platform {
     pub(crate) is_slow: bool,
     /// True if even a short campaign must exercise all features.
     pub(crate) needs_all_features: bool,
-    /// The number of seeds that `fuzz` runs unless it is told. `None` for the default of the program.
+    /// The number of seeds that `fuzz` runs if the user gives no number. `None` for the default of the program.
     #[cfg_attr(not(feature = "command-line"), expect(dead_code))]
     pub(crate) seeds: Option<u64>,
-    /// The number of runs that find out what the subject shows, and how many of them are compared with a second run.
-    /// Of slow runs, only the plans are read.
+    /// `(size, compared)`: the number of sample runs that find out which state the subject exposes, and how many of
+    /// them are repeated to check determinism. On a slow platform, only the plans of the sample are read.
     pub(crate) sample: (usize, usize),
-    /// The first seed that a campaign repeats even if it is clean. A slow one has some verdicts before that.
+    /// The lowest seed whose run a campaign repeats to check determinism, even if the run passes. Every 64th seed after
+    /// it is repeated too. It is above 0 on a slow platform, so that a campaign has some results first.
     pub(crate) first_repeated: u64,
-    /// After the faults, a condition must stay true for the bound divided by this number.
+    /// After the faults, a condition must stay true for the time limit of recovery divided by this number.
     pub(crate) stable_part: u64,
-    /// True if recovery is checked at length: with goals from the time of the faults, and sometimes for the whole bound.
+    /// True if recovery is checked at length: the checks take account of the requests from the time of the faults, and
+    /// some runs go on until the recovery deadline.
     pub(crate) has_long_recovery: bool,
     /// True if recovery begins with a read of every key that was written, and needs a write to succeed.
     pub(crate) reads_all_keys: bool,
@@ -62,11 +65,11 @@ pub(crate) struct Platform {
     pub(crate) distrusts_log_lines: bool,
     /// True if a scenario may have long runs, and shrinking may try other seeds and take a default time.
     pub(crate) has_further_runs: bool,
-    /// So many [variations](crate::analysis::report::nearby) of a tape are cheap enough to be tried in any case.
+    /// The number of [variations](crate::analysis::report::nearby) of a tape that are cheap enough to try in any case.
     pub(crate) nearby_runs: u64,
     /// The default budget of `shrink`, in the [work](crate::run::AnyWorld::work) of its runs.
     pub(crate) shrink_work: u64,
-    /// True if runs may be made in other orders than that of time.
+    /// True if a run may execute its events in another order than by time, as with random priorities.
     pub(crate) has_other_orders: bool,
     /// False if only the plan of a failing run is shrunk.
     pub(crate) shrinks_steps: bool,
@@ -109,12 +112,12 @@ impl Platform {
     /// Programs that use tokio, sockets or files.
     pub(crate) const SERVICES: Self = Self { is_service: true, shrink_work: 3_000_000, ..Self::STATE_MACHINES };
 
-    /// A `sim::Test` with clients, or with checks after the run. Those rely on time, and on messages that only the
-    /// faults of the test lose.
+    /// A `sim::Test` with clients, or with checks after the run. Its scripts and checks rely on timing, and on no
+    /// message being lost except through the test's own faults.
     #[cfg(all(feature = "io", feature = "tokio"))]
     pub(crate) const SCRIPTED_SERVICES: Self = Self { has_other_orders: false, shrinks_steps: false, ..Self::SERVICES };
 
-    /// Their runs take about a second. Their trace hashes cover the contents of messages.
+    /// Machines with real servers. Their runs take about a second. Their trace hashes cover the contents of messages.
     pub(crate) const MACHINES: Self = Self {
         own_faults: faults_of_machines,
         ends_own_faults: true,
@@ -148,7 +151,8 @@ impl Platform {
     };
 }
 
-/// A machine stays up while its processes are killed, its clock is set, or its writes fail.
+/// The `own_faults` of machines. A machine stays up while its processes are killed, its clock is set, or its writes
+/// fail.
 fn faults_of_machines(effect: &Effect) -> Option<FaultClass> {
     Some(match effect {
         Effect::Kill => FaultClass::ProcessCrash,

@@ -16,7 +16,7 @@ use crate::base::{Choice, Fingerprint, NodeId, NodeSet};
 /// inputs, and equal states that came about in different ways count as different.
 #[derive(Debug)]
 pub struct Replayed<S: Subject> {
-    /// In a clone it is made when it is first needed. Most clones never need it.
+    /// The wrapped node. A clone rebuilds it from `start` and `inputs` on first use. Most clones never use it.
     core: OnceCell<S>,
     start: Arc<Start<S>>,
     inputs: Vec<(u64, Input<S>)>,
@@ -45,6 +45,7 @@ impl<S: Subject> Start<S> {
 }
 
 impl<S: Subject> Replayed<S> {
+    /// The wrapped node. In a clone, the first call starts a new node and replays all inputs to it.
     fn inner(&self) -> &S {
         self.core.get_or_init(|| {
             let mut core = self.start.start().expect("it has started from the same before");
@@ -127,7 +128,7 @@ impl<S: Subject> Subject for Replayed<S> {
     }
 }
 
-/// Ignores all outputs: they were carried out when the input came first.
+/// Discards the outputs of replayed steps. The simulator carried them out when the original node took those steps.
 struct IgnoredOutputs;
 
 impl<S: Subject> Outputs<S> for IgnoredOutputs {

@@ -5,7 +5,8 @@ pub(crate) const SEGMENT_KINDS: [&str; 5] = ["Syn", "Data", "Ack", "Fin", "Reset
 /// The index of `Data` in [`SEGMENT_KINDS`].
 pub(crate) const DATA: u8 = 1;
 
-/// The type of segments with data, among all `kinds` of messages of a subject that uses TCP.
+/// The index of the `Data` segment in `kinds`, the message types of a subject that uses TCP. `None` if `kinds` is too
+/// short to end with the segment types.
 pub(crate) fn kind_of_data(kinds: &[&str]) -> Option<u8> {
     Some(kinds.len().checked_sub(SEGMENT_KINDS.len())? as u8 + DATA)
 }

@@ -17,11 +17,12 @@ pub const RESTARTS: &str = "restarts";
 pub const IDLE: &str = "idle";
 pub const LOAD: &str = "load";
 pub const FINAL_RECOVERY: &str = "final_recovery";
-/// This time is also in one of the parts above.
+/// The time of client programs and commands. It is also counted in one of the parts above.
 pub const OTHER_PROGRAMS: &str = "clients_and_commands";
 
 thread_local! {
-    /// Microseconds of real time, by part. They are kept outside the run, so that they can reach no report of it.
+    /// Microseconds of real time, by part. They are kept outside the run, so that real time cannot leak into the run's
+    /// report.
     pub(crate) static SPENT: RefCell<Named> = RefCell::default();
     /// The system calls that have failed because they are not simulated.
     pub(crate) static MISSING_CALLS: RefCell<Named> = RefCell::default();
@@ -37,7 +38,7 @@ pub fn note_missing_call(name: &str) {
     MISSING_CALLS.with_borrow_mut(|calls| calls.add(name, 1));
 }
 
-/// Lets reports show `text` for a `value` that no client can have written.
+/// Records that a server has returned a `value` that no client can have written. Reports show it as `text`.
 pub fn note_foreign_value(value: Value, text: String) {
     RunContext::with(|context| context.foreign_values.push((value, text)));
 }
@@ -48,13 +49,13 @@ pub fn note_goal(is_met: bool, name: &str) {
     RunContext::with(|context| context.assertions.goals.add(name, (is_met && !was_met).into()));
 }
 
-/// Tells reports which `server` a client machine asks for the request that has just arrived.
+/// Records, for reports, the `server` to which a client machine sends the request that it has just received.
 pub fn note_asked(server: NodeId) {
     RunContext::remark(RemarkKind::AskedServer(server), &String::new);
 }
 
-/// Returns the end of the first line of a crash in `site`, a function or a file. Unlike other numbers, those in its
-/// name stay in the signature.
+/// Returns `, in {site}`, the suffix for the first line of a crash message. `site` is a function or a file. Also
+/// registers the site, so that the digits in its name stay in the signature, where other numbers become `#`.
 #[must_use]
 pub fn in_crash_site(site: &str) -> String {
     let words = format!(", in {site}");
@@ -65,7 +66,7 @@ pub fn in_crash_site(site: &str) -> String {
     words
 }
 
-/// Counts system calls. Budgets of work include them.
+/// Adds `count` to the system calls of the current run. They count towards budgets of work, such as the shrinker's.
 pub fn note_system_calls(count: u64) {
     RunContext::with(|context| context.system_calls += count);
 }
@@ -75,7 +76,8 @@ pub fn note_lost_failed_sync() {
     RunContext::with(|context| context.has_lost_failed_sync = true);
 }
 
-/// Calls `action` with the value of this type that all machines of the current run share.
+/// Calls `action` with the one value of type `T` that all machines of the current run share. The first call in a run
+/// creates it with `T::default()`.
 pub fn with_shared<T: Default + Send + 'static, R>(action: impl FnOnce(&mut T) -> R) -> R {
     let shared = RunContext::with(|context| {
         let known = context.values.iter().position(|(_, value)| value.0.is::<Mutex<T>>());
@@ -88,7 +90,8 @@ pub fn with_shared<T: Default + Send + 'static, R>(action: impl FnOnce(&mut T) -
     action(&mut value.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// If the plan waits for a milestone, calls `is_reached` with a number for that wait, and with the milestone.
+/// If the plan waits for a milestone, calls `is_reached` with a number that identifies the wait, and with the
+/// milestone. If it returns true, the wait ends.
 pub fn check_milestone(is_reached: impl FnOnce(usize, Milestone) -> bool) {
     if RunContext::with(|context| context.milestone).is_some_and(|(wait, milestone)| is_reached(wait, milestone)) {
         RunContext::with(|context| context.milestone = None);

@@ -22,8 +22,8 @@ use crate::model::plan::WriteError;
 /// [snapshot](Disk::stores_snapshot), or a message of a Raft. The checkers then see the state after the step, but
 /// without the commits of entries that are [still to be written](Disk::changes_log_from).
 ///
-/// All checkers apply. They judge a message when the node handles it, and its timers by the time at which the step
-/// began. So a heartbeat or an election that is late only because of the disk breaks no rule.
+/// All checkers apply. They check a message when the node handles it, and check the node's timers against the time at
+/// which the step began. So a heartbeat or an election that is late only because of the disk breaks no rule.
 #[derive(Clone, Debug)]
 pub struct Synchronous<S: Subject> {
     core: S,
@@ -31,7 +31,7 @@ pub struct Synchronous<S: Subject> {
     is_writing: bool,
     /// The outputs of the last step that are still to be carried out.
     rest: CollectedOutputs<S>,
-    /// The inputs that have arrived since.
+    /// The inputs that have arrived while the node was waiting for a write, the oldest first.
     waiting: VecDeque<Input<S>>,
     /// Set while the state is shown in the middle of a step.
     midway: Option<Midway>,
@@ -39,6 +39,7 @@ pub struct Synchronous<S: Subject> {
     shown: Option<Observation>,
 }
 
+/// Describes an unfinished step while the checkers look at the node's state.
 #[derive(Clone, Copy, Debug)]
 struct Midway {
     exposed: Exposed,
@@ -48,7 +49,8 @@ struct Midway {
     hides_applied: bool,
 }
 
-/// What others can see of an unfinished step. If several apply, the last of this list counts.
+/// The kind of output by which an unfinished step becomes visible outside the node. If several apply, the greatest
+/// variant counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Exposed {
     Message,
@@ -56,6 +58,7 @@ enum Exposed {
     Answer,
 }
 
+/// A call of `Outputs` by the wrapped subject, stored until the writes before it are durable.
 #[derive(Clone, Debug)]
 enum Effect<S: Subject> {
     Send(NodeId, S::Message),
@@ -76,7 +79,7 @@ enum Effect<S: Subject> {
 /// Collects the outputs of a step.
 #[derive(Clone, Debug)]
 struct CollectedOutputs<S: Subject> {
-    /// A tick has caused the step, and so comes before all effects.
+    /// The number of calls of `Outputs::tick`. A tick causes its step, so ticks are passed on before all effects.
     ticks: u32,
     effects: VecDeque<Effect<S>>,
 }
@@ -144,6 +147,7 @@ impl<S: Subject> Synchronous<S> {
         &self.core
     }
 
+    /// Runs a whole step of the wrapped subject, and carries out its outputs up to the first write.
     fn begin_step(&mut self, now_ns: u64, input: Input<S>, out: &mut impl Outputs<Self>) {
         self.core.step(now_ns, input, &mut self.rest);
         self.continue_step(out);
@@ -194,7 +198,8 @@ impl<S: Subject> Synchronous<S> {
         }
     }
 
-    /// Shows the state in the middle of a step, before `next` and the writes after it.
+    /// Shows the node's state to the checkers in the middle of a step, just before the write `next` starts. `next` and
+    /// the later writes of the step count as unwritten.
     fn show_midway(&mut self, exposed: Exposed, next: &<S::Disk as Disk>::Write, out: &mut impl Outputs<Self>) {
         let later = self
             .rest
@@ -207,12 +212,14 @@ impl<S: Subject> Synchronous<S> {
         self.midway = None;
     }
 
-    /// True while the state is shown only because of a message. An invariant may rely on the writes of the step.
+    /// True while the state is shown only because of a message. The subject's invariant does not see the node then,
+    /// since it may rely on writes that the step has not finished.
     fn has_only_sent(&self) -> bool {
         self.midway.is_some_and(|midway| midway.exposed == Exposed::Message)
     }
 
-    /// The state `now` after a step, without the commits that may depend on its remaining writes.
+    /// Takes `now`, the state at the end of the step, and returns it without the commits that may depend on the step's
+    /// remaining writes.
     fn before_writes(&self, mut now: Observation, midway: Midway) -> Observation {
         let shown = self.shown.unwrap_or_default();
         let leads = now.role == Role::Leader || shown.role == Role::Leader;
@@ -321,7 +328,7 @@ impl<S: Subject> Subject for Synchronous<S> {
         }
     }
 
-    /// A node that waits inside its write cannot decide to go on.
+    /// Always stops the node: the wrapped subject has already run its step as if the write had succeeded.
     fn write_failed(&mut self, _: u64, _: WriteError, _: &mut impl Outputs<Self>) -> bool {
         false
     }

@@ -33,7 +33,7 @@ pub(crate) struct Layout {
     pub(crate) clients: HostSet,
     /// The hosts that wait for the end of the faults.
     pub(crate) conditions: HostSet,
-    /// How long the scripts may take, in ns. If the seed draws faults, that counts from their end.
+    /// How long the scripts may take, in ns. If the seed draws faults, this time counts from the end of the faults.
     pub(crate) within_ns: u64,
     pub(crate) has_drawn_faults: bool,
     pub(crate) raft_patterns: Patterns,
@@ -55,13 +55,14 @@ impl Layout {
         find_hosts(self.names.all(), &self.roles, text)
     }
 
-    /// True if it has scripts, and nothing to check once they have ended.
+    /// True if the run ends when the scripts end: the test has scripts, but no workload clients and no conditions.
     pub(crate) fn ends_with_scripts(&self) -> bool {
         self.subject.has_scripts && !self.subject.has_clients && self.conditions.is_empty()
     }
 }
 
-/// The hosts that `text` names, by their own names or by those of their roles.
+/// Parses `text`, a list of host names and role names that is separated by spaces or commas. Case is ignored. If a word
+/// is unknown or the list is empty, the error lists the valid names.
 #[cfg(all(feature = "io", feature = "tokio"))]
 pub(crate) fn find_hosts(names: &[String], roles: &[HostRole], text: &str) -> Result<HostSet, String> {
     let find = |word: &str| {
@@ -84,7 +85,8 @@ pub(crate) fn find_hosts(names: &[String], roles: &[HostRole], text: &str) -> Re
 }
 
 thread_local! {
-    /// The systems that this thread has made, one for each scenario. A tape has no code, so it finds that here.
+    /// The systems that this thread has made, one for each scenario. A tape stores only names, so deserializing it
+    /// looks up the code of its hosts here.
     static KNOWN: RefCell<Vec<System>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -105,7 +107,7 @@ impl System {
     }
 }
 
-/// A system in a tape.
+/// The form in which a tape stores a system: the names of its scenario and of its hosts.
 #[derive(Serialize, Deserialize)]
 struct Written {
     scenario: String,
