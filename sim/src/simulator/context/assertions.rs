@@ -7,9 +7,10 @@ use super::RunContext;
 pub(crate) struct Assertions {
     /// The features of the subject. `None` outside a run.
     pub(super) features: Option<&'static [&'static str]>,
-    /// For each feature, how often its assertion was met. `None` if none was reached. May be empty.
+    /// For each feature, how often its assertion was true. `None` if the run has not reached the assertion. The list is
+    /// empty until the first assertion.
     pub(crate) met: Vec<Option<u64>>,
-    /// The same for the assertions of real servers.
+    /// How often each assertion of real servers was true, by name.
     pub(crate) named: Named,
     /// The goals of a cluster file. Each counts at most once in a run.
     pub(crate) goals: Named,
@@ -22,7 +23,8 @@ pub(crate) struct Assertions {
 pub(crate) struct Named(pub(crate) Vec<(String, u64)>);
 
 impl Named {
-    /// Like [`add`](Self::add), for names that servers print. A campaign of weeks must not collect ever more of them.
+    /// Like [`add`](Self::add), for names that servers print. To bound the memory of a long campaign, new names count
+    /// as "other causes" once there are 200 names.
     pub(crate) fn add_cause(&mut self, cause: &str, count: u64) {
         const MOST: usize = 200;
         let has_room = self.0.len() < MOST || self.0.iter().any(|(known, _)| known == cause);
@@ -58,8 +60,8 @@ pub fn sometimes(condition: bool, name: &'static str) {
     assert!(count_feature(condition, name), "`sometimes` names {name:?}: add that name to FEATURES");
 }
 
-/// Like [`sometimes`], but returns false if `name` is not among the features. This is for a subject that another one
-/// may wrap without its features.
+/// Like [`sometimes`], but returns false instead of panicking if `name` is not among the features. This is for a
+/// subject that another one may wrap without its features.
 #[doc(hidden)]
 pub fn count_feature(condition: bool, name: &'static str) -> bool {
     let count = |context: &mut RunContext| {

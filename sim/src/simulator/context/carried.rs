@@ -1,21 +1,22 @@
-//! The thread-local state of a run, for the threads of a node that take turns with the thread of the run.
+//! Moves the thread-local state of a run between threads. A node may have threads of its own, which take turns with the
+//! thread of the run.
 
 use super::{LENT, RunContext};
 use crate::base::Names;
 use crate::base::logs::CarriedLines;
 use crate::base::panics::CarriedPanics;
 
-/// What passes from one thread to the next with each turn.
+/// The thread-local state that one thread hands to the next: the context, log lines, panics and host names.
 pub(crate) struct Carried(RunContext, CarriedLines, CarriedPanics, Names);
 
 impl Carried {
-    /// Called by the thread whose turn ends.
+    /// Removes the state from this thread. Called by the thread whose turn ends.
     pub(crate) fn take() -> Self {
         let names = Names::default().replace_used();
         Self(LENT.take(), CarriedLines::take(), CarriedPanics::take(), names)
     }
 
-    /// Called by the thread whose turn begins.
+    /// Installs the state on this thread. Called by the thread whose turn begins.
     pub(crate) fn put(self) {
         LENT.set(self.0);
         self.1.put();

@@ -9,7 +9,8 @@ const GROUPS: usize = 64;
 /// The state of the fault points and knobs of one run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FaultPoints {
-    /// For each group, one bit for each of its next calls, the lowest first: 1 if the call returns true. May be empty.
+    /// For each group, one bit for each of its next calls, the lowest first: 1 if that call of `buggify` returns true.
+    /// Empty while no group is enabled.
     next_calls: Vec<u64>,
     /// One bit for each group whose knobs are small.
     pub(super) small_knobs: u64,
@@ -24,14 +25,15 @@ impl FaultPoints {
         Self { small_knobs, ..Self::default() }
     }
 
-    /// Lets the next `calls` in each of these `groups` return true, as the bits say.
+    /// Enables fault points. Bit `g` of `groups` selects group `g`. In each selected group, bit `k` of `calls` is the
+    /// result of the `k`-th call of `buggify` from now, counted from 0.
     pub(crate) fn enable(&mut self, groups: u64, calls: u64) {
         self.next_calls.resize(GROUPS, 0);
         let enabled = self.next_calls.iter_mut().enumerate().filter(|(group, _)| groups >> group & 1 == 1);
         enabled.for_each(|(_, next_calls)| *next_calls = calls);
     }
 
-    /// No call returns true from now on.
+    /// Disables all fault points, so that `buggify` returns false.
     pub(super) fn disable(&mut self) {
         self.next_calls.clear();
     }
@@ -98,12 +100,14 @@ pub(crate) fn is_small(name: &'static str) -> bool {
     RunContext::try_with(look_up).unwrap_or(false)
 }
 
-/// Faster than [`group_of`], since knobs are read in every step.
+/// The group of a knob, in `0..GROUPS`: the top 6 bits of the hash of its name. This hash is faster than that of
+/// [`group_of`], which matters because knobs are read in every step.
 fn group_of_knob(name: &str) -> u64 {
     Fingerprint::of(name) >> 58
 }
 
-/// The same on every machine.
+/// The group of a fault point, in `0..GROUPS`: the top 6 bits of the hash of its name. It is the same on every
+/// computer.
 fn group_of(name: &str) -> usize {
     (Fingerprint::of_words(&name) >> 58) as usize
 }

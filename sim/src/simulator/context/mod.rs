@@ -27,48 +27,52 @@ pub(crate) use self::remarks::{Remark, RemarkKind};
 use crate::base::{NodeId, RequestId};
 use crate::model::plan::Milestone;
 
-/// A `World` holds these, and must stay `UnwindSafe`.
+/// A value of any type that lives as long as one run. `AssertUnwindSafe` keeps the `World` that holds it `UnwindSafe`.
 type RunValue = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
 
-/// Functions without `self` work on the context that is lent to this thread. Outside a run, that is an empty one.
+/// The state that the simulator shares with the code inside its nodes during one run. Functions without `self` work on
+/// the context that is lent to this thread. Outside a run, they work on an empty context.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunContext {
     pub(crate) fault_points: FaultPoints,
     pub(crate) assertions: Assertions,
-    /// By node. May be empty.
+    /// The faults inside each node's process, by node index. A node beyond the end of the list has none.
     processes: Vec<ProcessFaults>,
     /// What scripts have asked for, the oldest first.
     orders: VecDeque<Order>,
-    /// What scripts have set for links, the oldest first. Unlike an order, it counts for the messages of the same step.
+    /// What scripts have set for links, the oldest first. Unlike an order, a setting already applies to the messages of
+    /// the step that makes it.
     pub(crate) link_settings: Vec<LinkSetting>,
-    /// The values that a test has made for this run, each with the address of its `PerRun`. Those that machines share
-    /// have 0.
+    /// The values that a test has made for this run, each with the address of its `PerRun`. The values that machines
+    /// share through `with_shared` have the address 0.
     pub(crate) values: Vec<(usize, RunValue)>,
     /// What the current event has to add to a timeline. `None` unless the run is recorded.
     remarks: Option<Vec<Remark>>,
     pub(crate) stall: Stall,
-    /// What machines are to report, with the number of the entry that waits for it. `None` once they have.
+    /// The milestone that an entry of the plan waits for, with the number of that entry. A machine resets it to `None`
+    /// when it reaches the milestone.
     pub(crate) milestone: Option<(usize, Milestone)>,
     /// True once a power failure of a machine has lost a write whose sync had failed.
     pub(crate) has_lost_failed_sync: bool,
     /// The number of system calls that real processes have made.
     pub(crate) system_calls: u64,
-    /// The number of their syncs.
+    /// The number of disk syncs that real processes have begun.
     pub(crate) syncs: u64,
-    /// The number of steps in which the user's commands have worked.
+    /// The number of steps in which a set-up command, a check or an operation of the cluster file has run.
     pub(crate) steps_of_commands: u64,
     pub(crate) busy_waits: BusyWaits,
     /// The server that leads, by the facts in its log lines.
     pub(crate) stated_leader: Option<NodeId>,
     /// See [`ask_for_obstacles`](crate::__private::ask_for_obstacles).
     pub(crate) obstacles_ppm: u32,
-    /// True while a follower meets obstacles.
+    /// True while the recovery phase makes a follower catch up over a slow link.
     pub(crate) has_slow_link: bool,
-    /// True while no check of a received snapshot may end.
+    /// True while the recovery phase delays the check of a received snapshot: `is_snapshot_check_slow` then returns
+    /// true.
     pub(crate) holds_snapshot_checks: bool,
     /// True if blocking work was aborted after it had begun.
     pub(crate) has_aborted_thread: bool,
-    /// The words that name the functions and files in which real processes have crashed.
+    /// A text `, in {site}` for each function or file in which a real process has crashed.
     pub(crate) crash_sites: Vec<String>,
     /// The values that real servers have returned in this step and that no client can have written, with their texts.
     pub(crate) foreign_values: Vec<(crate::histories::linearizability::Value, String)>,
@@ -81,29 +85,32 @@ pub(crate) struct RunContext {
 pub(crate) enum BusyWaits {
     #[default]
     NotSkipped,
-    /// One was skipped since the last progress.
+    /// A busy wait was skipped since the last progress.
     Skipped,
-    /// A stall has followed that. Threads now run at their real speed, each for a limited number of polls.
+    /// The run has stalled after a skipped busy wait. Threads now run at their real speed, each for a limited number of
+    /// polls.
     InDoubt,
 }
 
 impl BusyWaits {
-    /// Notes that one is skipped, and returns true, unless that is in doubt.
+    /// Returns true if a busy wait may be skipped, and then records the skip. Returns false in the state `InDoubt`.
     pub(crate) fn may_skip(&mut self) -> bool {
         self.replace(Self::NotSkipped, Self::Skipped);
         *self == Self::Skipped
     }
 
-    /// Called after progress.
+    /// Called when the run makes progress: the skips so far cannot explain a later stall.
     pub(crate) fn forget(&mut self) {
         self.replace(Self::Skipped, Self::NotSkipped);
     }
 
-    /// Called at a stall. Returns true if that puts skipping in doubt.
+    /// Called when the run stalls. If a busy wait was skipped since the last progress, switches to `InDoubt` and
+    /// returns true.
     pub(crate) fn stop_skipping(&mut self) -> bool {
         self.replace(Self::Skipped, Self::InDoubt)
     }
 
+    /// Switches to `new` if the state is `old`. Returns true if it has switched.
     fn replace(&mut self, old: Self, new: Self) -> bool {
         let is_old = *self == old;
         if is_old {
@@ -122,7 +129,8 @@ pub(crate) struct Stall {
     pub(crate) polls: u64,
     /// The number of the last poll of each task that waits.
     pub(crate) last_polls: Vec<u64>,
-    /// The `last_polls` of the same run, if it is made again to take backtraces in them.
+    /// The numbers of the polls in which to take backtraces. Empty in the first run. A stalled run is repeated with
+    /// this set to its `last_polls`.
     pub(crate) traced_polls: Vec<u64>,
 }
 
@@ -131,7 +139,8 @@ thread_local! {
 }
 
 impl RunContext {
-    /// `features` are those of the subject.
+    /// The context for a new run. `features` are the subject's `FEATURES`. `small_knobs` has one bit for each group of
+    /// knobs that are small in this run.
     pub(crate) fn new(features: &'static [&'static str], small_knobs: u64) -> Self {
         let assertions = Assertions { features: Some(features), ..Assertions::default() };
         Self { fault_points: FaultPoints::new(small_knobs), assertions, ..Self::default() }
@@ -142,12 +151,14 @@ impl RunContext {
         Loan(Some(LENT.replace(std::mem::take(self))))
     }
 
-    /// Until the loan is dropped, code on this thread has the knobs of the run, but meets no fault and leaves no trace.
+    /// Replaces the context of this thread by a scratch one until the loan is dropped. Code then sees the knobs of the
+    /// run, but no faults, and its assertions and remarks are discarded.
     pub(crate) fn set_aside() -> Loan {
         Self::with(|run| Self::new(run.assertions.features.unwrap_or_default(), run.fault_points.small_knobs)).lend()
     }
 
-    /// `action` must not call code of the subject.
+    /// Calls `action` with the context of this thread. `action` must not call code of the subject, which might borrow
+    /// the context again and panic.
     #[inline]
     pub(crate) fn with<T>(action: impl FnOnce(&mut Self) -> T) -> T {
         LENT.with_borrow_mut(action)
@@ -164,7 +175,8 @@ impl RunContext {
         Self::try_with(|context| context.assertions.features.is_some()) == Some(true)
     }
 
-    /// Called on the thread of the run, once that is over.
+    /// Drops the per-run values, the newest first, and ignores panics of their destructors. Called on the thread of the
+    /// run after the run has ended.
     pub(crate) fn drop_values(&mut self) {
         while !self.values.is_empty() {
             crate::base::ignore_panic(&mut || drop(self.values.pop()));
@@ -180,7 +192,8 @@ impl RunContext {
     }
 }
 
-/// Holds the context that the thread had before, and restores it.
+/// A guard for a lent context. It holds the thread's previous context, and restores it when the loan ends or is
+/// dropped.
 pub(crate) struct Loan(Option<RunContext>);
 
 impl Loan {

@@ -4,6 +4,7 @@ use super::RunContext;
 use crate::base::{HostSet, NodeId};
 use crate::model::plan::Fault;
 
+/// A request of a script to the simulator.
 #[derive(Clone, Debug)]
 #[cfg_attr(not(all(feature = "io", feature = "tokio")), allow(dead_code))]
 pub(crate) enum Order {
@@ -11,7 +12,7 @@ pub(crate) enum Order {
     Waits(NodeId),
     /// The script of the client has ended.
     Ends(NodeId),
-    /// Injects faults, which last until a script undoes them. A timeline `says` that in the terms of the script.
+    /// Injects faults, which last until a script undoes them. `says` is the text for the timeline.
     Inject { faults: Vec<Fault>, says: String },
     /// Undoes these effects on these hosts, whichever orders have caused them.
     Undo { faults: Vec<Fault>, says: String },

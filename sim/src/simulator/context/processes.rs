@@ -18,11 +18,11 @@ pub(crate) struct ProcessFaults {
     pub(crate) room_bytes: Option<u64>,
     /// One bit for each of the next appends to files, the lowest first: 1 if it fails.
     pub(crate) failing_appends: u64,
-    /// Those of them that first write half of their bytes.
+    /// A mask like `failing_appends`: 1 if that append writes half of its bytes before it fails.
     pub(crate) partial_appends: u64,
     /// The number of faults in force that make `accept` fail.
     pub(crate) accept_faults: u32,
-    /// `Some` until the process has taken it.
+    /// The signal that was sent to the process, until `take_signal` removes it.
     pub(crate) signal: Option<Signal>,
     /// True if a script has ended the process. The node then starts without its program.
     pub(crate) is_stopped: bool,
@@ -34,7 +34,7 @@ pub(crate) struct ProcessFaults {
     pub(crate) wall_lag_ns: u64,
 }
 
-/// What a process is told in a step for a deadline.
+/// A notification for a process. The process gets it in a step for `Input::DeadlineReached`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Signal {
     /// See [`Effect::Terminate`](crate::faults::Effect::Terminate).
@@ -42,7 +42,7 @@ pub(crate) enum Signal {
     Kill,
     /// What a script or a condition waits for has happened.
     GoOn,
-    /// Its connections with these hosts are reset.
+    /// The process's connections with these hosts are reset.
     Reset(HostSet),
 }
 
@@ -59,7 +59,8 @@ pub(crate) struct TaskHold {
 }
 
 impl ProcessFaults {
-    /// Ends the faults of the seed. What a script has done lasts.
+    /// Clears the faults that the seed has drawn. Keeps what scripts have done to the process and its clock, and an
+    /// exit that is not handled yet.
     pub(super) fn end(&mut self) {
         let Self { is_stopped, has_exited, wall_lag_ns, .. } = *self;
         *self = Self { is_stopped, has_exited, wall_lag_ns, ..Self::default() };
@@ -74,7 +75,7 @@ impl RunContext {
         if faults.is_hurried { ProcessFaults { hold: None, file_delay: None, ..faults } } else { faults }
     }
 
-    /// Changes those faults.
+    /// Calls `change` with the faults inside the process of `node`.
     pub(crate) fn change_process(node: NodeId, change: impl FnOnce(&mut ProcessFaults)) {
         Self::with(|Self { processes, .. }| {
             processes.resize(processes.len().max(node.index() + 1), ProcessFaults::default());

@@ -3,7 +3,7 @@
 use super::RunContext;
 use crate::base::{NodeId, RequestId};
 
-/// Timelines show what it `says`. Other reports choose remarks by their `kind`.
+/// A note on the current event. Timelines show the text `says`. Other reports select remarks by their `kind`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Remark {
     pub(crate) kind: RemarkKind,
@@ -38,7 +38,7 @@ impl RunContext {
         Self::with(|context| context.remarks.iter_mut().for_each(|all| all.push(Remark { kind, says: says() })));
     }
 
-    /// The remarks since the last call.
+    /// Removes and returns the remarks that were added since the last call.
     pub(crate) fn take_remarks() -> Vec<Remark> {
         Self::with(|context| context.remarks.as_mut().map(std::mem::take).unwrap_or_default())
     }
