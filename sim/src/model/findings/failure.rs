@@ -1,4 +1,4 @@
-//! A finding as it leaves its run, and its words in reports.
+//! `Failure`, the public form of the finding that has ended a run, and its text in reports.
 
 use std::fmt;
 
@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{Class, Code, Finding, Signature};
 use crate::base::{WIDTH, wrapped_within};
 
-/// The last line of a detail has this, if a correct system could have caused the failure.
+/// Marks the last line of a failure's detail as the hint that names an opt-out. A detail has such a line if a correct
+/// system could have caused the failure.
 pub(crate) const OPT_OUT: &str = ", opt out: without";
 
 /// The kinds of failures.
@@ -54,22 +55,24 @@ pub struct Failure {
     pub kind: FailureKind,
     /// The name of the checker that found it, or `crash`.
     pub checker: String,
-    /// A stable name, such as `election_safety/two_leaders`. That of a panic or an anomaly goes on with its message,
-    /// without the numbers. Runs that fail because of the same bug mostly have the same signature.
+    /// A stable name, such as `election_safety/two_leaders`. For a panic or an anomaly, the first line of its message
+    /// follows, with `#` for each number. Runs that fail because of the same bug mostly have the same signature.
     pub signature: String,
-    /// What is wrong, with the numbers.
+    /// What is wrong, with the nodes and the values involved. It may have several lines.
     pub detail: String,
     /// The event after which it was found, counted from 1.
     pub event: u64,
     /// The time of that event, in milliseconds of virtual time.
     pub virtual_ms: u64,
-    /// Decisions use this, and never a text. Files have it in the signature.
+    /// The code of the finding. Match on this field, never on a text. It is not serialized, since the signature names
+    /// it.
     #[serde(skip)]
     pub(crate) code: Code,
 }
 
 impl Failure {
-    /// The failure that `finding` causes in `event`. `remark` ends its signature, and the first line of its detail.
+    /// The failure that `finding` causes in `event`. `remark` is appended to the signature and to the first line of the
+    /// detail.
     pub(crate) fn of(finding: &Finding, remark: &str, event: u64, at_ns: u64) -> Self {
         let code = finding.code();
         let mut detail = finding.text();
@@ -90,7 +93,8 @@ impl Failure {
         self.code.class()
     }
 
-    /// The checker as reports name it. To the author of a `Test`, a crash is a fault that the test injects.
+    /// The checker as reports name it. The failures of a `Test`'s scripts and assertions avoid the name `crash`, which
+    /// to its author means an injected fault.
     pub(crate) fn checker_in_words(&self) -> &str {
         match self.code {
             Code::ScriptStops => "script",
@@ -118,7 +122,8 @@ impl Failure {
         lines.join(&format!("\n{:spaces$}", ""))
     }
 
-    /// The checker, the kind and the detail. The detail begins on a new line if the first would be too long.
+    /// The checker, the kind and the detail. The detail begins on a new line if the first line would be too long.
+    /// Further lines are indented by `spaces`.
     pub(crate) fn with_detail(&self, spaces: usize) -> String {
         self.with_detail_within(spaces, WIDTH)
     }
@@ -134,24 +139,25 @@ impl Failure {
         }
     }
 
-    /// The paragraph with which a failing test describes it.
+    /// The paragraph that a failing test prints: the checker, the kind, the detail, and when the failure was found.
     pub(crate) fn paragraph(&self) -> String {
         format!("  {}\n  {}", self.with_detail(2), self.moment())
     }
 
-    /// When it was found.
+    /// The event and the virtual time at which the failure was found, as text.
     pub(crate) fn moment(&self) -> String {
         format!("after event {}, at {} ms of virtual time", self.event, self.virtual_ms)
     }
 
-    /// The same without the line that names its opt-out, and that line. A screen may cut the rest, but shows this.
+    /// Returns a copy without the detail's line that names the opt-out, and that line if there is one. A report that
+    /// must fit a screen may cut the detail, but always shows this line.
     pub(crate) fn split_opt_out(&self) -> (Self, Option<&str>) {
         let (detail, line) = self.detail.rsplit_once('\n').filter(|(_, last)| last.contains(OPT_OUT)).unzip();
         let detail = detail.unwrap_or(&self.detail).to_owned();
         (Self { detail, ..self.clone() }, line)
     }
 
-    /// The same with only the first line of its detail.
+    /// A copy with only the first line of its detail.
     pub(crate) fn without_details(&self) -> Self {
         let detail = self.detail.lines().next().unwrap_or_default().to_owned();
         Self { detail, ..self.clone() }

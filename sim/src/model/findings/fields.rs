@@ -48,9 +48,10 @@ kinds! {
     Checker = &'static str;
     /// A word for a thing, such as a unit or an operation.
     Name = String;
-    /// A text of the simulator's own that tells the causes of one finding apart. The signature has its first line.
+    /// A text that the simulator writes to distinguish different causes of the same finding. The signature has its
+    /// first line.
     Cause = String;
-    /// Further lines of the simulator's own, each after a line break.
+    /// Further lines that the simulator writes. Each begins with a line break.
     Lines = String;
     /// Text from the subject, a server or a workload, which may mention hosts, terms and indexes. The signature has
     /// its first line.
@@ -70,7 +71,7 @@ pub(crate) struct Call {
     pub(crate) writer: Option<RequestId>,
 }
 
-/// What a finding is about. Each list has the order of the fields.
+/// What a finding is about. Each list is in the order of the finding's fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Concerns {
     pub(crate) hosts: Vec<NodeId>,
@@ -83,12 +84,12 @@ pub(crate) struct Concerns {
     pub(crate) awaited: Option<Awaited>,
 }
 
-/// What a Raft that is stuck owes to a client or an operator.
+/// What a client or an operator is waiting for when a Raft is stuck.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Awaited {
-    /// It must carry out some request.
+    /// The Raft must carry out some request.
     Answer,
-    /// It must finish a change of members or a transfer of leadership.
+    /// The Raft must finish a membership change or a transfer of leadership.
     Operation,
 }
 
@@ -99,7 +100,8 @@ impl Concerns {
 }
 
 impl Finding {
-    /// `mentions` adds what a [foreign](kinds::Foreign) text mentions.
+    /// Adds the hosts, terms, indexes and requests of this finding and of its parts to `all`. The callback `mentions`
+    /// adds what a [foreign](kinds::Foreign) text mentions.
     pub(crate) fn add_concerns(&self, all: &mut Concerns, mentions: &dyn Fn(&str, &mut Concerns)) {
         self.with_parts(&mut |code, fields| {
             all.is_about_hearing |= code.is_about_hearing();
@@ -144,7 +146,8 @@ impl Finding {
 }
 
 impl Field<'_> {
-    /// `part` is what follows the name of the field in the text, after a dot.
+    /// Appends the value of this field to `text`. `part` is the suffix of the placeholder, such as `client` in
+    /// `{id.client}`, or empty. Only requests use it.
     fn write(self, text: &mut String, part: &str) {
         let _ = match self {
             Self::Host(host) | Self::Witness(host) => write!(text, "{host}"),

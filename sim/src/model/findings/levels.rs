@@ -1,17 +1,19 @@
-//! Which findings are advice, and which a correct system can cause, and which are the gravest of their class.
+//! Classifies findings: which are only warnings, which a correct system can cause, and which show actual harm.
 
 use super::Code::{self, *};
 
 impl Code {
     /// True for a deviation that can cost only time, and breaks neither a rule of Raft's Figures 2 and 3 nor a feature
-    /// that the Raft has. If it costs too much, `liveness` fails. Under `sim::raft`, it is advice.
+    /// that the Raft has. If it costs too much time, `liveness` fails. Under `sim::raft`, such a finding is only a
+    /// warning.
     pub(crate) fn costs_only_time(self) -> bool {
         matches!(self, VoteForLeader | OldPreVotes | CampaignsTooSoon | SleepsTooLong | SplitVotes)
             || matches!(self, HandoverToNonVoter | EarlyHandover | FailedTransfer | FalseHint)
             || matches!(self, SnapshotDropsSpareLog | NextBelowMatch)
     }
 
-    /// How a correct system can cause this finding. It must then opt out of the checker. `None` if none can.
+    /// How a correct system can cause this finding. Such a system must opt out of the checker. `None` if the finding
+    /// always shows a bug.
     pub(crate) fn correct_cause(self) -> Option<&'static str> {
         Some(match self {
             UnconfirmedRead => "your Raft reads under a lease",
@@ -25,7 +27,7 @@ impl Code {
     }
 
     /// True if the harm is done: a client or a state machine has got something wrong, or a property of Figure 3 is
-    /// broken. Other findings show a step that can lead there.
+    /// broken. Other findings show only a step that can lead to such harm.
     pub(crate) fn shows_harm(self) -> bool {
         matches!(self, TwoLeaders | LeaderChangesLog | OtherPredecessor | OtherEntry)
             || matches!(self, ElectedWithoutEntry | CommittedWithoutLeader | DropsCommitted | CommitsOtherEntry)

@@ -1,7 +1,7 @@
 //! Findings: what a checker or the simulator has found wrong, as a code with typed fields.
 //!
-//! `table.rs` lists them. `fields.rs` has the kinds of fields, and renders their text. `failure.rs` has the form
-//! in which one leaves its run, and `signature.rs` its stable name.
+//! `table.rs` lists them. `fields.rs` has the kinds of fields, and renders their text. `failure.rs` has `Failure`, the
+//! public form of a finding that ends a run. `signature.rs` gives each failure a stable name.
 
 /// Declares [`Finding`] and [`Code`] from groups of findings with one class and one checker.
 macro_rules! findings {
@@ -21,7 +21,7 @@ macro_rules! findings {
             $($($code,)*)*
         }
 
-        /// By code.
+        /// The rows of the table, indexed by `Code as usize`.
         pub(super) const ROWS: &[Row] = &[$($(Row {
             code: Code::$code,
             name: stringify!($code),
@@ -32,7 +32,7 @@ macro_rules! findings {
         },)*)*];
 
         impl Finding {
-            /// The code, and the fields in the order of the table.
+            /// Calls `action` once, with the finding's code and its fields in the order of the table.
             pub(super) fn with_parts(&self, action: &mut dyn FnMut(Code, &[Field<'_>])) {
                 match self {
                     $($(Self::$code { $($field),* } => action(Code::$code, &[$(Field::$kind($field)),*]),)*)*
@@ -56,7 +56,7 @@ pub(crate) use self::table::{Code, Finding};
 
 use crate::base::{NO_BACKOFF, NodeId, RUNAWAY};
 
-/// The result of a rule.
+/// The result of checking a rule. The error says how the rule is broken.
 pub(crate) type Checked<T = ()> = Result<T, Box<Finding>>;
 
 /// What a finding means for its run. The gravest comes first.
@@ -111,8 +111,9 @@ impl Code {
         self.row().checker
     }
 
-    /// True for what is found after the faults without a look at exposed state, and for a failed failover. It means
-    /// something only in a run that the scenario could have drawn, so shrinking removes no single message.
+    /// True for a failure to recover that is found without looking at the nodes' exposed state, and for a failed
+    /// failover. Such a failure is meaningful only in a run that the scenario could have drawn, so the shrinker does
+    /// not remove single messages from it.
     pub(crate) fn is_failure_to_recover(self) -> bool {
         use Code::{BrokenAtEnd, DropsRequests, KeepsFailing, NoService, NotConverged, RefusesOneKind, Restless};
         matches!(self, NoService | Self::SilentNodes | DropsRequests | RefusesOneKind | KeepsFailing)
@@ -120,18 +121,21 @@ impl Code {
             || matches!(self, Self::NoStableLeader | Self::NoFailover)
     }
 
-    /// True if its text is one that the user has written: a panic, an error, or that of an own rule.
+    /// True if its text is one that the user has written: a panic, an error, or the message of one of the subject's own
+    /// rules.
     pub(crate) fn has_users_text(self) -> bool {
         use Code::{BrokenAtEnd, BrokenInvariant, CannotStart, HostPanics, OwnRule, Panics, ScriptStops, Stops};
         matches!(self, Panics | HostPanics | Stops | ScriptStops | CannotStart)
             || matches!(self, BrokenInvariant | BrokenAtEnd | OwnRule)
     }
 
-    /// True if a node has ignored that it has heard from a leader, or a leader that it has not heard from others.
+    /// True if the finding depends on when a node last heard from a leader, or on when a leader last heard from its
+    /// followers.
     fn is_about_hearing(self) -> bool {
         matches!(self, Self::ListensTooSoon | Self::SinceHeard | Self::LeadsAlone | Self::LeadsWithoutQuorum)
     }
 
+    /// What a stuck Raft has failed to finish in this finding. `None` if it is about no request and no operation.
     fn awaited(self) -> Option<Awaited> {
         match self {
             Self::NoRead | Self::NoWrite | Self::MemberDoesNotServe => Some(Awaited::Answer),
@@ -160,7 +164,8 @@ impl Finding {
         own
     }
 
-    /// The finding without the verdict on the healthy quorum, which names all its nodes.
+    /// For `NoProgress`, only its `problem`: its `verdict` names every node of the healthy quorum, and would hide which
+    /// nodes matter. Any other finding is returned as it is.
     pub(crate) fn without_verdict(&self) -> &Self {
         if let Self::NoProgress { problem, .. } = self { problem } else { self }
     }
@@ -170,8 +175,8 @@ impl Finding {
         if let Self::OwnRule { checker, .. } = self { checker } else { self.code().checker() }
     }
 
-    /// What `Outputs::violate` means by a name that is none of the subject's checkers. Users implement that trait, so
-    /// it cannot take a finding.
+    /// The finding for a call of `Outputs::violate` with one of the simulator's reserved checker names. `None` for any
+    /// other `name`. Users implement `Outputs`, so its methods take names, and not the private type `Finding`.
     pub(crate) fn of_reserved_name(name: &str, node: NodeId, problem: &str) -> Option<Self> {
         match name {
             NO_BACKOFF => Some(Self::NoBackoff { node, more: problem.to_owned() }),

@@ -21,7 +21,7 @@ const ANY_TEXT: &str = "[...]";
 /// Stands between the texts of a signature, if it has several.
 pub(crate) const BETWEEN_TEXTS: &str = " | ";
 
-/// A signature in its parts.
+/// A parsed signature.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Signature<'a> {
     pub(crate) checker: &'a str,
@@ -79,7 +79,7 @@ impl fmt::Display for Signature<'_> {
 }
 
 impl Code {
-    /// Its name in snake case.
+    /// The name of the code in snake case, as signatures spell it.
     fn signature_name(self) -> String {
         let mut name = String::new();
         for letter in self.name().chars() {
@@ -102,8 +102,8 @@ impl Code {
 }
 
 impl Failure {
-    /// True if `signature` is its own, or a [pattern](Self::pattern_with) that fits it. An own rule also answers to the
-    /// signature that it had as a call of `Outputs::stop`.
+    /// True if `signature` is this failure's signature, or a [pattern](Self::pattern_with) that matches it. A failure
+    /// of one of the subject's own rules also matches the signature that it would have as a call of `Outputs::stop`.
     pub(crate) fn fits_signature(&self, signature: &str) -> bool {
         self.signature == signature || self.fits_pattern(signature) || self.was_stop(signature)
     }
@@ -114,7 +114,8 @@ impl Failure {
             && Signature::parse(&self.signature).is_some_and(|own| as_stop(own).to_string() == signature)
     }
 
-    /// If the first line has one of these `sites` of crashes, puts its digits back into the signature.
+    /// If the first line of the detail contains one of the crash `sites`, restores that site's digits in the signature,
+    /// where they had become `#`. Numbers that a compiler has generated stay `#`.
     pub(crate) fn spell_out_site(&mut self, sites: &[String]) {
         let first = self.detail.lines().next().unwrap_or_default();
         let Some(site) = sites.iter().filter(|site| first.contains(*site)).max_by_key(|site| site.len()) else {
@@ -136,14 +137,15 @@ impl Failure {
         self.place_of_panic().is_some_and(|place| Some(place) == other.place_of_panic())
     }
 
+    /// The `file.rs:line` in the message of a panic. `None` for other failures.
     fn place_of_panic(&self) -> Option<&str> {
         let (_, message) = self.detail.split_once("panic: ").filter(|_| self.kind == FailureKind::Crash)?;
         let is_place = |place: &&str| place.rsplit_once(".rs:").is_some_and(|(_, line)| line.parse::<u32>().is_ok());
         message.lines().find_map(|line| Some(line.rsplit_once(" at ")?.1).filter(is_place))
     }
 
-    /// A pattern for this signature and for `other`, which may be a pattern itself. It has the words with which both
-    /// begin and end.
+    /// Returns a pattern that matches both this failure's signature and `other`, which may be a pattern itself. It
+    /// keeps the words with which both begin and end, and has `[...]` in between.
     pub(crate) fn pattern_with(&self, other: &str) -> String {
         let (own, other): (Vec<&str>, Vec<&str>) = (self.signature.split(' ').collect(), other.split(' ').collect());
         let first = own.iter().zip(&other).take_while(|(one, other)| one == other).count();
@@ -161,7 +163,8 @@ impl Failure {
     }
 }
 
-/// `signature` with [`ANY_TEXT`] for the folders of a panic's file, if its path is that of one machine.
+/// If `signature` ends with the absolute path of a panic's file, replaces the folders of that path by [`ANY_TEXT`], so
+/// that the signature matches in any checkout. Other signatures stay as they are.
 pub(crate) fn for_any_checkout(signature: &str) -> String {
     let place =
         signature.rsplit_once(" at ").filter(|(_, place)| place.ends_with(".rs:#") && !place.contains(ANY_TEXT));
@@ -178,8 +181,8 @@ pub(crate) fn checker_in(signature: &str) -> &str {
     signature.split(['/', ':']).next().unwrap_or_default()
 }
 
-/// `text` with each run of digits replaced by one `#`, and each list that then repeats itself by one element: the size
-/// of a set of nodes is a number too.
+/// `text` with each run of digits replaced by one `#`, and each list of numbers or nodes reduced to one element. So
+/// `{}`, `{n1}` and `{n1 n2}` all become `{n#}`.
 pub(crate) fn without_numbers(text: &str) -> String {
     let mut plain = without_digits(text);
     for (list, one) in [("{}", "{n#}"), ("n# n#", "n#"), ("#, #", "#")] {
