@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::findings::{Code, Finding};
 
-/// One kind of deviation, in one run or in many.
+/// A warning: one kind of finding that fails no run, with the number of runs that had it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Advice {
     pub(crate) checker: String,
     /// The name of the code of its findings.
     pub(crate) code: String,
     pub(crate) runs: u64,
-    /// The first run that had it, and the text of its finding there.
+    /// The seed of the first run that had the finding. `example` is the finding's text in that run.
     pub(crate) seed: u64,
     pub(crate) example: String,
     /// What the user can do. Only stored results of earlier versions have it.
@@ -27,6 +27,7 @@ impl Advice {
         Self { checker, code, runs: 1, seed, example: finding.text(), remedy: String::new() }
     }
 
+    /// Adds these runs to the entry of `all` with the same code, or appends a new entry.
     pub(crate) fn add_to(&self, all: &mut Vec<Self>) {
         match all.iter_mut().find(|known| known.code == self.code) {
             Some(known) => known.runs += self.runs,
@@ -34,7 +35,7 @@ impl Advice {
         }
     }
 
-    /// A warning, without its final full stop. `place` names the runs that had it.
+    /// The text of the warning, without a final full stop. `place` names the runs that had it.
     pub(crate) fn in_words(&self, place: &str) -> String {
         let Self { checker, example, remedy, code, .. } = self;
         let remedy = if !remedy.is_empty() {

@@ -5,11 +5,11 @@ use std::ops::Range;
 use super::{Change, Length, Message, Record, Request, Slice, What, with_legend};
 use crate::base::{WIDTH, one_line};
 
-/// A message or a command keeps so many characters.
+/// The maximum number of characters shown of a message, a command or an answer.
 const MAX_OF_MESSAGE: usize = 64;
-/// The same for a remark or a log line.
+/// The maximum number of characters shown of a remark or a log line.
 pub(super) const MAX_OF_LINE: usize = 160;
-/// An event keeps so many of its remarks, the last ones.
+/// The maximum number of remarks shown for one event. The last ones are kept.
 const MAX_REMARKS: usize = 3;
 
 /// The timeline of just these `events`, with short texts.
@@ -41,7 +41,8 @@ pub(super) fn record(records: &[Record], place: usize) -> Record {
     record
 }
 
-/// A long message is shown by its `meaning` or its `kind`, and its first fields.
+/// Shortens `says`, the text of a message. A long text is cut, and gets the message's `meaning` as a prefix. Without a
+/// meaning, the prefix is its `kind`, unless the cut text already contains that name.
 pub(super) fn message(kind: &str, meaning: Option<&str>, says: &str) -> String {
     if says.chars().count() <= MAX_OF_MESSAGE {
         return says.to_owned();
@@ -60,7 +61,8 @@ pub(super) fn cut(text: &str, most: usize) -> String {
     one_line(&text[..end]) + " …"
 }
 
-/// If the event at `place` delivers a copy that the network has made, the event in which the message first arrived.
+/// If the event at `place` delivers a duplicate that the network has made, returns the number of the event that first
+/// delivered the message.
 fn first_copy(records: &[Record], place: usize) -> Option<u64> {
     let Record { what: What::Delivery(own), cause: Some(cause), .. } = &records[place] else { return None };
     let Message { to, says, .. } = own;

@@ -18,13 +18,13 @@ pub(crate) enum Source {
     Alarm(NodeId),
     /// A write of this node, by its position among the unfinished ones.
     Write(NodeId, usize),
-    /// The event that lets this client continue.
+    /// The next action of the client with this index.
     Client(u16),
     /// The request that a client sent.
     Asked(RequestId),
     /// The answer of a node to this request.
     Answered(RequestId),
-    /// The fault with this number in the plan, which has struck.
+    /// The fault with this number in the plan, which has been injected.
     Fault(usize),
 }
 
@@ -37,6 +37,7 @@ pub(super) struct Causes {
 }
 
 impl Causes {
+    /// Records that `event` has caused `source`. A write is appended to its node's list, whatever its position says.
     pub(super) fn set(&mut self, source: Source, event: u64) {
         match source {
             Source::Write(node, _) => self.writes.entry(node).or_default().push_back(event),
@@ -46,7 +47,7 @@ impl Causes {
         }
     }
 
-    /// The event that caused `source`, which happens now.
+    /// Returns the event that caused `source`. Called when `source` takes effect. Only the entry of a write is removed.
     pub(super) fn take(&mut self, source: Source) -> Option<u64> {
         match source {
             Source::Write(node, place) => self.writes.get_mut(&node)?.remove(place),

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 thread_local! {
-    /// Its number, and its virtual time in ns.
+    /// The number of the current event, and its virtual time in ns.
     pub(crate) static EVENT: Cell<(u64, u64)> = const { Cell::new((0, 0)) };
 }
 

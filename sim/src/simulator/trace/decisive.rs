@@ -1,4 +1,4 @@
-//! A timeline of a given height: the events that matter most for a failure.
+//! A timeline that fits a given number of lines. It shows the events that matter most for a failure.
 
 use std::cmp::Reverse;
 use std::fmt::Write;
@@ -12,7 +12,7 @@ use crate::base::logs::Line;
 use crate::base::{WIDTH, sort_by_key, wrapped};
 use crate::model::findings::{Concerns, Failure};
 
-/// An event shows so many of its log lines: the most severe ones, and of one level the latest.
+/// The maximum number of log lines shown for one event. The most severe lines are kept, and within a level the latest.
 const MAX_LOG_LINES: usize = 4;
 
 /// How much an event says about the failure, from most to least.
@@ -20,17 +20,18 @@ const MAX_LOG_LINES: usize = 4;
 enum Weight {
     /// The last event, and the end of the faults before a stall.
     Failure,
-    /// It led to the failure, and has changed the node that the finding is about. Or it belongs to its request.
+    /// The event led to the failure and changed the suspect, the first node that the finding names. Or it belongs to a
+    /// request that the finding names.
     ChangingSuspect,
-    /// It led to the failure, and has changed something.
+    /// The event led to the failure, and changed something.
     ChangingCause,
-    /// It led to the failure, or has logged a warning or an error.
+    /// The event led to the failure, or logged a warning or an error.
     Cause,
-    /// A fault, a new leader, or another change of that node.
+    /// A fault, a new leader, or a change of the suspect that did not lead to the failure.
     TurningPoint,
-    /// It is one of the steps that shrinking has left before the faults end.
+    /// In a run that stalls, an event before the end of the faults. Shrinking has kept it, so it may matter.
     BeforeStall,
-    /// It has changed or logged something.
+    /// The event changed or logged something.
     Change,
     Other,
 }
@@ -88,7 +89,8 @@ pub(crate) fn decisive_events(nodes: u8, records: &[Record], failure: &Failure, 
     rows.into_iter().fold(top, |text, (_, row)| text + &row) + &left_out + &end
 }
 
-/// The places of at most `most` records, the weightiest first. Of equal weight, later ones come first.
+/// The indexes of at most `most` records, in the order of their `Weight`. Within one weight, later records come first.
+/// `idle` marks the idle ticks, and `named` is what the finding is about.
 fn by_weight(records: &[Record], slice: &Slice, idle: &[bool], named: &Concerns, most: usize) -> Vec<usize> {
     let is_short = records.len() <= MAX_ON_A_PAGE;
     let has_packets = records.first().is_some_and(|start| start.details.has_packets);

@@ -53,7 +53,7 @@ impl Difference {
         if first.sent == second.sent {
             return Self::Hidden;
         }
-        // The copies are not compared: which of them the network loses depends on the order too.
+        // `Sent::copies` is not compared, since the order of the sends also decides which messages the network loses.
         let messages =
             |record: &Record| -> Vec<_> { record.sent.iter().map(|sent| (sent.to, sent.says.clone())).collect() };
         let (first, second) = (messages(first), messages(second));
@@ -78,7 +78,7 @@ impl Difference {
     }
 }
 
-/// The most frequent cause in a `Test`.
+/// The hint for the most frequent cause of a divergence in a `Test`.
 pub(crate) const CAPTURED_STATE: &str = "a closure of the test may have captured state that outlasts a run, such as a \
     counter, a lock or a channel: put it into a `sim::script::PerRun`";
 

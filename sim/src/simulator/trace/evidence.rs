@@ -1,6 +1,6 @@
 //! Counts how much the main checkers have had to compare.
 
-/// The occasions on which a run could have broken each property. Election safety has [`Totals::elections`].
+/// For each safety property, how often a run could have broken it. Election safety has [`Totals::elections`].
 ///
 /// [`Totals::elections`]: super::Totals::elections
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -15,13 +15,14 @@ pub(crate) struct Evidence {
     pub(crate) compared_commits: u64,
     /// Linearizability and workloads: requests of clients that were carried out.
     pub(crate) answers: u64,
-    /// Runs that have passed with entries that no checker has seen, so that some checkers have skipped their rest.
+    /// Runs that passed although the checkers never saw some log entries. Some checkers skipped the rest of those runs.
     pub(crate) runs_in_part: u64,
     /// Puts that were committed again, and that a state machine was seen to skip.
     pub(crate) skipped_puts: u64,
 }
 
-/// How far a node has ever come. What it loads or commits again after a restart is no new evidence.
+/// The latest entry and the highest commit index that a node has ever had. What the node loads or commits again after a
+/// restart is no new evidence.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Furthest {
     /// The term and the index of its latest entry.

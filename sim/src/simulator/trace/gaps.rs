@@ -24,15 +24,15 @@ fn is_silent_tick(Record { what, changes, sent, details, .. }: &Record) -> bool 
         && details.lines.dropped == 0
 }
 
-/// True if a timeline that is not asked for all events leaves this one out, since it shows nothing but TCP. In a run
-/// that `is_short`, bytes and resets stay.
+/// True if the event shows nothing but TCP traffic, so that a summary timeline leaves it out. If the run `is_short`,
+/// timers and the segments `Data` and `Reset` do not count as such.
 pub(super) fn is_bare_tcp(Record { what, changes, details, .. }: &Record, is_short: bool) -> bool {
     let is_bare = match what {
         What::Delivery(message) | What::Drop { message, .. } | What::Held(message) => match message.message {
             "Syn" | "Ack" | "Fin" => true,
             name => !is_short && ["Data", "Reset"].contains(&name),
         },
-        // It has at most sent segments.
+        // A timer without changes or writes can only have sent segments.
         What::Timer => !is_short,
         _ => false,
     };
@@ -44,7 +44,7 @@ pub(super) fn is_bare_tcp(Record { what, changes, details, .. }: &Record, is_sho
 pub(super) struct Gap {
     /// The number of events that the timeline leaves out anyway.
     pub(super) skipped: usize,
-    /// The number of [idle ticks](idle_ticks) that it would show.
+    /// The number of [idle ticks](idle_ticks) that the timeline would show if it did not fold them.
     ticks: usize,
     /// The line of the first of these ticks.
     first_line: String,
@@ -53,6 +53,7 @@ pub(super) struct Gap {
 }
 
 impl Gap {
+    /// Counts an idle tick. `write_line` renders its line, and is called only for the first tick of the gap.
     pub(super) fn add_tick(&mut self, is_in_slice: bool, write_line: &dyn Fn(&mut String)) {
         if self.ticks == 0 {
             write_line(&mut self.first_line);
@@ -62,7 +63,7 @@ impl Gap {
         self.is_in_slice |= is_in_slice;
     }
 
-    /// A single tick keeps its line, since a count would be no shorter.
+    /// Appends the summary of the gap to `text`. A single tick keeps its line, since a count would be no shorter.
     pub(super) fn write(self, text: &mut String) {
         if self.ticks < 2 {
             write_skipped(text, self.skipped_before_first);

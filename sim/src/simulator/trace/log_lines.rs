@@ -8,7 +8,7 @@ use crate::base::{Fingerprint, sort_by_key};
 
 /// If the lines of a run take more memory, the oldest ones are dropped.
 const MAX_BYTES: usize = 16 << 20;
-/// The number of lines in a timeline that does not show everything.
+/// The maximum number of log lines in a timeline of `Length::Short` or `Length::Page`.
 pub(super) const MAX_SHOWN: usize = 100;
 
 /// Limits the memory for the lines of a run.
@@ -17,7 +17,7 @@ pub(super) struct Store {
     /// True if a node has begun a line or a span.
     pub(super) is_used: bool,
     bytes: usize,
-    /// The lines of all records before this one were dropped.
+    /// The index of the oldest record that may still have its lines.
     oldest: usize,
 }
 
@@ -41,7 +41,8 @@ impl Store {
     }
 }
 
-/// The most severe lines of the run of a seed that its `shrunk` run does not have, below a heading. Empty if there are none.
+/// A section of a report with up to 20 log lines that occur in `seed`, the records of the original run, but not in the
+/// `shrunk` run. The most severe lines are chosen. Empty if there are no such lines.
 pub(crate) fn lines_only_in(seed: &[Record], shrunk: &[Record]) -> String {
     let _names = super::names_in(seed).enter();
     const ROOM: usize = 20;
@@ -66,7 +67,8 @@ pub(crate) fn lines_only_in(seed: &[Record], shrunk: &[Record]) -> String {
     text
 }
 
-/// The lines of `record`, each with the number of times that it comes in a row. That is 1 unless it `folds`.
+/// The log lines of `record`, each with a count. If `folds` is true, consecutive equal lines become one entry with
+/// their number. Otherwise every count is 1.
 pub(super) fn counted(record: &Record, folds: bool) -> Vec<(&Line, usize)> {
     let mut lines: Vec<(&Line, usize)> = Vec::new();
     for line in &record.details.lines.kept {
@@ -78,7 +80,7 @@ pub(super) fn counted(record: &Record, folds: bool) -> Vec<(&Line, usize)> {
     lines
 }
 
-/// The lines that a timeline shows: the most severe ones, and of one level the latest.
+/// Selects the log lines that a timeline shows: the most severe ones, and within a level the latest.
 pub(super) struct Selection {
     /// For each level, the number of lines that are still to be skipped.
     to_skip: [usize; 5],
@@ -99,7 +101,7 @@ impl Selection {
     }
 
     /// The rows for the selected lines of `record`, with their text at the column `indent`. Call it for each record in
-    /// order. If it `folds`, equal lines in a row are one.
+    /// order. If `folds` is true, consecutive equal lines share one row.
     pub(super) fn rows(&mut self, record: &Record, indent: usize, folds: bool) -> String {
         let (mut rows, Lines { dropped, .. }) = (String::new(), &record.details.lines);
         if *dropped > 0 && self.hidden == 0 {

@@ -1,4 +1,5 @@
-//! Guesses what the text of a subject is about, such as the reason of its invariant. Such a text has no fields.
+//! Guesses which hosts, terms and indexes a subject's free text is about, such as the error of its invariant. Unlike a
+//! finding, such a text has no typed fields.
 
 use crate::base::{MAX_HOSTS, Names, NodeId};
 use crate::model::findings::Concerns;

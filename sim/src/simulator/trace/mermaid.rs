@@ -98,6 +98,7 @@ fn note(node: NodeId, says: &str) -> String {
     format!("Note over {node}: {}", plain(says))
 }
 
+/// A note that spans the columns of all nodes.
 fn over_all(nodes: u8, says: &str) -> String {
     let last = NodeId(nodes - 1);
     let over = if nodes == 1 { last.to_string() } else { format!("{},{last}", NodeId(0)) };

@@ -100,12 +100,14 @@ impl Trace {
         Self { recorder: Some(Box::default()), ..Self::default() }
     }
 
+    /// The hash of the run so far. Two runs of one seed must have the same hash.
     pub(crate) fn hash(&self) -> u64 {
         // The low bits of the rolling hash are weak. One more multiplication spreads them.
         let mixed = (self.hash ^ self.hash >> 32).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         mixed ^ mixed >> 29
     }
 
+    /// Mixes `value` into the rolling hash of the run. The order of the calls matters.
     #[inline]
     pub(crate) fn fold(&mut self, value: u64) {
         self.hash = (self.hash.rotate_left(5) ^ value).wrapping_mul(0x517C_C1B7_2722_0A95);
@@ -133,6 +135,7 @@ impl Trace {
         }
     }
 
+    /// Adds a remark to the record of the current event. `says` is called only if the run is recorded.
     pub(crate) fn remark(&mut self, says: impl FnOnce() -> String) {
         self.note_change(|| Change::Remark { says: says() });
     }
@@ -169,7 +172,8 @@ impl Trace {
         }
     }
 
-    /// Called after [`note_finding`](Self::note_finding), with the lines of a contradiction.
+    /// Keeps the log lines whose Raft facts contradict each other. Call it after [`note_finding`](Self::note_finding),
+    /// which clears them.
     pub(crate) fn note_quotes(&mut self, quotes: &[std::sync::Arc<crate::histories::raft_facts::Quote>]) {
         if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
             start.details.finding.quotes = quotes.into();
@@ -216,7 +220,8 @@ impl Trace {
         }
     }
 
-    /// Called before `node` is started or stepped. Log lines come from it, until the event ends or another node is entered.
+    /// Called before `node` is started or stepped. Log lines are attributed to that node until the event ends or
+    /// another node is entered.
     #[inline]
     pub(crate) fn enter_node(&self, node: NodeId) {
         if self.is_recording() && matches!(self.log_route, Route::Timeline) {
@@ -224,7 +229,8 @@ impl Trace {
         }
     }
 
-    /// Adds what nodes have logged to the record of the current event, if a panic has kept that from ending.
+    /// Adds the pending log lines to the record of the current event. Needed after a panic, when `end_event` has not
+    /// run.
     pub(crate) fn note_log_lines(&mut self) {
         if let Some(recorder) = &mut self.recorder {
             recorder.note_log_lines();
@@ -264,6 +270,7 @@ impl Trace {
         self.note_in_start(&|details| details.lines.why_missing = Some(why));
     }
 
+    /// Changes the details of record 0, the start of the nodes, which holds the data about the whole run.
     pub(crate) fn note_in_start(&mut self, change: &dyn Fn(&mut Details)) {
         if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
             change(&mut start.details);
@@ -286,7 +293,7 @@ impl Recorder {
         self.start_record(event, at_ns, node, source, what());
     }
 
-    // Apart from `note`, which is compiled anew for each closure.
+    // Kept separate from the generic `note`, so that this body is compiled only once.
     #[inline(never)]
     fn start_record(&mut self, event: u64, at_ns: u64, node: Option<NodeId>, source: Source, what: What) {
         let cause = self.causes.take(source);

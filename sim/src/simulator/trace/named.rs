@@ -6,8 +6,8 @@ use super::Record;
 use super::history::ClientOp;
 use crate::simulator::subject::RequestId;
 
-/// An event or an operation, and the name of its request. The fields `client` and `number` count from 0. The name counts
-/// from 1, like all that people read.
+/// An event or an operation, and the name of its request. The fields `client` and `number` count from 0. The name
+/// counts from 1, as in timelines and reports.
 #[derive(Serialize)]
 pub(crate) struct Named<T> {
     #[serde(flatten)]

@@ -1,8 +1,8 @@
 //! A recorded run in the trace-event format, which Perfetto and other tools show.
 //!
 //! Each node is a thread of the process "cluster", with a slice for each role that it has. Clients are threads of the
-//! process "clients", with a slice for each request, and more threads if their requests overlap. Messages are flows between threads. Terms, commit indexes and log
-//! lengths are counters.
+//! process "clients", with a slice for each request, and more threads if their requests overlap. Messages are flows
+//! between threads. Terms, commit indexes and log lengths are counters.
 
 use litemap::LiteMap;
 use serde_json::{Value, json};
@@ -29,11 +29,12 @@ pub(crate) fn perfetto(nodes: u8, records: &[Record]) -> String {
     json!({ "displayTimeUnit": "ms", "traceEvents": events }).to_string()
 }
 
-/// The format has microseconds. All times here are whole ones, since simulated events need no more.
+/// Converts to microseconds, the unit of the format. Rounds down, which is precise enough for simulated events.
 fn us(at_ns: u64) -> u64 {
     at_ns / 1_000
 }
 
+/// A metadata event that names a process or a thread. `what` is `process_name` or `thread_name`.
 fn name(what: &str, process: u8, thread: usize, name: &str) -> Value {
     json!({ "ph": "M", "name": what, "pid": process, "tid": thread, "args": { "name": name } })
 }
@@ -83,7 +84,7 @@ fn role_name(role: Role) -> &'static str {
 /// A thread for the requests of one client. Slices on one thread must not overlap.
 struct Lane {
     client: u16,
-    /// When its last request ended, in microseconds. The largest number while one is open.
+    /// When its last request ended, in microseconds. `u64::MAX` while a request is open.
     free_from_us: u64,
 }
 
@@ -94,7 +95,7 @@ struct Open<'a> {
     command: &'a str,
 }
 
-/// Thread ids are the same for all processes, so those of lanes begin after those of the nodes.
+/// The thread id of the first lane. All processes share one range of thread ids, so the lanes begin above the nodes.
 const FIRST_LANE: usize = 100;
 
 /// A slice for each request, from the client's first attempt until it gets an answer, it gives up, or the run ends.

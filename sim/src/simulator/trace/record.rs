@@ -62,7 +62,7 @@ pub(crate) struct Details {
     pub(crate) logs: Vec<LogDetails>,
     /// The node of each write that has started, without writes that take no time.
     pub(crate) writes: Vec<NodeId>,
-    /// What the message of the event means, if the subject says so.
+    /// The subject's short description of the event's message, from `Subject::meaning_in_words`.
     pub(crate) meaning: Option<String>,
     /// What nodes say that they are doing now.
     pub(crate) statuses: Vec<(NodeId, String)>,
@@ -70,7 +70,7 @@ pub(crate) struct Details {
     pub(crate) blocked: Option<Vec<(NodeId, NodeId)>>,
     /// What nodes have logged.
     pub(crate) lines: Lines,
-    /// Only the record of the start has them.
+    /// The names of the hosts. Only the record of the start has them.
     pub(crate) names: Names,
     /// The signature of the run's failure, and its finding. Only the record of the start has them.
     pub(crate) finding: Found,
@@ -80,15 +80,15 @@ pub(crate) struct Details {
     pub(crate) notes: Vec<(RequestId, String)>,
     /// The fault of the plan that the event injects.
     pub(crate) fault: Option<Box<ShownFault>>,
-    /// True if the run enters another phase in this event, or a fault has found its moment.
+    /// True if the run enters another phase in this event, or the moment that a fault was waiting for has come.
     pub(crate) is_turning_point: bool,
-    /// True if the node gets an operation, and has no other one open.
+    /// True if the node gets an operator's request while no earlier one is open on it.
     pub(crate) is_only_operation: bool,
-    /// True if the event is the order of a script.
+    /// True if the event carries out an `Order` of a script.
     pub(crate) is_by_script: bool,
     /// The servers that the failover stops in this event.
     pub(crate) stopped: HostSet,
-    /// True if a fault has taken effect inside a node, as a fault point does that returns true.
+    /// True if a fault has taken effect inside a node, for example because `buggify` has returned true.
     pub(crate) has_inner_fault: bool,
     /// The node and its system call, if faults have waited for that call.
     pub(crate) awaited_call: Option<String>,
@@ -96,15 +96,17 @@ pub(crate) struct Details {
     pub(crate) has_packets: bool,
     /// True if the roles and logs of the run come from facts in log lines. Only the record of the start says so.
     pub(crate) has_raft_facts: bool,
-    /// The nodes whose process has ended, so that the role that it has stated is gone. This precedes the changes.
+    /// The nodes whose process has ended in this event, so that the role from their log lines no longer holds. Apply
+    /// this before the event's `changes`.
     pub(crate) ended_roles: HostSet,
 }
 
-/// Any two values are equal, so that two runs differ in the event where they part, and not in their start.
+/// The finding of a failed run, stored in record 0. All values compare equal. Otherwise two runs with different
+/// failures would already differ in record 0, and not in the event where they diverge.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Found {
     pub(crate) signed: Option<Box<(String, Finding)>>,
-    /// The lines of the finding, if it is a contradiction of facts.
+    /// The log lines that the finding quotes, if it is a contradiction between Raft facts.
     pub(crate) quotes: Box<[Arc<Quote>]>,
 }
 
@@ -128,8 +130,8 @@ pub(crate) struct ShownFault {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct LogDetails {
     pub(crate) node: NodeId,
-    /// The first index at which the log has changed, and the terms of its entries from there on. `None` where no entry has
-    /// changed.
+    /// The first index at which the log has changed, and the terms of its entries from there on. `None` where no entry
+    /// has changed.
     pub(crate) changed: Option<(u64, Vec<u64>)>,
     /// The index of the last entry that the node has applied.
     pub(crate) applied: u64,
@@ -201,7 +203,7 @@ pub enum What {
         /// The moment, in words.
         says: String,
     },
-    /// A fault strikes.
+    /// A fault is injected.
     Fault {
         /// The number of the fault in the plan, from 0.
         number: usize,
@@ -478,7 +480,7 @@ impl fmt::Display for Message {
 }
 
 impl What {
-    /// True for what the plan does to the run.
+    /// True for the start or end of a fault, an operator's request, and the end of all faults.
     pub(crate) fn is_turning_point(&self) -> bool {
         matches!(self, Self::Fault { .. } | Self::FaultEnds { .. } | Self::Operation { .. } | Self::Heals)
     }

@@ -18,13 +18,14 @@ type Clock = LiteMap<String, u64>;
 /// The log of `records`, or only of those in the slice `only`.
 ///
 /// Each event has two lines: the time and what happened, then the host and its vector clock. Hosts are the nodes, the
-/// clients (`c0`), and `faults`, which also stands for an operator where no node could be asked. A host's own number
-/// grows by one with each of its events. Events that are left out still count for the order of the others.
+/// clients (`c1`, `c2` and so on), and `faults`, which also stands for an operator where no node could be asked. A
+/// host's own number grows by one with each of its events. Events that are left out still count for the order of the
+/// others.
 #[must_use]
 pub fn shiviz(records: &[Record], only: Option<&Slice>) -> String {
     let mut text = format!("{SHIVIZ_PARSER}\n\n");
     let mut hosts: LiteMap<String, Clock> = LiteMap::new();
-    // For each event and host, the clock that is passed on to whoever learns of the event.
+    // For each event and host, the clock that is passed on to the hosts that learn of the event.
     let mut known: LiteMap<(u64, String), Clock> = LiteMap::new();
     for record in records.iter().filter(|record| record.what != What::Lapses) {
         let is_shown = only.is_none_or(|slice| slice.contains(record.event));

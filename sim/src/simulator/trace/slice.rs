@@ -7,8 +7,8 @@
 //!
 //! It does not follow a deadline to the event that set it. Otherwise every heartbeat would be in the slice.
 //!
-//! Nodes without the roles of a Raft show no state, so any earlier event on such a node may matter. Their slice takes all
-//! those events, with their causes, if they are few. That is usual for a shrunk run.
+//! Nodes without the roles of a Raft show no state, so any earlier event on such a node may matter. Their slice takes
+//! all those events, with their causes, if they are few. That is usual for a shrunk run.
 
 use std::collections::BTreeSet;
 
@@ -85,7 +85,7 @@ impl Slice {
         Self { events: search.found, standstill }
     }
 
-    /// Just these events, in a run without a failure.
+    /// A slice with exactly these events, for a run without a failure.
     pub(crate) fn only(events: std::ops::Range<u64>) -> Self {
         Self { events: events.collect(), ..Self::default() }
     }
@@ -121,21 +121,22 @@ struct Search<'a> {
     /// without an effect are not followed.
     is_standstill: bool,
     found: BTreeSet<u64>,
-    /// Events that are found, but whose causes are not.
+    /// The work list: found events whose causes the search has not followed yet.
     open: Vec<u64>,
-    /// By node, once it is needed.
+    /// The history of each node, by node index. It is computed on first use.
     histories: Vec<Option<NodeHistory>>,
 }
 
-/// The events that may explain the state of a node, each list in order. To search the records for each event of a slice
-/// would take quadratic time.
+/// The events that may explain the state of a node, each list in order. The lists are a cache: searching the records
+/// for each event of a slice would take quadratic time.
 #[derive(Clone)]
 struct NodeHistory {
     /// Its changes to a term that the violation names.
     terms: Vec<u64>,
     /// Its crashes and starts.
     restarts: Vec<u64>,
-    /// Its changes of configuration. For each named log entry: its changes, commits and snapshots.
+    /// One list for the node's changes of configuration. Then three lists for each log index that the finding names:
+    /// the events that change that entry, that commit it, and that cover it with a snapshot.
     others: Vec<Vec<u64>>,
 }
 
@@ -178,6 +179,7 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Follows the causes of the events in `open` until no new event is found.
     fn run(&mut self) {
         while let Some(event) = self.open.pop() {
             let records = self.records;
@@ -206,7 +208,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Adds every event that can have influenced those found so far. Adds none if they are too many.
+    /// Adds every event that can have influenced those found so far. Adds none if the slice would then have more than
+    /// `LONGEST_PAST` events.
     fn add_whole_past(&mut self) {
         let mut past = self.found.clone();
         // The nodes with a later event in `past`.
@@ -339,6 +342,7 @@ fn term_at(records: &[Record], node: NodeId, event: u64) -> Option<u64> {
     until.iter().rev().find_map(|record| record.state_change(node)?.term)
 }
 
+/// True if `change` sets a node's commit index to `index` or higher.
 fn commits(change: &Change, index: u64) -> bool {
     matches!(change, Change::State(state) if state.commit_index.is_some_and(|commit| commit >= index))
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-/// In the order in which they were first met.
+/// The counts by stage and by reason for leaving it out, in the order of their first occurrence.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct StageCounts(Vec<StageCount>);
@@ -12,14 +12,15 @@ pub(crate) struct StageCounts(Vec<StageCount>);
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct StageCount {
     stage: Cow<'static, str>,
-    /// Why these runs have not had it. `None` if they have.
+    /// Why these runs left out the stage. `None` if they went through it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     left_out: Option<Cow<'static, str>>,
     runs: u64,
 }
 
 impl StageCounts {
-    /// For the counts of one run, which has each stage at most once however often that begins.
+    /// Records that this run has begun `stage`, or has left it out for the reason `left_out`. Use it only on the counts
+    /// of a single run. Only the first call for each stage counts.
     pub(crate) fn note(&mut self, stage: &'static str, left_out: Option<&'static str>) {
         if self.0.iter().all(|known| known.stage != stage) {
             self.0.push(StageCount { stage: stage.into(), left_out: left_out.map(Cow::from), runs: 1 });
@@ -45,7 +46,7 @@ impl StageCounts {
         self.0.iter().filter(|count| count.stage == stage && count.left_out.is_none()).map(|count| count.runs).sum()
     }
 
-    /// Each reason for which runs have not had `stage`, with their number.
+    /// Each reason why `stage` was left out, with the number of runs.
     pub(crate) fn left_out(&self, stage: &str) -> impl Iterator<Item = (&str, u64)> {
         let counts = self.0.iter().filter(move |count| count.stage == stage);
         counts.filter_map(|count| Some((count.left_out.as_deref()?, count.runs)))

@@ -1,4 +1,4 @@
-//! The slice of a protocol without roles that does not recover from the faults. No single event is to blame, and the last
+//! The slice for a failure to recover, in a protocol without Raft's roles. No single event is to blame, and the last
 //! event says nothing. So the slice has the faults, and the events that show how each node came to a halt.
 
 use std::collections::BTreeSet;
@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use super::{Record, What};
 use crate::base::{MAX_HOSTS, NodeId};
 
-/// So many changes of each node's status are shown, the last ones.
+/// How many of each node's latest status changes the slice contains.
 const STATUSES: usize = 2;
-/// So many faults are shown, the last ones. A shrunk run has fewer.
+/// How many of the latest fault events the slice contains. A shrunk run has fewer.
 const FAULTS: usize = 20;
-/// So many messages to a failing host are shown, the last ones.
+/// How many of the latest messages to the failing host the slice contains.
 const MESSAGES: usize = 8;
 
 /// The events of the slice. `None` if the faults of the run have not ended.
@@ -34,7 +34,8 @@ fn last_faults(records: &[Record]) -> impl Iterator<Item = u64> {
     records.iter().rev().filter(is_fault).take(FAULTS).map(|record| record.event)
 }
 
-/// For a test whose failure is an assertion of its own: the faults, and the last messages to the host that fails in `last`.
+/// Further events for the slice of a run with named hosts, such as a test whose own assertion fails: the latest faults
+/// and orders of scripts, and the latest messages to the host that fails in `last`, with the events that sent them.
 pub(super) fn faults_and_end(records: &[Record], last: &Record) -> Vec<u64> {
     let is_message = |record: &&Record| matches!(record.what, What::Delivery(_)) && record.node == last.node;
     let messages = records.iter().rev().filter(is_message).take(MESSAGES);

@@ -17,7 +17,7 @@ const HEAD: usize = 21;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Standstill {
     open: Vec<Row>,
-    /// Only if no node leads.
+    /// The last configuration of each node. Empty unless the finding names no host, as when no node leads.
     members: Vec<Row>,
     stopped: Vec<Row>,
     cycle: Vec<Row>,
@@ -40,7 +40,8 @@ struct Flight<'a> {
 }
 
 impl Standstill {
-    /// `named` is what the missed goal concerns. Its first host is the one that is stuck.
+    /// Builds the lists from the records of a failed run. `named` is what the finding is about. Its first host is the
+    /// one that is stuck.
     pub(super) fn of(records: &[Record], named: &Concerns) -> Self {
         let Some(healed) = last_event(records, &|record| record.what == What::Heals) else { return Self::default() };
         let stuck = named.hosts.first().copied();
@@ -79,7 +80,8 @@ impl Standstill {
                 || named.hosts.len() > 1
                 || !last.is_delivered() && last.sender.event > open[0].event
             {
-                // Beside a request, the delivered messages of all peers would hide the few that matter.
+                // If a request is open on a single node, only later messages that were not delivered are listed. The
+                // delivered messages of all peers would hide them.
                 stopped.push((last, String::new()));
             }
         }
@@ -97,12 +99,12 @@ impl Standstill {
         shown(&self.cycle).iter().any(|row| row.event == event)
     }
 
-    /// Each list is a paragraph, with an empty line before it.
+    /// The lists as text. Each list is a paragraph, with an empty line before it.
     pub(super) fn text(&self, records: &[Record]) -> String {
         self.lists(records, MAX_ROWS, &|row| wrapped(&one_line(&row.says), HEAD))
     }
 
-    /// The same in at most `room` lines, with short messages.
+    /// Like `text`, but in at most `room` lines and with short messages.
     pub(super) fn brief_text(&self, records: &[Record], room: usize) -> String {
         let says = |Row { event, says }: &Row| {
             let record = records.get(*event as usize);
@@ -118,7 +120,7 @@ impl Standstill {
         texts.find(|text| text.lines().count() <= room).unwrap_or_default()
     }
 
-    /// Each list has its last `most` rows.
+    /// Renders the last `most` rows of each list below its title. `says` renders the text of one row.
     fn lists(&self, records: &[Record], most: usize, says: &dyn Fn(&Row) -> String) -> String {
         let mut text = String::new();
         for (title, rows) in [
@@ -150,7 +152,7 @@ fn last_event(records: &[Record], is_wanted: &dyn Fn(&Record) -> bool) -> Option
     Some(records.iter().rfind(|record| is_wanted(record))?.event)
 }
 
-/// True if the log or the commit index of `node` changes. Without a node, those of any.
+/// True if the log or the commit index of `node` changes. If `node` is `None`, any node counts.
 fn makes_progress(record: &Record, node: Option<NodeId>) -> bool {
     record.changes.iter().any(|change| {
         let Change::State(state) = change else { return false };
@@ -165,7 +167,8 @@ fn open_work(records: &[Record], flights: &[Flight<'_>], named: &Concerns, stuck
         (What::Request(request), ..) if request.to != stuck || request.is_lost => false,
         (What::Request(_), Some(id), _) => record.request() == Some(*id),
         (What::Request(_), None, Some(Awaited::Answer)) => true,
-        // Nodes do not say which operation they end. The last that found none open is the oldest that can be open.
+        // Nodes do not say which operation they end. So the oldest operation that can still be open is the last one
+        // that arrived while no other was open.
         (What::Operation { .. }, _, Some(Awaited::Operation)) => {
             record.details.is_only_operation && record.node.is_some_and(|node| named.hosts.contains(&node))
         }
@@ -208,8 +211,8 @@ fn last_configurations(records: &[Record]) -> Vec<Row> {
 
 // ---- Messages ----
 
-/// A row for each message, which ends with its note. If those are too many, messages of the same kind and with the same
-/// fate share the row of the first.
+/// A row for each message, which ends with its note. If there are more than `MAX_ROWS` messages, messages of the same
+/// kind and with the same fate share the row of the first.
 fn rows_of(mut messages: Vec<(&Flight<'_>, String)>) -> Vec<Row> {
     sort_by_key(&mut messages, |(flight, _)| flight.end.unwrap_or(flight.sender).event);
     let (is_long, mut rows) = (messages.len() > MAX_ROWS, Vec::new());
@@ -253,8 +256,9 @@ impl Flight<'_> {
         Row { event: self.sender.event, says: format!("{} ──✗ {to}  {says}  ({fate})", self.from) }
     }
 
-    /// A subject may give all its messages one kind, so the names of types and variants in the text count too. Those in
-    /// lists and strings do not: they are the payload.
+    /// The key by which messages are grouped: the message type, and the capitalised names in the message's text. Those
+    /// names are needed because a subject may give all its messages one type. Names from the first list or string on
+    /// are payload, and are ignored.
     fn kind(&self) -> (&str, Vec<&str>) {
         let head = self.sent.says.split(['[', '"']).next().unwrap_or_default();
         let names = head.split(|one: char| !one.is_alphabetic()).filter(|word| word.starts_with(char::is_uppercase));

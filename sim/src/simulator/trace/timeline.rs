@@ -12,7 +12,8 @@ use crate::simulator::subject::Role;
 const HEAD: usize = 21;
 /// The width of the column of a node.
 const LANE: usize = 6;
-/// With fewer columns than this beside those of the nodes, the text of an event goes on below them.
+/// The minimum width for the text of an event, to the right of the nodes' columns. If less is left, a long text
+/// continues below those columns.
 const LEAST_TEXT: usize = 36;
 
 /// Which events of a run a timeline contains.
@@ -29,8 +30,7 @@ pub enum Length {
     Full,
 }
 
-/// The [`timeline`] for people, in lines of `width` columns: a legend comes first. It folds the timer events that
-/// change nothing.
+/// The [`timeline`] with a legend above it, in lines of `width` columns. It folds the timer events that change nothing.
 pub(crate) fn with_legend(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
     legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, Style::Folded)
 }
@@ -86,7 +86,7 @@ const TAIL: usize = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Style {
-    /// As users keep it in snapshot tests. It cuts long names above the columns.
+    /// The format that users keep in snapshot tests. The nodes' columns have a fixed width, and longer names are cut.
     Stable,
     AllTicks,
     /// Timer events that change nothing are folded.
@@ -97,7 +97,7 @@ enum Style {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Lane {
     width: usize,
-    /// With its term. `None` until the node has shown one.
+    /// The node's role, and its term if that is known. `None` until the node has shown a role.
     role: Option<(Role, Option<u64>)>,
     is_down: bool,
     is_paused: bool,
@@ -196,6 +196,7 @@ pub(super) fn indent(lanes: &[Lane]) -> usize {
     HEAD + lanes.iter().map(|lane| lane.width).sum::<usize>() + 1
 }
 
+/// Appends the row of one event to `text`: its time and number, the nodes' columns, what happened and what changed.
 pub(super) fn write_line(
     text: &mut String,
     record: &Record,
@@ -248,6 +249,7 @@ pub(super) fn is_turning_point(record: &Record) -> bool {
         || record.changes.iter().any(leads)
 }
 
+/// Updates the nodes' columns to their state after the event of `record`.
 pub(super) fn update_lanes(lanes: &mut [Lane], record: &Record) {
     for (node, lane) in (0..).map(NodeId).zip(&mut *lanes) {
         lane.role.take_if(|_| record.details.ended_roles.contains(node));

@@ -27,7 +27,8 @@ pub struct Totals {
     pub operations: u64,
     /// How often clients repeated a request because they had no answer.
     pub repeats: u64,
-    /// Keys whose history was too costly to check for linearizability, and runs whose [workload](crate::workload) has no verdict.
+    /// Keys whose history was too costly to check for linearizability, and runs whose [workload](crate::workload) has
+    /// no verdict.
     pub keys_left_open: u64,
     /// How often each class of faults took effect.
     pub faults: FaultCounts,
@@ -72,7 +73,7 @@ impl Totals {
         self.marks.add(marks);
     }
 
-    /// Calls `visit` with the name and the value of every count. `features` are those of the subject.
+    /// Calls `visit` for every count, with its key `[group, name]` and its value. `features` are those of the subject.
     pub(crate) fn for_each_count(&mut self, features: &[&'static str], mut visit: impl FnMut([&str; 2], &mut u64)) {
         let plain = [
             ("events", &mut self.events),
@@ -107,7 +108,8 @@ pub struct FeatureCounts {
     pub(crate) goals: Named,
     /// How often real servers have ended, by cause.
     pub(crate) exits: Named,
-    /// These are here because [`Totals`] can get no further field.
+    /// This field and the following ones belong in [`Totals`]. But all fields of that type are public, so a new one
+    /// would break users' code.
     pub(crate) evidence: Evidence,
     pub(crate) advice: Vec<Advice>,
     pub(crate) stages: StageCounts,
@@ -134,7 +136,7 @@ impl FeatureCounts {
         self.asserted.contains(&feature)
     }
 
-    /// These counts, and how often each assertion was met.
+    /// Returns these counts plus those of the run's `sometimes` assertions, goals and exits.
     pub(crate) fn with_assertions(&self, Assertions { met, named, goals, exits, .. }: &Assertions) -> Self {
         let asserted = (0..met.len()).filter(|feature| met[*feature].is_some()).collect();
         let mut all = Self {
