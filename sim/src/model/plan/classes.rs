@@ -175,20 +175,22 @@ classes! {
 }
 
 impl FaultClass {
-    /// True if Raft must survive this class. A default scenario has another class only if its protocol promises to
-    /// survive that, so every failure in it is a bug. Faults of the other classes do damage only if a quorum of the other nodes has everything that is committed.
+    /// True if Raft must survive this class. A default scenario has one of the other classes only if its protocol
+    /// promises to survive it, so every failure in such a scenario is a bug. The other classes lose durable data, and
+    /// the simulator lets them do so only if a quorum of the other nodes has every committed entry.
     #[must_use]
     pub fn must_survive(self) -> bool {
         !matches!(self, Self::LostLog | Self::LyingSync | Self::BitRot)
     }
 
-    /// True if faults of this class need the state of a Raft, to know what the cluster survives.
+    /// True if faults of this class need the state of a Raft: the simulator reads it to decide whether the cluster can
+    /// survive the fault.
     pub(crate) fn needs_raft(self) -> bool {
         !self.must_survive() || self == Self::Wipe
     }
 
-    /// True if only programs with `sim::net` can have it. Such a class changes no plan of any other subject, and is no
-    /// goal of a campaign.
+    /// True if only programs with `sim::net` can have faults of this class. Such a class changes no plan of any other
+    /// subject, and is no coverage goal.
     pub(crate) fn needs_sockets(self) -> bool {
         self.family() == Some(Family::Connections)
     }
@@ -202,16 +204,18 @@ impl FaultClass {
 }
 
 impl Fixed {
-    /// False if the user has left out faults or sizes of clusters, which the goals of a scenario may need.
+    /// True if the user has restricted neither the cluster size nor the fault classes. Otherwise the scenario may be
+    /// unable to reach its coverage goals.
     pub(crate) fn is_whole(self) -> bool {
         (self.nodes, self.class_bits, self.removed_bits) == (None, None, 0)
     }
 
+    /// True if the user has opted out of `class`. `removed_bits` has one bit for each class, by its discriminant.
     pub(crate) fn removes(self, class: FaultClass) -> bool {
         self.removed_bits >> class as u8 & 1 == 1
     }
 
-    /// The only classes of faults. `None` if the user has not chosen any.
+    /// The fault classes to which the user has restricted the runs. `None` if there is no such restriction.
     pub(crate) fn classes(self) -> Option<Vec<FaultClass>> {
         let bits = self.class_bits?;
         Some(FaultClass::ALL.iter().copied().filter(|class| bits >> *class as u8 & 1 == 1).collect())

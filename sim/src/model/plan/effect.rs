@@ -40,16 +40,16 @@ pub enum Effect {
         /// True if this is one of several clogs that start one after the other and end in another order.
         is_swizzled: bool,
     },
-    /// Messages of one type that a partition or a crash would lose are held instead. They arrive after a moment that may
-    /// have made them obsolete, such as the restart of their receiver. Those still held when the fault ends are lost.
-    /// The fault has no hosts.
+    /// Messages of one type that a partition or a crash would lose are held instead. They arrive after a moment that
+    /// may have made them obsolete, such as the restart of their receiver. Those still held when the fault ends are
+    /// lost. The fault has no hosts.
     Hold {
         /// The message type, an index into [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
         kind: u8,
         /// The number of messages that are held on each link. Further ones are lost.
         room: u16,
-        /// What releases a message. It must happen at the sender or the receiver, while the message can get through. A
-        /// [`Moment::Sent`] must be about a message between these two nodes.
+        /// The moment that releases a held message. It must happen at the sender or the receiver, while the message can
+        /// get through. A [`Moment::Sent`] must be about a message between these two nodes.
         until: Moment,
         /// How long after that moment the messages arrive.
         after_ns: u64,
@@ -70,26 +70,26 @@ pub enum Effect {
         order: StartOrder,
     },
     /// The processes are killed, and restart when the fault is over. Their machines keep running, so the next start
-    /// finds writes that were unfinished. A later [`Crash`](Self::Crash) loses those writes, unless the node has written
-    /// them again. For disks that [have no cache](crate::Disk::HAS_CACHE), this is the same as a crash.
+    /// finds writes that were unfinished. A later [`Crash`](Self::Crash) loses those writes, unless the node has
+    /// written them again. For disks that [have no cache](crate::Disk::HAS_CACHE), this is the same as a crash.
     Kill,
     /// The processes get SIGTERM, or SIGINT if they handle only that with `sim::signal`. A process that handles neither
-    /// is killed. Any other exits when [`Program::run`](crate::Program::run) returns. It restarts when the fault is
-    /// over, or at once if it exits later. A node that is paused gets no signal.
+    /// is killed. A process that handles the signal exits when [`Program::run`](crate::Program::run) returns. It
+    /// restarts when the fault is over, or at once if it exits only after that. A node that is paused gets no signal.
     Terminate,
     /// The nodes crash, and restart with other settings ([`Subject::upgraded`](crate::Subject::upgraded)).
     Upgrade,
     /// The processes are paused.
     Pause,
-    /// Real servers are paused. They then hear those who have sent them something meanwhile one by one, and the last one
-    /// first. Their own packets wait until they have heard all.
+    /// Real servers are paused. When a server resumes, it receives the packets that have arrived meanwhile one sender
+    /// at a time, in the reverse order of the senders. Its own packets are held until it has received all of them.
     ReorderingPause {
         /// The time from one sender to the next.
         apart_ns: u64,
     },
     /// Threads of real servers are held up after some of their system calls, while the other threads go on.
     HoldThreads {
-        /// The k-th call of each kind is held with a chance of one in `k * one_in`. At least 1.
+        /// The k-th call of each kind is held with a chance of one in `k * one_in`. `one_in` must be at least 1.
         one_in: u32,
         /// The longest hold.
         longest_ns: u64,
@@ -97,16 +97,16 @@ pub enum Effect {
     /// The thread of a real server that has made the [awaited call](super::CallTrigger) stands still, while its other
     /// threads go on.
     HoldCaller,
-    /// Tasks of a program on tokio are [held up](crate::program#held-tasks), so that others overtake them. This replaces
-    /// any earlier fault of its kind on these hosts. In a program [on one thread](crate::Options::on_one_thread), all
-    /// tasks wait before a step, and `polls` and `after` have no meaning.
+    /// Tasks of a program on tokio are [held up](crate::program#held-tasks), so that others overtake them. This
+    /// replaces any earlier fault of its kind on these hosts. In a program [on one
+    /// thread](crate::Options::on_one_thread), all tasks wait before a step, and `polls` and `after` have no meaning.
     HoldTasks {
         /// One bit for each of the first 64 polls of tasks in a step of a node, the lowest first. If the bit is set,
         /// that task may be stopped.
         polls: u64,
-        /// The number of operations on locks, channels, timers, sockets and files after which it is stopped.
+        /// The number of operations on locks, channels, timers, sockets and files after which the task is stopped.
         after: u8,
-        /// How long it is held then.
+        /// How long each stopped task is held.
         each_ns: u64,
         /// The number of holds on each host, after which the fault is over.
         times: u32,
@@ -115,11 +115,14 @@ pub enum Effect {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at: Option<HoldPoint>,
     },
-    /// Some [fault points](crate::buggify) return true in some of their next calls, on any node. The fault has no hosts.
+    /// Some [fault points](crate::buggify) return true in some of their next calls, on any node. The fault has no
+    /// hosts.
     FaultPoints {
-        /// Their names divide the fault points into 64 groups. Each group that the fault is about has its bit set.
+        /// The fault points are divided into 64 groups by the hash of their names. Bit `g` is set if the fault enables
+        /// group `g`.
         groups: u64,
-        /// One bit for each of the next 64 calls in a group, the lowest first. If the bit is set, the call returns true.
+        /// One bit for each of the next 64 calls in a group, the lowest first. If the bit is set, the call returns
+        /// true.
         calls: u64,
     },
 
@@ -146,9 +149,9 @@ pub enum Effect {
     },
     /// One write of `sim::fs` that makes a file longer finds no room.
     FailAppend {
-        /// The number of such writes on its host that succeed before it.
+        /// The number of such writes on the host that succeed before the failing one. Below 64.
         after: u32,
-        /// If this is true, it writes half of its bytes, and the next one fails.
+        /// If true, the write stores half of its bytes, and the next such write fails.
         is_partial: bool,
     },
     /// Some operations of `sim::fs` take time, while the other tasks of the node go on. A write of an async file then
@@ -158,29 +161,30 @@ pub enum Effect {
         /// One bit for each of the first 64 operations in a step of a node, the lowest first. If the bit is set, the
         /// operation takes time.
         operations: u64,
-        /// How long it takes then.
+        /// How long each of these operations takes.
         each_ns: u64,
     },
     /// The disk of one node is destroyed, and the node never restarts under its id. An operator asks the cluster to
     /// replace it by a node that is not a member yet, and repeats this until it is done.
     ///
-    /// It strikes only if there is such a node, and if a quorum of the other nodes has everything that is committed.
+    /// The fault is injected only if there is such a node, and if a quorum of the other nodes has everything that is
+    /// committed.
     Wipe {
         /// The time from the fault to the operator's first request, and from each request to the next.
         ask_every_ns: u64,
     },
-    /// The disk of one node reports writes as durable when they are not. At the end of this fault, or earlier because of
-    /// another fault, the node crashes. It never restarts under its id.
+    /// The disk of one node reports writes as durable when they are not. At the end of this fault, or earlier because
+    /// of another fault, the node crashes. It never restarts under its id.
     ///
     /// Writes are lost only if a quorum of the other nodes has everything that is committed.
     LyingSync,
     /// One node crashes, and a record on its disk is damaged. The node finds the damage when it restarts.
     ///
-    /// It strikes only if a quorum of the other nodes has everything that is committed.
+    /// The fault is injected only if a quorum of the other nodes has everything that is committed.
     BitRot,
     /// One node crashes, and restarts without the end of its log. Its disk had reported those entries as durable.
     ///
-    /// It strikes only if a quorum of the other nodes has everything that is committed.
+    /// The fault is injected only if a quorum of the other nodes has everything that is committed.
     LoseLog,
 
     // ---- Clocks ----
@@ -204,8 +208,9 @@ pub enum Effect {
     MeasureGrowth,
     /// Nothing breaks, but clients begin no new request.
     Lull,
-    /// Nothing breaks. If real servers reach a milestone while this lasts, the plan skips the rest of that time: later
-    /// faults and bursts, and the ends of those in force, come earlier. It replaces any earlier fast-forward.
+    /// Nothing breaks. If real servers reach the milestone before this entry ends, the plan skips the entry's remaining
+    /// time: later faults and bursts begin earlier, and those in force end earlier. It replaces any earlier
+    /// fast-forward.
     FastForward {
         /// The milestone.
         at: Milestone,
@@ -329,14 +334,14 @@ impl Effect {
     }
 }
 
-/// Where [`Effect::HoldTasks`] stops a task. Without the feature `hermetic`, all are the same as `TakenLock`.
+/// Where [`Effect::HoldTasks`] stops a task. Without the feature `hermetic`, all variants act like `TakenLock`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum HoldPoint {
     /// Before an operation, when the poll has made `after` others.
     Operation,
-    /// The same, but the task takes a lock or a permit first.
+    /// Like `Operation`, but the task takes a lock or a permit first.
     TakenLock,
     /// Just after a write to a socket, when the poll has made `after` others.
     Write,
@@ -370,7 +375,7 @@ pub enum Shape {
     Scattered,
 }
 
-/// The messages of each of `from` to each of `to`.
+/// A set of one-way links: from each host in `from` to each host in `to`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Direction {
@@ -388,7 +393,7 @@ pub struct CutLinks([Direction; MAX_NODES]);
 impl CutLinks {
     pub(crate) const NONE: Self = Self([Direction { from: HostSet::NONE, to: HostSet::NONE }; MAX_NODES]);
 
-    /// Leaves out the directions without a link, and keeps the first seven of the others.
+    /// Leaves out the directions without a sender or without a receiver, and keeps the first seven of the others.
     pub(crate) fn new(directions: &mut dyn Iterator<Item = Direction>) -> Self {
         let mut directions = directions.filter(|it| !it.from.is_empty() && !it.to.is_empty());
         Self(std::array::from_fn(|_| directions.next().unwrap_or_default()))
@@ -428,7 +433,8 @@ impl TryFrom<Vec<Direction>> for CutLinks {
 pub struct StartOrder(pub(crate) [u8; MAX_HOSTS]);
 
 impl StartOrder {
-    /// `turns[k]` is the number of hosts that restart before `NodeId(k)`. Further hosts restart first.
+    /// `turns[k]` is the number of hosts that restart before `NodeId(k)`. Hosts beyond the end of `turns` get turn 0,
+    /// and restart first.
     #[must_use]
     pub fn new(turns: &[u8]) -> Self {
         Self(std::array::from_fn(|host| turns.get(host).copied().unwrap_or(0)))

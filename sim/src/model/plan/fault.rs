@@ -1,4 +1,4 @@
-//! One fault: its effect, its hosts and its length. Also how it is turned on other hosts.
+//! One fault: its effect, its hosts and its length. Also the functions that move a fault to other hosts.
 
 use super::{CutLinks, Direction, Effect, Shape, StartOrder, Trigger};
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
@@ -32,18 +32,19 @@ impl Fault {
         Self::new(HostSet::NONE, Effect::Cut { shape, links: CutLinks::new(&mut directions) }, for_ns)
     }
 
-    /// Cuts all links between `side` and `others`, in both directions. Further hosts still reach both.
+    /// Cuts all links between `side` and `others`, in both directions. Hosts in neither set still reach both sides.
     #[must_use]
     pub fn isolation(side: HostSet, others: HostSet, for_ns: u64) -> Self {
         Self::new(HostSet::NONE, Effect::Cut { shape: Shape::Isolated, links: isolation(side, others) }, for_ns)
     }
 
-    /// One that lasts until something else ends it, such as a script.
+    /// A fault that lasts until something else ends it, such as a script.
     pub(crate) fn lasting(hosts: HostSet, effect: Effect) -> Self {
         Self::new(hosts, effect, u64::MAX)
     }
 
-    /// How long it lasts, including the time for which hosts stay down afterwards.
+    /// How long the fault lasts, including the time for which hosts stay down afterwards. 0 if its effect has no
+    /// length.
     #[must_use]
     pub fn lasts_ns(&self) -> u64 {
         if self.effect.has_length() { self.for_ns.saturating_add(self.aftermath_ns()) } else { 0 }
@@ -56,6 +57,7 @@ impl Fault {
         }
     }
 
+    /// How long hosts stay down after `for_ns` is over. Only failed writes have such a time.
     fn aftermath_ns(&self) -> u64 {
         if let Effect::FailWrites { down_ns, .. } = self.effect { down_ns } else { 0 }
     }
@@ -82,7 +84,8 @@ impl Fault {
         named
     }
 
-    /// Its hosts, or the smaller side of the first links that it closes.
+    /// The hosts that the fault mainly hits. For a fault that closes links, these are the smaller side of its first
+    /// direction. For any other fault, they are `hosts`.
     pub(crate) fn victims(&self, all: HostSet) -> HostSet {
         let mut victims = if self.effect.closes_links() { HostSet::NONE } else { self.hosts };
         self.for_closed_links(all, &mut |Direction { from, to }| {
@@ -93,12 +96,13 @@ impl Fault {
         victims
     }
 
-    /// True if it needs hosts or links, and has none.
+    /// True if the fault's effect needs hosts or links, and has none.
     pub(crate) fn hits_nobody(&self) -> bool {
         (self.effect.has_hosts() || self.effect.closes_links()) && self.victims(HostSet::all(u8::MAX)).is_empty()
     }
 
-    /// Turns it on `targets`, which `trigger` has chosen. `all` are the hosts of the cluster.
+    /// Redirects the fault to `targets`, the hosts that `trigger` has chosen. A joint crash, and cuts other than an
+    /// isolation or a single link, keep their hosts. `all` are the hosts of the cluster.
     pub(crate) fn aim_at(&mut self, targets: HostSet, all: HostSet, trigger: &Trigger) {
         let others = all.difference(targets).difference(trigger.spared);
         let targets = targets.difference(trigger.spared);
@@ -117,7 +121,8 @@ impl Fault {
         }
     }
 
-    /// Gives each host the number that `new` returns, and forgets those for which it returns `None`.
+    /// Replaces each host that the fault names by the id that `new` returns, and removes the hosts for which it returns
+    /// `None`.
     pub(crate) fn renumber(&mut self, new: &dyn Fn(NodeId) -> Option<NodeId>) {
         let of_set = |hosts: HostSet| hosts.iter().filter_map(new).collect::<HostSet>();
         self.hosts = of_set(self.hosts);
@@ -163,24 +168,24 @@ impl Fault {
         }
     }
 
-    /// Lets two hosts trade places.
+    /// Exchanges the hosts `one` and `other` wherever the fault names them.
     pub(crate) fn swap(&mut self, one: NodeId, other: NodeId) {
         let partner = |host| [(one, other), (other, one)].into_iter().find(|(from, _)| *from == host);
         self.renumber(&|host| Some(partner(host).map_or(host, |(_, to)| to)));
     }
 
-    /// It no longer names `hosts`.
+    /// Removes `hosts` from the fault. The other hosts keep their ids.
     pub(crate) fn leave_out(&mut self, hosts: HostSet) {
         self.renumber(&|host| (!hosts.contains(host)).then_some(host));
     }
 
-    /// `gone` leaves the cluster, and the hosts after it get the next lower numbers.
+    /// Adapts the fault to a cluster without the host `gone`: removes that host, and lowers each higher id by one.
     pub(crate) fn remove_host(&mut self, gone: NodeId) {
         self.renumber(&|host| (host != gone).then(|| host.renumbered_without(gone)));
     }
 }
 
-/// The links between two sides. A small cluster gets an entry for each sender.
+/// The links between `side` and `others`, in both directions. With up to seven hosts, each sender gets its own entry.
 fn isolation(side: HostSet, others: HostSet) -> CutLinks {
     let both = [Direction { from: side, to: others }, Direction { from: others, to: side }];
     if side.union(others).len() > MAX_NODES {
@@ -191,7 +196,7 @@ fn isolation(side: HostSet, others: HostSet) -> CutLinks {
 }
 
 /// Moves one cut link, so that `host` is its sender. The receiver stays, and so does a cut of the way back. `None` if
-/// `host` is at an end of it already.
+/// there is no link, or if `host` is already at one of its ends.
 fn moved_link(links: &CutLinks, host: NodeId) -> Option<CutLinks> {
     let first = links.iter().next()?;
     let receiver = first.to.first().filter(|receiver| *receiver != host && !first.from.contains(host))?;

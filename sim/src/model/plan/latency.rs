@@ -12,7 +12,7 @@ pub struct LinkLatency {
     pub shape: LatencyShape,
     /// The shortest latency, and the longest usual one.
     pub latency_ns: (u64, u64),
-    /// The longest latency of all.
+    /// The upper limit for any latency, including those in the tail of the distribution.
     pub tail_ns: u64,
 }
 
@@ -24,8 +24,8 @@ pub enum LatencyShape {
     Uniform,
     /// Exponential, with the same mean as `Uniform`, like a queue that is mostly short.
     Exponential,
-    /// Half of the messages take at most an eighth of the usual range. For every doubling of the time, half as many
-    /// messages are left, so that there is always a slower one.
+    /// Half of the messages take at most an eighth of the usual range. Beyond that, each doubling of the time halves
+    /// the share of messages that take longer, up to `tail_ns`.
     HeavyTail,
 }
 
@@ -47,7 +47,7 @@ impl LinkLatency {
             LatencyShape::HeavyTail => {
                 let drawn = choice.below(u64::MAX);
                 let doublings = drawn.leading_zeros().min(30);
-                // The bits after the leading one are still random.
+                // The 10 bits after the leading one are still random. They pick a factor from 1 to 2, in 1024ths.
                 let fraction = drawn << doublings >> 53 & 0x3FF;
                 scaled(width_ns / 16, (1024 + fraction) << doublings)
             }
@@ -64,6 +64,7 @@ fn exponential(place: u64) -> u64 {
     from + (((to - from) * within) >> 10)
 }
 
+/// `ns * in_1024ths / 1024`, or `u64::MAX` if that overflows.
 fn scaled(ns: u64, in_1024ths: u64) -> u64 {
     u64::try_from((u128::from(ns) * u128::from(in_1024ths)) >> 10).unwrap_or(u64::MAX)
 }

@@ -9,6 +9,7 @@ pub(crate) const MAX_PLANNED: usize = 100_000;
 pub(crate) const MAX_EVENTS_BY_PRIORITY: u64 = 8_000_000;
 /// A client that sends at a fixed rate waits at least this long between two requests, unless it sends only a few.
 const SHORTEST_PAUSE_NS: u64 = 5_000;
+/// The number of requests that such a client may send beyond that rate.
 const FEW_REQUESTS: u64 = 20_000;
 
 pub(super) fn check<Settings>(plan: &Plan<Settings>) -> Result<(), PlanError> {

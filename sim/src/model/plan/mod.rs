@@ -77,7 +77,7 @@ pub(crate) use classes::Family;
 
 use crate::base::{MAX_NODES, NodeId, NodeSet, sort_by_key};
 
-/// How many times as long a run is that confirms growth.
+/// The factor by which a long run is extended to confirm that a size keeps growing.
 pub(crate) const PROLONGED: u64 = 4;
 
 /// Everything that a run is given, apart from its seed. Times are nanoseconds of virtual time since the cluster was
@@ -126,13 +126,14 @@ pub struct Plan<Settings> {
     pub steps: Vec<Step>,
     /// What an operator asks the cluster to do, and when.
     pub operations: Vec<TimedOperation>,
-    /// Which [knobs](crate::knob) are small. Their names divide them into 64 groups, and each group has one bit.
+    /// Which [knobs](crate::knob) are small. Knobs are divided into 64 groups by the hash of their names. If bit `g` is
+    /// set, the knobs of group `g` are small.
     #[serde(skip_serializing_if = "json::is_default")]
     pub small_knobs: u64,
     /// The phase after the faults, in which the cluster must recover. If it is `None`, the run ends at `duration_ns`.
     pub recovery: Option<RecoveryPhase>,
     /// The checkers and stages that the run [opts out of](crate::Scenario::without), besides those that its subject
-    /// names. A tape has them beside its plan.
+    /// names. A tape stores them in a field of its own, outside the plan.
     #[serde(skip)]
     pub without: Vec<&'static str>,
     /// How the next event is chosen.
@@ -186,7 +187,8 @@ impl<Settings> Plan<Settings> {
         }
     }
 
-    /// Adds a burst, whose event comes after those of the steps so far if they have the same time.
+    /// Adds a burst, in which clients pause for at most `think_ns`. It begins at `at_ns`, after any existing step with
+    /// the same time, and lasts for `for_ns`.
     pub fn add_burst(&mut self, at_ns: u64, for_ns: u64, think_ns: u64) {
         self.bursts.push(Burst { at_ns, for_ns, think_ns, after_steps: self.steps.len() });
     }
@@ -213,7 +215,7 @@ impl<Settings> Plan<Settings> {
         self.small_knobs = 0;
     }
 
-    /// Shortens the faults that would last beyond `end_ns` if they struck at the time of their step.
+    /// Shortens the faults that would last beyond `end_ns` if they began at the time of their step.
     pub(crate) fn end_faults_by(&mut self, end_ns: u64) {
         for step in &mut self.steps {
             let left_ns = end_ns.saturating_sub(step.at_ns);
@@ -228,12 +230,12 @@ impl<Settings> Plan<Settings> {
         self.steps.iter().flat_map(Step::faults)
     }
 
-    /// The same, to change them.
+    /// Mutable references to the faults of all steps.
     pub fn faults_mut(&mut self) -> impl Iterator<Item = &mut Fault> {
         self.steps.iter_mut().flat_map(Step::faults_mut)
     }
 
-    /// True if a step has such an effect.
+    /// True if `is_meant` returns true for the effect of some fault.
     pub(crate) fn has(&self, is_meant: fn(&Effect) -> bool) -> bool {
         self.steps.iter().any(|step| step.has(is_meant))
     }
@@ -266,8 +268,8 @@ impl<Settings> Plan<Settings> {
         spans
     }
 
-    /// Moves the beginning and the end of everything to the time that `moved` returns, which must keep the order of
-    /// times. Unless they `may_grow`, faults become no longer.
+    /// Maps the times of all steps, bursts and operations, and the plan's duration, through `moved`, which must be
+    /// monotonic. Lengths follow from the mapped ends, but only shrink unless `may_grow` is true.
     pub(crate) fn retime(&mut self, moved: &dyn Fn(u64) -> u64, may_grow: bool) {
         let length = |at_ns: u64, for_ns: u64| {
             let new_ns = moved(at_ns.saturating_add(for_ns)).saturating_sub(moved(at_ns));
@@ -288,14 +290,15 @@ impl<Settings> Plan<Settings> {
         self.duration_ns = moved(self.duration_ns).max(1);
     }
 
-    /// Keeps the steps and bursts for whose beginning `is_kept` is true.
+    /// Keeps the steps and bursts for whose `at_ns` `is_kept` returns true.
     pub(crate) fn retain_times(&mut self, is_kept: &dyn Fn(u64) -> bool) {
         self.steps.retain(|step| is_kept(step.at_ns));
         self.bursts.retain(|burst| is_kept(burst.at_ns));
     }
 
-    /// Calls `is_kept` once for each entry, and removes those for which it returns false. Faults that lose their wait
-    /// for a call are injected at once.
+    /// Calls `is_kept` once for each entry, first for those of the steps and then for the bursts, and removes the
+    /// entries for which it returns false. If a wait for a call is removed, its faults are injected at the time of
+    /// their step.
     pub(crate) fn retain_entries(&mut self, is_kept: &mut dyn FnMut() -> bool) {
         for mut step in std::mem::take(&mut self.steps) {
             let loses_wait = step.waits_for_call() && !is_kept();
@@ -309,7 +312,8 @@ impl<Settings> Plan<Settings> {
         self.bursts.retain(|_| is_kept());
     }
 
-    /// Numbers each burst before the first step that is not earlier, so that a tape lists them in the order of time.
+    /// Sorts the bursts by time, and places each before the first step that does not begin earlier. A tape then lists
+    /// steps and bursts in the order of time.
     pub(crate) fn order_bursts(&mut self) {
         sort_by_key(&mut self.bursts, |burst| burst.at_ns);
         for burst in &mut self.bursts {
@@ -348,7 +352,8 @@ impl<Settings> Plan<Settings> {
         background.remove_from(&mut self.network, &mut self.disk, &mut self.links, &mut self.clock_drift_ppm);
     }
 
-    /// Lets the steps and bursts of `period` come `times` in a row. None is before it, and no fault outlasts it.
+    /// Keeps only the steps and bursts that begin within `period`, and repeats them so that they occur `times` times in
+    /// a row. Cuts each fault at the end of its period, and extends the plan by the added periods.
     pub(crate) fn repeat(&mut self, times: u32, period: &Range<u64>) {
         self.retain_times(&|at_ns| period.contains(&at_ns));
         let (mut steps, bursts) = (std::mem::take(&mut self.steps), std::mem::take(&mut self.bursts));

@@ -6,7 +6,7 @@ use crate::model::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS};
 use crate::model::plan::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger};
 
 impl<Settings> Plan<Settings> {
-    /// Removes each fault whose class is not among `classes`. What has no class stays, such as fault points.
+    /// Removes each fault whose class is not among `classes`. Effects without a class, such as fault points, stay.
     pub(crate) fn keep_only(&mut self, classes: &[FaultClass]) {
         let is_kept = |any_of: &[FaultClass]| any_of.is_empty() || any_of.iter().any(|class| classes.contains(class));
         self.retain_steps(&mut |step| {
@@ -49,7 +49,7 @@ impl Outside {
     }
 }
 
-/// The classes that give a plan this fault. Any one of them is enough.
+/// The fault classes that allow a plan to have `fault`. Any one of them is enough. Empty if the fault has no class.
 fn classes_of(fault: &Fault, trigger: Option<Trigger>) -> Vec<FaultClass> {
     match fault.effect {
         Effect::Crash if trigger.is_some_and(|trigger| !trigger.needs_compound_write) => {

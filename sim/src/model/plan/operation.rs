@@ -62,7 +62,7 @@ impl fmt::Display for Operation {
 }
 
 impl Operation {
-    /// `gone` leaves the cluster, and the nodes after it get the next lower numbers.
+    /// Adapts the operation to a cluster without the node `gone`, in which each higher id is lower by one.
     pub(crate) fn renumber_without(&mut self, gone: NodeId) {
         let sets = |nodes: NodeSet| nodes.renumbered_without(gone);
         match self {

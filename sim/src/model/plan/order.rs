@@ -10,9 +10,9 @@ pub enum Engine {
     /// The earliest event is next.
     #[default]
     Time,
-    /// The event with the highest random priority is next. The clock never goes back. It shows the latest time of all
-    /// events so far. Such runs have no recovery phase, since an event may wait for any length of time. A deadline
-    /// that is more than 12 hours away, and after the end of the plan, never comes.
+    /// The event with the highest random priority is next. The clock never goes back. The clock shows the latest time
+    /// of all events so far. Such runs have no recovery phase, since an event may wait for any length of time. A
+    /// deadline that is more than 12 hours away, and after the end of the plan, never comes.
     Pct(Pct),
 }
 

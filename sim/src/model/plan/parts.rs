@@ -35,7 +35,7 @@ pub enum Part {
 }
 
 impl Part {
-    /// `None` unless it lasts for the whole run.
+    /// The `Background` that this part stands for. `None` for knobs, steps, bursts and operations.
     fn background(&self) -> Option<Background> {
         Some(match self {
             Self::Loss => Background::Loss,
@@ -71,7 +71,8 @@ impl Part {
         parts
     }
 
-    /// The part is the same whichever other parts its plan has.
+    /// The part for one entry of a plan. It does not depend on the other entries, so it still compares equal after some
+    /// of them are removed.
     fn of_entry(at_ns: u64, entry: Entry) -> Self {
         match entry {
             Entry::Now(fault) | Entry::OnCall(fault) => Self::Step(Step::at(at_ns, fault)),

@@ -5,11 +5,12 @@ use serde::{Deserialize, Serialize};
 use super::json::is_default;
 use super::{DiskPlan, FaultClass, LONGEST_NS, Network, OperationClass, Plan};
 
-/// For a Raft with facts, one seed in this many has a stable leader and a failover. They add about half to its events.
+/// For a Raft with facts, one seed in this many gets the stages `stable_leader` and `failover`. They add about 50 % to
+/// the events of its run.
 const FAILOVER_ONE_IN: u64 = 4;
 
-/// The phase after the faults. `docs/liveness.md` has all its stages, and this describes the first ones of a Raft that
-/// exposes its state. Any other protocol has the phase only with `is_for_any_protocol`.
+/// The phase after the faults. `docs/liveness.md` describes all its stages. This comment covers the first stages, for a
+/// Raft that exposes its state. Any other protocol has the phase only with `is_for_any_protocol`.
 ///
 /// One quorum from which a leader can be elected, the healthy quorum, works normally from here on. All other nodes stay
 /// broken. The healthy quorum must then make progress, or the run fails in the checker `liveness`.
@@ -21,12 +22,13 @@ const FAILOVER_ONE_IN: u64 = 4;
 /// change again, if it recovers again in time. At the end, nothing may have changed for ten longest election timeouts.
 ///
 /// A livelock ends the bound early: no node has committed anything for 40 longest election timeouts, with more than 20
-/// events in a millisecond, and at this rate the run would have more than 8,000,000 events. It could not be shrunk then.
+/// events in a millisecond, and at this rate the run would have more than 8,000,000 events. A run of that length could
+/// not be shrunk.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecoveryPhase {
-    /// The shortest and the longest election timeout that the operator has set, in nanoseconds. The phase is measured
-    /// in the longest.
+    /// The shortest and the longest election timeout that the operator has set, in nanoseconds. The deadlines of the
+    /// phase are multiples of the longest.
     pub election_timeout_ns: (u64, u64),
     /// Additional time in nanoseconds that the subject needs to send a node everything it lacks, where the operator's
     /// settings make that slow. For a protocol that is no Raft, this is the whole bound, and 0 stands for the default.
@@ -55,10 +57,10 @@ pub struct AskedStages {
     /// For a Raft with [facts](crate::Options::with_raft_facts): each server that states `applied` must follow the
     /// writes of the recovery.
     pub following: bool,
-    /// For a Raft with facts: a leader must last for ten timeouts. A healthy quorum always has this stage.
+    /// For a Raft with facts: a leader must last for ten timeouts. A Raft that exposes its state always has this stage.
     pub stable_leader: bool,
-    /// At the end, the leader or another minority stops for good, and the others must serve a write. A healthy quorum
-    /// has this stage only if it can spare its leader.
+    /// At the end, the leader or another minority stops for good, and the others must serve a write. A Raft that
+    /// exposes its state has this stage only if the healthy quorum is still a quorum without its leader.
     pub failover: bool,
 }
 
@@ -80,8 +82,8 @@ pub enum Outside {
     /// It runs normally, like the nodes of the healthy quorum. Only for nodes without a vote, such as removed servers,
     /// and for protocols that those cannot disturb (dissertation §4.2.3).
     Connected,
-    /// It runs and is connected, but no write of its disk completes any more. If it leads, it may go on for a while, and
-    /// must then make room for another leader. Only for protocols whose leaders notice such a disk.
+    /// It runs and is connected, but no write of its disk completes any more. If it leads, it may go on for a while,
+    /// and must then make room for another leader. Only for protocols whose leaders notice such a disk.
     HungDisk,
 }
 
@@ -110,7 +112,7 @@ impl<Settings> Plan<Settings> {
     /// Gives the plan a recovery phase that applies to any protocol. `timeout_ns` are the protocol's timeouts, if they
     /// are known. `bound_ns` is `None` for the default.
     pub(crate) fn check_liveness(&mut self, timeout_ns: Option<(u64, u64)>, bound_ns: Option<u64>) {
-        // The faults of a nemesis last for at least ten timeouts.
+        // If the timeouts are unknown, estimate them: the fault phase of a nemesis lasts for at least ten timeouts.
         let longest_ns = (self.duration_ns / 10).clamp(2, LONGEST_NS / 64);
         let election_timeout_ns = timeout_ns.map_or((longest_ns / 2, longest_ns), |(least, most)| (least.max(1), most));
         let recovery = self.recovery.get_or_insert(RecoveryPhase::new(election_timeout_ns));
@@ -127,13 +129,14 @@ impl<Settings> Plan<Settings> {
 
     /// Makes the recovery phase ask for the stages that suit its run. `turn` rises by one from seed to seed, so chance
     /// does not decide how many runs of a short test have them. `classes` are the fault classes of the scenario.
-    /// If the subject `reads_facts`, only its run shows whether it is a Raft with facts, with state, or neither.
+    /// `reads_facts` is true if the subject's log lines are searched for Raft facts. Only the run shows whether such a
+    /// subject logs facts, exposes its state, or does neither.
     pub(crate) fn ask_for_stages(&mut self, turn: u64, reads_facts: bool, classes: &[FaultClass]) {
         use FaultClass::{Crash, Isolation, Partition, Pause, ProcessCrash};
         let Some(recovery) = &mut self.recovery else { return };
         let is_drawn = reads_facts && turn.is_multiple_of(FAILOVER_ONE_IN);
         let may_stop = [Crash, ProcessCrash, Pause, Partition, Isolation].iter().any(|class| classes.contains(class));
-        // With state, only the quorums that can spare their leader get a failover.
+        // For a Raft that exposes its state, the run skips the failover unless the quorum can do without its leader.
         let has_outage = recovery.outside.iter().any(|state| state.is_outage());
         recovery.asks_for = AskedStages {
             following: reads_facts,

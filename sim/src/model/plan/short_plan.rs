@@ -6,9 +6,10 @@
 use super::{Action, Aim, CutLinks, DiskPlan, Effect, Fault, Moment, Network, Shape, Step, Trigger};
 use crate::base::{Choice, HostSet};
 
-/// The numbers of faults in a short plan.
+/// The smallest and the largest number of faults in a short plan.
 pub(crate) const FAULTS: (u64, u64) = (2, 5);
-/// If its moment does not come in so many timeouts, a fault hits the leader anyway. Some Rafts state no commits.
+/// How long a fault waits for its moment, in election timeouts. After that it hits the leader anyway, because some
+/// Rafts log no commits.
 const WAIT_IN_TIMEOUTS: u64 = 5;
 
 pub(crate) const ISOLATION: Effect = Effect::Cut { shape: Shape::Isolated, links: CutLinks::NONE };
@@ -44,12 +45,13 @@ impl Scale {
         (0..choice.within(FAULTS) as usize).map(|place| self.draw(effects, place, choice)).collect()
     }
 
-    /// Draws the fault at this `place` of a plan. Logs differ most if the first leader takes requests that it cannot
-    /// commit, and is back when its successor goes.
+    /// Draws the fault with the index `place` in a short plan. The weights aim at logs that differ: the first leader
+    /// should take requests that it cannot commit, and be back when its successor is deposed. `halves` is the range of
+    /// the fault's length, in half election timeouts.
     pub(crate) fn draw(&self, effects: &[Effect], place: usize, choice: &mut Choice) -> Outage {
         use Moment::{LeaderCommits, LeaderElected, WriteStarts};
         let (moments, halves) = match place {
-            // It finds a leader in office.
+            // The first fault does not wait for an election, since there is a leader already.
             0 => ([LeaderCommits, LeaderCommits, LeaderCommits, WriteStarts], (2, 5)),
             1 => ([LeaderElected, LeaderElected, LeaderElected, LeaderCommits], (3, 8)),
             _ => ([LeaderElected, LeaderElected, LeaderCommits, LeaderCommits], (3, 8)),

@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 use super::json::WrittenStep;
 use super::{CallTrigger, Effect, Fault, Trigger};
 
-/// Faults, and when they strike.
+/// One or more faults, and when they are injected.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(into = "WrittenStep", try_from = "WrittenStep")]
 #[non_exhaustive]
 pub struct Step {
-    /// When the faults strike, or begin to wait for their trigger.
+    /// The virtual time at which the faults are injected, or begin to wait for their trigger.
     pub at_ns: u64,
     /// The faults, and what they wait for.
     pub action: Action,
@@ -20,7 +20,7 @@ pub struct Step {
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
 pub enum Action {
-    /// The fault strikes at the time of its step.
+    /// The fault is injected at the time of its step.
     Now(Fault),
     /// The fault waits for a moment of the run, such as an election.
     OnMoment(Trigger, Fault),
@@ -29,13 +29,13 @@ pub enum Action {
 }
 
 impl Step {
-    /// A fault that strikes at a fixed time.
+    /// A fault that is injected at a fixed time.
     #[must_use]
     pub fn at(at_ns: u64, fault: Fault) -> Self {
         Self { at_ns, action: Action::Now(fault) }
     }
 
-    /// A fault that waits for its `trigger` from `at_ns` on. Without one, it strikes at `at_ns`.
+    /// A fault that waits for its `trigger` from `at_ns` on. Without a trigger, the fault is injected at `at_ns`.
     ///
     /// If the fault closes one direction of some links, the trigger aims at the side with fewer hosts.
     #[must_use]
@@ -62,7 +62,7 @@ impl Step {
         }
     }
 
-    /// The same, to change them.
+    /// Mutable access to the faults of the step.
     pub fn faults_mut(&mut self) -> &mut [Fault] {
         match &mut self.action {
             Action::Now(fault) | Action::OnMoment(_, fault) => std::slice::from_mut(fault),
@@ -70,37 +70,38 @@ impl Step {
         }
     }
 
-    /// True if one of its faults has an effect that `is_meant`.
+    /// True if `is_meant` returns true for the effect of one of the step's faults.
     #[must_use]
     pub fn has(&self, is_meant: fn(&Effect) -> bool) -> bool {
         self.faults().iter().any(|fault| is_meant(&fault.effect))
     }
 
-    /// `None` unless it waits for a moment.
+    /// The trigger of the step. `None` unless the step waits for a moment.
     #[must_use]
     pub fn trigger(&self) -> Option<Trigger> {
         if let Action::OnMoment(trigger, _) = self.action { Some(trigger) } else { None }
     }
 
-    /// The same, to change it.
+    /// Mutable access to the trigger. `None` unless the step waits for a moment.
     pub fn trigger_mut(&mut self) -> Option<&mut Trigger> {
         if let Action::OnMoment(trigger, _) = &mut self.action { Some(trigger) } else { None }
     }
 
-    /// If its fault waits for a moment, lets it strike at the time of the step instead.
+    /// If the step waits for a moment, removes the trigger, so that the fault is injected at the time of the step.
     pub fn remove_trigger(&mut self) {
         if let Action::OnMoment(_, fault) = self.action {
             self.action = Action::Now(fault);
         }
     }
 
-    /// True if it waits for the fault before it to strike, as the steps of a short plan do.
+    /// True if the step begins to wait only once the previous such fault is injected, as the steps of a short plan do.
     #[must_use]
     pub fn takes_turns(&self) -> bool {
         self.trigger().is_some_and(|trigger| trigger.longest_wait_ns.is_some())
     }
 
-    /// Removes the faults for which `keep` returns false. Returns false if nothing is left of the step.
+    /// Removes the faults for which `keep` returns false. Returns false if the caller must remove the whole step. A
+    /// wait for a call stays, even without faults.
     pub(crate) fn retain_faults(&mut self, keep: &mut dyn FnMut(&mut Fault) -> bool) -> bool {
         match &mut self.action {
             Action::Now(fault) | Action::OnMoment(_, fault) => keep(fault),
@@ -125,14 +126,15 @@ pub struct Burst {
     pub at_ns: u64,
     /// How long it lasts.
     pub for_ns: u64,
-    /// The longest pause.
+    /// The longest pause of a client between an answer and its next request.
     pub think_ns: u64,
-    /// The number of steps whose events come before its own, if they have the same time.
+    /// The position of the burst among the plan's steps: the number of steps before it. This orders events that have
+    /// the same time.
     #[serde(default)]
     pub(crate) after_steps: usize,
 }
 
-/// What has a number in a run: each fault, each wait for a call, and each burst. Each begins with an event of its own.
+/// A numbered item of a plan: a fault, a wait for a call, or a burst. Each entry begins with an event of its own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Entry {
     Now(Fault),

@@ -19,14 +19,16 @@ pub struct Network {
     /// The longest such delay.
     pub reordering_ns: u64,
     /// Share of messages between nodes that arrive once more, long after they first arrived. The network never doubles
-    /// clients' requests. Of those that [take effect once](crate::Subject::takes_effect_once), this share arrives late.
+    /// clients' requests. Instead, this share of the requests that [take effect
+    /// once](crate::Subject::takes_effect_once) arrives late.
     #[serde(default)]
     pub stale_ppm: u32,
     /// The longest time after which such a message arrives.
     #[serde(default)]
     pub stale_ns: u64,
-    /// For the first messages of each type on each link, the shares of doubled, delayed and stale messages are at least
-    /// this large, except those that are 0. Votes and snapshots are few, and would hardly ever be affected otherwise.
+    /// A lower limit for `duplication_ppm`, `reordering_ppm` and `stale_ppm` that applies to the first messages of each
+    /// type on each link. A share of 0 stays 0. Votes and snapshots are few, and would hardly ever be affected
+    /// otherwise.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub first_ppm: u32,
     /// True if the messages from one node to another arrive in the order in which they were sent, as on a TCP
@@ -129,7 +131,7 @@ pub(crate) enum Background {
 }
 
 impl Background {
-    /// Those that are faults, in the order in which shrinking removes them.
+    /// All variants except `DiskLatency`, which is no fault, in the order in which shrinking removes them.
     pub(crate) const FAULTS: [Self; 8] = [
         Self::UnevenLatency,
         Self::Loss,

@@ -5,20 +5,20 @@ use serde::{Deserialize, Serialize};
 use super::json::is_default;
 use crate::base::HostSet;
 
-/// Waits for a moment, and then chooses the hosts of a fault. Use it to strike at a moment that is seldom hit by chance,
-/// such as between the start of a write and its end.
+/// Waits for a moment, and then chooses the hosts of a fault. Use it to inject a fault at a moment that is seldom hit
+/// by chance, such as between the start of a write and its end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Trigger {
     /// What must happen.
     pub moment: Moment,
-    /// It fires when that has happened for the `nth` time since it began to wait. At least 1.
+    /// The trigger fires at the `nth` occurrence of the moment, counted from when it began to wait. At least 1.
     #[serde(default = "first")]
     pub nth: u32,
-    /// The time from then to the fault.
+    /// The delay from that occurrence to the fault.
     #[serde(default)]
     pub after_ns: u64,
-    /// Which hosts the fault strikes.
+    /// Which hosts the fault hits.
     pub aim: Aim,
     /// If the moment is the start of a write, only [compound](crate::Disk::is_compound) writes count.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -29,8 +29,9 @@ pub struct Trigger {
     /// If the fault closes one direction of some links, the aim chooses the receivers instead of the senders.
     #[serde(default, skip_serializing_if = "is_default")]
     pub aims_at_receivers: bool,
-    /// Faults that have this field take turns: each begins to wait when the one before it has struck. If its moment does
-    /// not come within this time, it fires as if the leader had caused it. With 0, it fires with the one before it.
+    /// Faults that have this field take turns: each begins to wait when the previous one is injected. If the moment
+    /// does not come within this time, the trigger fires as if the leader had caused the moment. With 0, it fires
+    /// together with the previous one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub longest_wait_ns: Option<u64>,
 }
@@ -56,16 +57,19 @@ impl Trigger {
     }
 }
 
-/// Waits for a system call of a real server. The faults of its step strike just after that call. Unless the first of
-/// them hits the caller anyway, the caller trades places with its first victim.
+/// Waits for a system call of a real server. The faults of its step are injected just after that call. If the first
+/// fault does not hit the calling machine, that machine and the fault's first victim are exchanged in the step's
+/// faults, unless that fault loses durable data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CallTrigger {
     /// The calls that count.
     pub calls: Calls,
-    /// Each machine counts for itself. The first that reaches this number is the caller. At least 1.
+    /// The number of the awaited call. Each machine counts its own calls, and the first to reach this number fires the
+    /// trigger. At least 1.
     pub nth: u32,
-    /// After this time, or when the next such step begins, it fires without a call.
+    /// The longest wait. After this time, or when the next step with a `CallTrigger` begins, the trigger fires without
+    /// a call.
     pub for_ns: u64,
 }
 
@@ -95,7 +99,8 @@ pub enum Moment {
 pub(crate) const MAX_KINDS: u8 = 24;
 
 impl Moment {
-    /// A bit for each moment. A run looks only for moments whose bit is set, because a fault waits for them.
+    /// The bit of this moment in the mask of moments that faults are waiting for. A run looks only for moments in that
+    /// mask. Bits 0 to 4 are the plain moments, and bits 8 to 31 the `MAX_KINDS` message types.
     pub(crate) fn bit(self) -> u32 {
         match self {
             Self::WriteStarts => 1,
@@ -108,7 +113,7 @@ impl Moment {
     }
 }
 
-/// Which nodes a fault with a trigger strikes.
+/// Which nodes a fault with a trigger hits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Aim {
@@ -132,16 +137,16 @@ pub enum Aim {
 pub enum Calls {
     /// All of them.
     All,
-    /// Those of a kind that the machine has made at most so often.
+    /// Calls of a kind that the machine has so far made at most this number of times.
     Rare(u32),
     /// Those that send to another server. A leader makes most of them.
     Sends,
     /// Those that sync a file.
     Syncs,
-    /// All of the leader, as the user's probe or the facts of Raft name it.
+    /// All calls of the leader. The user's probe or the Raft facts say which server leads.
     OfLeader,
-    /// Those of the kind that has this number in the [machine](crate::subject::Machine::with_awaited_call). Shrinking
-    /// writes it.
+    /// Calls of one kind, by the number that the [machine](crate::subject::Machine::with_awaited_call) reports for it.
+    /// The shrinker puts this variant into plans.
     OfKind(u32),
     /// Those that empty, shorten or remove a file. Its old contents are then gone, and the new ones are not yet there.
     Cuts,
@@ -169,9 +174,9 @@ pub enum Milestone {
     Compaction,
     /// A new write is acknowledged, and each server that must serve requests has served a new one.
     Recovery,
-    /// By the facts of Raft, no server has applied less than another. If servers
-    /// must catch up and do not in time, the faults end.
+    /// According to the Raft facts, all servers have applied the same index. If servers are required to catch up and do
+    /// not do so in time, the fault phase ends.
     CaughtUp,
-    /// Like [`Write`](Self::Write), but the faults end if it does not come in time.
+    /// Like [`Write`](Self::Write), but the fault phase ends if no write is acknowledged in time.
     RequiredWrite,
 }

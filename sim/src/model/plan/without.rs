@@ -3,13 +3,13 @@
 use super::FaultClass;
 use crate::base::About;
 
-/// The name of the clusters of one or two servers.
+/// The opt-out name for clusters of one or two servers.
 pub(crate) const SMALL_CLUSTERS: &str = "small_clusters";
-/// The name of the SIGTERMs that services get.
+/// The opt-out name for the SIGTERMs that services get.
 pub(crate) const SHUTDOWNS: &str = "shutdowns";
-/// The name of the servers that send but do not receive in the recovery phase.
+/// The opt-out name for servers that send but do not receive in the recovery phase.
 pub(crate) const DEAF_SERVERS: &str = "deaf_servers";
-/// The name of the servers without a vote that keep running in the recovery phase.
+/// The opt-out name for servers without a vote that keep running in the recovery phase.
 pub(crate) const CONNECTED_SERVERS: &str = "connected_servers";
 
 /// The parts of plans that are no fault class.
@@ -20,15 +20,18 @@ pub(crate) const PARTS_OF_PLANS: &[About] = &[
     About { name: CONNECTED_SERVERS, property: "after the faults, a removed server of a Raft keeps running" },
 ];
 
-/// The names that a subject opts out of. Constants can collect them.
+/// The names that a subject opts out of. It has room for eight lists, so that a `const fn` can add one without
+/// allocating.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Without([&'static [&'static str]; 8]);
 
 impl Without {
     pub(crate) const NOTHING: Self = Self([&[]; 8]);
 
+    /// Adds a list of names.
+    ///
     /// # Panics
-    /// At the ninth call.
+    /// If eight lists have been added already.
     pub(crate) const fn and(mut self, names: &'static [&'static str]) -> Self {
         let mut index = 0;
         while !self.0[index].is_empty() {
@@ -45,7 +48,8 @@ impl Without {
 }
 
 impl FaultClass {
-    /// True if opting out of `names` removes this class. Without `crash`, no other class may be just a kind of crash.
+    /// True if opting out of `names` removes this class. Opting out of `crash` also removes the classes that are
+    /// special cases of a crash.
     pub(crate) fn is_removed_by(self, names: &[&str]) -> bool {
         let is_crash = matches!(self, Self::CrashInWrite | Self::ShuffledRestart | Self::RollingUpgrade);
         names.contains(&self.name()) || is_crash && names.contains(&Self::Crash.name())

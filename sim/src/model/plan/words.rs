@@ -14,7 +14,7 @@ pub(crate) type ProcessRole = (String, Vec<NodeId>);
 pub(crate) struct Wording<'a> {
     /// Its [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     pub(crate) kinds: &'a [&'a str],
-    /// What a crash is called.
+    /// The word for a crash, such as `power failure`.
     pub(crate) crash: &'a str,
     pub(crate) roles: &'a [ProcessRole],
 }
@@ -32,13 +32,14 @@ impl Fault {
         self.parts_in_words(wording, None).concat()
     }
 
-    /// The beginning of those words, without times.
+    /// The first part of the fault's description, which says what happens to which hosts.
     pub(crate) fn title(&self, wording: Wording<'_>) -> String {
         let [title, _] = self.parts_in_words(wording, None);
         title
     }
 
-    /// The title and the rest. With a `trigger`, the hosts are those that it has yet to choose.
+    /// The fault's description as `[title, rest]`. If `trigger` has yet to choose the hosts, the text says "that node"
+    /// or "those nodes" in their place.
     fn parts_in_words(&self, wording: Wording<'_>, trigger: Option<&Trigger>) -> [String; 2] {
         let chosen = trigger.and_then(|trigger| match trigger.aim {
             _ if matches!(self.effect, Effect::CrashTogether { .. }) => None,
@@ -210,7 +211,7 @@ impl CallTrigger {
     }
 }
 
-/// A set, or its only node.
+/// Formats `hosts` as a set, or as a plain name if it has only one host.
 fn briefly(hosts: HostSet) -> String {
     hosts.first().filter(|_| hosts.len() == 1).map_or_else(|| format!("{hosts:?}"), |node| node.to_string())
 }
@@ -303,7 +304,7 @@ impl Moment {
 }
 
 impl Trigger {
-    /// What the fault waits for, and which nodes it then strikes. `kinds` are the subject's
+    /// What the fault waits for, and which nodes it then hits. `kinds` are the subject's
     /// [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     pub(crate) fn in_words(&self, kinds: &[&str]) -> String {
         let moment = self.moment.in_words(kinds);

@@ -40,7 +40,7 @@ pub enum Decision {
         /// The number of this write among those of the node, from 0.
         number: u32,
     },
-    /// What a crash leaves: the number of unfinished writes that survive, or, for a disk that lied, the length of the
+    /// What survives a crash: the number of unfinished writes that survive, or, for a disk that lied, the length of the
     /// log.
     Crash {
         /// The node that crashes.

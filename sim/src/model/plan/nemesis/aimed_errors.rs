@@ -5,12 +5,13 @@ use crate::model::plan::{
     Action, Aim, Effect, Fault, FaultClass, LONGEST_NS, MAX_KINDS, Moment, Plan, Step, Trigger, WriteError,
 };
 
-/// In how many of a million plans each class has such errors.
+/// For each fault class, the chance that a plan gets such errors, in ppm.
 const AIMED_PPM: u32 = 250_000;
-/// A sync that takes no time is over before the error that it triggers.
+/// The write time for a plan with I/O errors whose writes would take no time. An instant sync would be over before the
+/// error that it triggers.
 const SHORTEST_SYNC_NS: u64 = 10_000;
 
-/// What is needed to draw them.
+/// The inputs for drawing such errors.
 pub(crate) struct AimedErrors<'a> {
     pub(crate) classes: &'a [FaultClass],
     /// The message type of TCP segments with bytes. `None` without sockets.
@@ -50,7 +51,7 @@ impl AimedErrors<'_> {
             FaultClass::IoError => {
                 let effect = Effect::FailWrites { error: WriteError::Io, down_ns: 0 };
                 let mut trigger = at(Moment::WriteStarts, 0);
-                // The syncs of a compaction are few among all.
+                // Few syncs belong to a compaction, so a third of the errors wait for a compound write.
                 if choice.chance_ppm(333_333) {
                     (trigger.needs_compound_write, trigger.nth) = (true, skipped % 4 + 1);
                 }
@@ -60,14 +61,14 @@ impl AimedErrors<'_> {
                 let effect = Effect::FailAppend { after: skipped, is_partial: choice.chance_ppm(500_000) };
                 return Action::Now(Fault::new(all, effect, 0));
             }
-            // A loop that pauses after each error needs long to use up what it leaks.
+            // Some of these faults are long: an accept loop that pauses after each error leaks resources only slowly.
             FaultClass::AcceptError => {
                 let longest_ns = self.timeout_ns.saturating_mul(4).min(LONGEST_NS);
                 Fault::new(all, Effect::FailAccepts, longest_ns >> choice.below(8))
             }
             _ => Fault::new(HostSet::only(NodeId(choice.below(plan.nodes.into()) as u8)), Effect::ResetConnections, 0),
         };
-        // The others hit idle connections, and the first connection of a run.
+        // Most faults wait for a data segment. The others hit idle connections, and the first connection of a run.
         match self.data_kind.filter(|kind| *kind < MAX_KINDS && choice.chance_ppm(750_000)) {
             Some(kind) => {
                 Action::OnMoment(at(Moment::Sent { kind }, choice.within((0, plan.network.latency_ns.1))), fault)

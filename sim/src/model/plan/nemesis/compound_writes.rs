@@ -1,5 +1,5 @@
-//! Draws crashes inside [compound writes](crate::Disk::is_compound), and inside the recovery after them. Also draws crashes
-//! during the syncs of files.
+//! Draws crashes inside [compound writes](crate::Disk::is_compound), and inside the recovery after them. Also draws
+//! crashes during the syncs of files.
 
 use crate::base::{Choice, NodeSet};
 use crate::model::plan::{Aim, Effect, Fault, Moment, Plan, Step, Trigger};
@@ -7,11 +7,13 @@ use crate::model::plan::{Aim, Effect, Fault, Moment, Plan, Step, Trigger};
 /// The smallest and the largest number of such crashes in a run.
 const CRASHES: (u64, u64) = (2, 6);
 
-/// The same for a program with files, in the runs that have such crashes. Few of them lose something that a client can notice.
+/// The smallest and the largest number of crashes during syncs, in a run of a program with files that has any. Few of
+/// them lose something that a client can notice.
 const CRASHES_IN_SYNCS: (u64, u64) = (4, 16);
 
-/// Lets the power fail during some syncs, in half of the plans whose syncs take time. A third of these crashes wait for a compound
-/// write. If a disk `may_stall`, it does so before another third, so that clients can see what is not durable.
+/// Lets the power fail during some syncs, in half of the plans whose syncs take time. A third of these crashes wait for
+/// a compound write. If `may_stall` is true, another third follow a stall of the disk, so that clients can see what is
+/// not durable.
 pub(crate) fn add_sync_crashes<Settings>(plan: &mut Plan<Settings>, may_stall: bool, choice: &mut Choice) {
     if plan.disk.write_ns.1 == 0 || choice.chance_ppm(500_000) {
         return;
@@ -32,7 +34,8 @@ pub(crate) fn add_sync_crashes<Settings>(plan: &mut Plan<Settings>, may_stall: b
     }
 }
 
-/// Adds nothing unless crashes of the plan can tear writes.
+/// Adds crashes at the start of compound writes. Some get a second crash just after the restart. Adds nothing unless
+/// crashes of the plan can tear writes.
 pub(crate) fn add_compound_crashes<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
     if !plan.disk.loses || !plan.disk.tears || plan.disk.write_ns.1 == 0 {
         return;

@@ -3,7 +3,7 @@
 use crate::base::{Choice, HostSet};
 use crate::model::plan::{Action, Effect, Fault, Plan, Step};
 
-/// In how many of a million plans some fault points are enabled.
+/// The chance that a plan enables fault points, in ppm.
 const ENABLED_PPM: u32 = 750_000;
 /// The smallest and the largest number of times in a run that they are enabled.
 const BURSTS: (u64, u64) = (1, 8);
@@ -24,13 +24,13 @@ pub(crate) fn add_fault_points<Settings>(plan: &mut Plan<Settings>, choice: &mut
     }
 }
 
-/// Draws which of the next 64 calls return true.
+/// Draws a mask of which of the next 64 calls return true: only the first, about a quarter, about half, or all.
 pub(super) fn draw_calls(choice: &mut Choice) -> u64 {
     let (half, other_half) = (choice.below(u64::MAX), choice.below(u64::MAX));
     *choice.pick(&[1, half & other_half, half & other_half, half, u64::MAX])
 }
 
-/// Makes the knobs small whose groups have fault points from the first instant of the run on.
+/// For each group of fault points that the plan enables at time 0, makes the knobs of the same group number small.
 pub(crate) fn shrink_knobs_of_first_fault_points<Settings>(plan: &mut Plan<Settings>) {
     for step in &plan.steps {
         if let Step { at_ns: 0, action: Action::Now(Fault { effect: Effect::FaultPoints { groups, .. }, .. }) } = step {

@@ -1,4 +1,4 @@
-//! Draws the faults that strike at a certain time, or when something certain happens.
+//! Draws the steps of a plan: faults that are injected at a given time, or by a trigger.
 
 use super::cuts::{link, split};
 use super::{Nemesis, Pace};
@@ -12,6 +12,7 @@ pub(super) struct Draw {
     pub(super) nodes: u8,
     /// True if the nodes stand for groups of a larger cluster.
     pub(super) is_large: bool,
+    /// The longest election timeout. The lengths of faults and the gaps between them are drawn relative to it.
     pub(super) tempo_ns: u64,
     pub(super) message_kinds: u8,
     /// The longest usual latency of a message.
@@ -43,6 +44,7 @@ pub(super) fn is_frequent(class: FaultClass) -> bool {
 /// the scenario is about it. So it is picked five times as often as any other class.
 const EXTRA_ENTRIES: usize = 4;
 
+/// Draws the steps for a fault phase of `duration_ns`. `on` are the fault classes that are enabled in this run.
 pub(super) fn draw_faults(
     choice: &mut Choice,
     on: &[FaultClass],
@@ -69,7 +71,7 @@ pub(super) fn draw_faults(
     timed.extend(main.repeat(EXTRA_ENTRIES));
     let tempo_ns = draw.tempo_ns;
     // The longest gap between faults is drawn for each run, so that there are busy runs and quiet ones. It is short
-    // enough that most faults strike while the previous one lasts, or before the logs have recovered from it.
+    // enough that most faults begin while the previous one lasts, or before the logs have recovered from it.
     let longest_gap_ns = pace.draw_ns(choice, pace.fault_gap_ns(tempo_ns));
     let mut at_ns = choice.within((0, longest_gap_ns));
     while at_ns < duration_ns && faults.len() <= MAX_PLANNED {
@@ -126,6 +128,7 @@ fn swizzle(choice: &mut Choice, draw: &Draw, at_ns: u64, faults: &mut Vec<Step>)
 }
 
 impl Draw {
+    /// Draws one fault of `class`, with its hosts and its length. A class without an arm of its own gives a crash.
     fn fault(&self, choice: &mut Choice, class: FaultClass) -> Fault {
         let &Self { nodes, tempo_ns, .. } = self;
         let all = NodeSet::all(nodes);
@@ -218,14 +221,14 @@ impl Draw {
         }
     }
 
-    /// A fault that follows a crash: when the node is up again, no node hears it for a while, or it and one other node
-    /// do not hear each other.
+    /// A fault that follows a crash: the node stays cut off for a while after its restart, from all other nodes or from
+    /// one of them. `None` if `fault` is no crash of a single node, or if no cut is drawn.
     fn cut_after_crash(&self, choice: &mut Choice, classes: &[FaultClass], fault: &Fault) -> Option<Fault> {
         let Fault { hosts, effect: Effect::Crash, for_ns: down_ns, .. } = *fault else { return None };
         let nodes = hosts.narrow();
         let mut shapes = vec![(Shape::Isolated, FaultClass::Isolation), (Shape::Link, FaultClass::LinkCut)];
         shapes.retain(|(_, class)| classes.contains(class));
-        // Mostly no node hears it.
+        // Mostly the node is isolated.
         let place = usize::from(choice.chance_ppm(333_333));
         let &(shape, _) = shapes.get(place % shapes.len().max(1))?;
         let is_drawn = choice.chance_ppm(500_000);
@@ -294,8 +297,8 @@ impl Draw {
             _ => choice.within((0, self.tempo_ns)),
         };
         let aim = *match class {
-            // Crashes and pauses mostly strike the node that causes the moment, or the receiver of its message. Half of
-            // the other faults strike the leader.
+            // Crashes and pauses mostly hit the node that causes the moment, or the receiver of its message. Half of
+            // the other faults hit the leader.
             FaultClass::Crash | FaultClass::Pause => {
                 &[Aim::There, Aim::There, Aim::Peer, Aim::Peer, Aim::Leader, Aim::Followers]
             }
@@ -306,13 +309,14 @@ impl Draw {
         Trigger { nth, after_ns, ..Trigger::new(moment, aim) }
     }
 
-    /// Waits for the start of a write, and strikes before it is complete.
+    /// Draws a trigger that waits for the start of a write, and fires within the longest usual time of a write.
     fn during_write(&self, choice: &mut Choice) -> Trigger {
         let nth = 1 + choice.below(16) as u32;
         let after_ns = choice.within((0, self.write_ns));
         Trigger { nth, after_ns, ..Trigger::new(Moment::WriteStarts, Aim::There) }
     }
 
+    /// Draws the number of messages that a clogged link can hold.
     fn room(&self, choice: &mut Choice) -> u16 {
         *choice.pick(&[1, 4, 16, 64])
     }

@@ -3,12 +3,13 @@
 use crate::base::{Choice, Fingerprint, HostSet, NodeId};
 use crate::model::plan::{Effect, Fault, HoldPoint, LONGEST_NS, Plan, Step};
 
-/// In how many of a million plans tasks are held up.
+/// The chance that a plan holds tasks, in ppm.
 const HELD_PPM: u32 = 800_000;
-/// In how many of a million plans they are also held at other points than before an operation.
+/// The chance that a plan also holds tasks at other points than before an operation, in ppm.
 const VARIED_PPM: u32 = 400_000;
 
-/// Points with their `after`. A poll has far fewer writes and spawns than operations. `None` keeps the number.
+/// The hold points to pick from, each with a value for `after`. `None` keeps the `after` that was drawn. Writes and
+/// spawns mostly get 0, since a poll has far fewer of them than operations.
 const POINTS: [(HoldPoint, Option<u8>); 10] = [
     (HoldPoint::Operation, None),
     (HoldPoint::Operation, None),
@@ -22,13 +23,14 @@ const POINTS: [(HoldPoint, Option<u8>); 10] = [
     (HoldPoint::Spawn, None),
 ];
 
-/// A hold must not look like a peer that is down.
+/// The longest hold of a task: a quarter of the shortest timeout, so that a hold does not look like a peer that is
+/// down.
 pub(super) fn longest_hold_ns(shortest_timeout_ns: u64) -> u64 {
     shortest_timeout_ns.min(LONGEST_NS) / 4
 }
 
-/// Some races need one rare delay and nothing else, others a delay at a rare moment. So the number of holds varies from one in a
-/// run to thousands.
+/// Adds holds of tasks to most plans. Some races need one rare delay and nothing else, others a delay at a rare moment.
+/// So the number of holds varies from one in a run to thousands.
 pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeout_ns: u64, choice: &mut Choice) {
     if !choice.chance_ppm(HELD_PPM) {
         return;
@@ -50,8 +52,8 @@ pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeo
     }
 }
 
-/// Moves the holds of some plans to other [points](HoldPoint). Holds that had the same place get the same point. The
-/// faults must have their hosts already.
+/// Moves the holds of some plans to other [points](HoldPoint). Holds with the same `polls` and `after` get the same
+/// point. The faults must have their hosts already.
 pub(crate) fn vary_held_tasks<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
     if !choice.chance_ppm(VARIED_PPM) {
         return;

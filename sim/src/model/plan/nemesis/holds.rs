@@ -1,11 +1,11 @@
-//! Draws [holds](Effect::Hold), which let a late message meet the state in which it is dangerous.
+//! Draws [holds](Effect::Hold), which delay a message until a moment at which it is dangerous.
 
 use super::Pace;
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
 use crate::model::plan::{Aim, Effect, Fault, MAX_KINDS, Moment, Plan, Step, Trigger};
 
-/// Adds holds for some of `meetings` to a plan whose network reorders messages. Each is a message type, and the moment
-/// after which such a message arrives. `may_cut` allows one-way partitions with a trigger.
+/// Adds holds for some of `meetings` to a plan whose network reorders messages. Each meeting is a message type, and the
+/// moment after which a held message of that type arrives. `may_cut` allows one-way partitions with a trigger.
 pub(crate) fn add_holds<Settings>(
     plan: &mut Plan<Settings>,
     meetings: &[(u8, Moment)],
@@ -21,7 +21,7 @@ pub(crate) fn add_holds<Settings>(
         if !choice.chance_ppm(pace.hold_ppm) {
             continue;
         }
-        // Only a part of the run, so that the messages of the first outage do not always take all room.
+        // The hold covers half of the run, so that the messages of the first outage do not always fill it.
         let for_ns = plan.duration_ns / 2;
         let at_ns = choice.within((0, for_ns));
         // Mostly the message races with those that the moment causes.

@@ -11,9 +11,10 @@ const LENGTH: u64 = 800;
 const BETWEEN_FAULTS: u64 = 5;
 const CLIENTS: u16 = 2;
 
-/// Gives `plan` a steady load and a calm network. It keeps its cluster, settings, disks and clocks. As far as `classes` allow, half of
-/// the plans keep crashing nodes. The others restart each node at most once, since a restart also ends the growth of memory. A third
-/// of those keep cutting off one node, so that requests time out and nodes must catch up.
+/// Gives `plan` a steady load and a calm network. It keeps its cluster, settings, disks and clocks. If `classes` allow
+/// it, half of the plans crash nodes again and again. The other plans restart each node at most once, since a restart
+/// also ends the growth of memory. A third of these other plans keep cutting off one node, so that requests time out
+/// and nodes must catch up.
 ///
 /// `timeout_ns` is the longest timeout of the protocol.
 pub(crate) fn lengthen<Settings>(
@@ -52,7 +53,8 @@ pub(crate) fn lengthen<Settings>(
     plan.steps.push(Step::at(0, Fault::new(HostSet::NONE, Effect::MeasureGrowth, 0)));
 }
 
-/// The times of faults, each with the node that it strikes. Half of the time that is always the same one, so that rare leaks add up.
+/// The times of faults, each with the node that it hits. In half of the plans it is always the same node, so that rare
+/// leaks add up.
 fn draw_targets(nodes: u8, timeout_ns: u64, choice: &mut Choice) -> Vec<(u64, NodeSet)> {
     let has_victim = choice.chance_ppm(500_000);
     let mut node = || NodeSet::default().with(NodeId(choice.below(nodes.into()) as u8));
@@ -61,7 +63,8 @@ fn draw_targets(nodes: u8, timeout_ns: u64, choice: &mut Choice) -> Vec<(u64, No
     times_ns.map(|at_ns| (at_ns, victim.unwrap_or_else(&mut node))).collect()
 }
 
-/// A crash within or right after a write is the one that leaves files behind. If it `aims`, some wait for a compound write.
+/// Adds crashes over the whole run. Most come during or right after a write, since those leave files behind. If `aims`
+/// is true, half of them wait for a compound write.
 fn add_crashes<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, aims: bool, choice: &mut Choice) {
     for (at_ns, nodes) in draw_targets(plan.groups(), timeout_ns, choice) {
         let (nth, after_ns) = (choice.within((1, 8)) as u32, choice.within((0, plan.disk.write_ns.1)));
@@ -76,7 +79,8 @@ fn add_crashes<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, aims: bool,
     }
 }
 
-/// The cuts count as partitions, or else as isolations.
+/// Cuts off one node at a time over the whole run. The faults are partitions if `as_partitions` is true, and isolations
+/// otherwise.
 fn add_cuts<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, as_partitions: bool, choice: &mut Choice) {
     for (at_ns, side) in draw_targets(plan.groups(), timeout_ns, choice) {
         let for_ns = choice.within((timeout_ns / 4, 2 * timeout_ns));

@@ -1,7 +1,7 @@
 //! Ends some plans with the loss of a snapshot.
 //!
-//! Random faults seldom hit one. If they do, the next change of leader hides that nobody has sent it again. So this
-//! comes after all other faults: the plan gives the cluster a reason to send a snapshot, and loses it.
+//! Random faults seldom hit a snapshot. If they do, the next change of leader hides that nobody has sent it again. So
+//! the loss comes after all other faults: the plan gives the cluster a reason to send a snapshot, and loses it.
 
 use crate::base::{Choice, NodeId, NodeSet};
 use crate::model::plan::{
@@ -10,17 +10,17 @@ use crate::model::plan::{
 
 /// The scenario must allow all these faults.
 const NEEDED: [FaultClass; 3] = [FaultClass::Partition, FaultClass::OneWayPartition, FaultClass::Ambush];
-/// In so many of a million plans, a snapshot is lost.
+/// The chance that a plan with a recovery phase loses a snapshot, in ppm.
 const LOST_PPM: u32 = 250_000;
-/// For so many timeouts, the cluster recovers from the other faults.
+/// The time for the cluster to recover from the other faults, in election timeouts.
 const CALM: u64 = 2;
-/// For so many timeouts, removed voters return.
+/// The time for removed voters to rejoin, in election timeouts.
 const GROWTH: u64 = 3;
-/// For so many timeouts, a node is cut off.
+/// How long a node is cut off, in election timeouts.
 const ABSENCE: u64 = 6;
-/// For so many timeouts, the plan waits for the snapshot.
+/// How long the plan waits for the snapshot, in election timeouts.
 const WAIT: u64 = 3;
-/// So many of a million losses hit the reply in place of the snapshot.
+/// The chance that a loss hits the reply instead of the snapshot, in ppm.
 const REPLY_PPM: u32 = 200_000;
 
 /// What is needed to draw such a loss.
@@ -74,7 +74,7 @@ impl LostSnapshot<'_> {
         let side = NodeSet::default().with(NodeId(choice.below(plan.groups().into()) as u8));
         let for_ns = ABSENCE * self.timeout_ns;
         plan.steps.push(Step::at(plan.duration_ns, Fault::new(side, Effect::Partition { peers: None }, for_ns)));
-        // Any of them may be the threshold for compaction.
+        // Make all knobs small, since any of them may be the threshold for compaction.
         if self.has_knobs {
             plan.small_knobs = u64::MAX;
         }
@@ -88,7 +88,7 @@ fn add_loss<S>(plan: &mut Plan<S>, kind: u8, nth: u32, choice: &mut Choice) {
     let hits_reply = choice.chance_ppm(REPLY_PPM);
     let latency_ns = plan.links.iter().map(|link| link.latency_ns.1).fold(plan.network.latency_ns.1, u64::max);
     let for_ns = 1 + if hits_reply { 2 * latency_ns + plan.disk.write_ns.1 } else { latency_ns };
-    // The aim takes the place of the smaller side.
+    // Node 0 is a placeholder: the trigger replaces the smaller side by the receiver of the snapshot.
     let (one, others) = (NodeSet::default().with(NodeId(0)), NodeSet::all(plan.groups()).without(NodeId(0)));
     let (from, to) = if hits_reply { (one, others) } else { (others, one) };
     let trigger = Some(Trigger { nth, ..Trigger::new(Moment::Sent { kind }, Aim::Peer) });

@@ -60,7 +60,8 @@ pub struct Nemesis {
     pub nodes: Vec<(u8, u64)>,
     /// The classes of faults that may happen.
     pub faults: Vec<FaultClass>,
-    /// Those of `faults` that the scenario is about. They are on in every run, and strike as often as crashes do.
+    /// Those of `faults` that the scenario is about. They are on in every run, and are injected as often as crashes
+    /// are.
     pub about: Vec<FaultClass>,
     /// The number of message types of the protocol, for faults that wait until a certain message is sent.
     pub message_kinds: u8,
@@ -68,12 +69,13 @@ pub struct Nemesis {
     pub operations: Vec<OperationClass>,
     /// In how many of a million runs each class of operations is on.
     pub operations_ppm: u32,
-    /// How many of a million runs of a Raft have a [recovery phase](RecoveryPhase) after the faults. In a scenario [with
-    /// liveness](crate::Scenario::with_liveness), all runs of any protocol have one.
+    /// How many of a million runs of a Raft have a [recovery phase](RecoveryPhase) after the faults. In a scenario
+    /// [with liveness](crate::Scenario::with_liveness), all runs of any protocol have one.
     pub heal_ppm: u32,
     /// The states that nodes outside the healthy quorum may be in.
     pub outside: Vec<Outside>,
-    /// The shortest and the longest time that faults last, as multiples of the longest election timeout.
+    /// The shortest and the longest length of the fault phase, `Plan::duration_ns`, as multiples of the longest
+    /// election timeout.
     pub duration: (u64, u64),
     /// The smallest and the largest number of clients. Both may be 0.
     pub clients: (u64, u64),
@@ -157,11 +159,11 @@ impl Nemesis {
         Ok(())
     }
 
-    /// Makes each cluster larger by `hosts` nodes, and drops those that become too large. Those that grow beyond seven are dropped too,
-    /// if a smaller one is left.
+    /// Adds `hosts` client hosts to each cluster size, and drops the sizes above 64. If a size of at most seven is
+    /// left, it also drops the sizes that the client hosts have pushed above seven.
     ///
     /// # Errors
-    /// If none is left.
+    /// If no size with a weight above 0 is left.
     pub(crate) fn add_client_hosts(&mut self, hosts: u8) -> Result<(), PlanError> {
         self.nodes.iter_mut().for_each(|(nodes, _)| *nodes = nodes.saturating_add(hosts));
         let has_small = self.nodes.iter().any(|(nodes, weight)| usize::from(*nodes) <= MAX_NODES && *weight > 0);
@@ -175,7 +177,8 @@ impl Nemesis {
         Ok(())
     }
 
-    /// The sizes of clusters with their weights. Small ones stay if there are no others.
+    /// The sizes of clusters with their weights. If `lacks_small` is true, clusters of one or two nodes are left out,
+    /// unless there are no others.
     fn sizes(&self, lacks_small: bool) -> impl Iterator<Item = (u8, u64)> + Clone {
         let is_large = |(nodes, weight): &(u8, u64)| *nodes > 2 && *weight > 0;
         let keeps_all = !lacks_small || !self.nodes.iter().any(is_large);
@@ -351,6 +354,7 @@ impl Nemesis {
         on
     }
 
+    /// Draws whether the run has a recovery phase, and the states that nodes outside the healthy quorum may have.
     fn draw_heal(&self, choice: &mut Choice, election_timeout_ns: (u64, u64)) -> Option<RecoveryPhase> {
         if !choice.chance_ppm(self.heal_ppm) {
             return None;

@@ -52,7 +52,7 @@ pub(super) fn draw_operations(
     operations
 }
 
-/// A change to `voters`. Most nodes that do not vote are learners already, and receive the log.
+/// A membership change to `voters`. Each other node becomes a learner with a chance of three in four.
 pub(super) fn draw_change(choice: &mut Choice, voters: NodeSet, nodes: u8) -> Operation {
     let some = choice.below(1 << nodes) | choice.below(1 << nodes);
     Operation::ChangeMembership { voters, learners: NodeSet(!voters.0 & some as u8) }

@@ -3,21 +3,22 @@
 use crate::base::Choice;
 use crate::model::plan::FaultClass;
 
-/// Times are in halves of the longest election timeout.
+/// The rates at which the nemesis draws faults and operations. Gaps are in halves of the longest election timeout.
 pub(crate) struct Pace {
     /// Each run draws one of these as the chance that a class of faults is on.
     pub(super) class_ppm: [u32; 3],
-    /// The chance of these classes is 7/4 of that.
+    /// The classes whose chance is 7/4 of the drawn `class_ppm`.
     pub(super) favoured: &'static [FaultClass],
     /// True if [long times](Self::draw_ns) are more likely than short ones.
     favours_long_times: bool,
     /// Each run draws its longest gap between two faults from this range.
     fault_gap: (u64, u64),
-    /// The same for operations.
+    /// Each run draws its longest gap between two operations from this range.
     operation_gap: (u64, u64),
     /// In how many of a million recovery phases an operator requests an operation after the cluster has recovered.
     pub(super) then_ppm: u32,
-    /// The same where nodes without a vote may be connected. Only there can the healthy quorum get a new voter.
+    /// Replaces `then_ppm` in plans where nodes without a vote may stay connected. Only in those plans can the healthy
+    /// quorum get a new voter.
     pub(super) then_with_bystanders_ppm: u32,
     /// In how many of a million plans with reordering each pair of a message type and a moment gets a hold.
     pub(super) hold_ppm: u32,
@@ -57,8 +58,8 @@ impl Pace {
         if is_paced { &Self::PACED } else { &Self::DENSE }
     }
 
-    /// Draws a time that holds for a whole run, such as the longest latency. With long latencies and writes, more faults strike
-    /// while something is under way.
+    /// Draws a time that holds for a whole run, such as the longest latency. With long latencies and writes, more
+    /// faults begin while something is under way.
     pub(super) fn draw_ns(&self, choice: &mut Choice, range: (u64, u64)) -> u64 {
         let drawn_ns = choice.within(range);
         if self.favours_long_times { drawn_ns.max(choice.within(range)) } else { drawn_ns }

@@ -1,8 +1,8 @@
 //! Short runs that are only about races between tasks, or about many calls at once.
 //!
-//! A race needs a task that is [held](Effect::HoldTasks) in a narrow window, and other requests that begin and end meanwhile. In a
-//! usual run, faults and pauses leave few such requests. So here the network is fast and loses nothing, clients hardly pause, and
-//! from the start one task after another is held.
+//! A race needs a task that is [held](Effect::HoldTasks) in a narrow window, and other requests that begin and end
+//! meanwhile. In a usual run, faults and pauses leave few such requests. So here the network is fast and loses nothing,
+//! clients hardly pause, and from the start one task after another is held.
 
 use super::held_tasks::longest_hold_ns;
 use crate::base::{Choice, NodeSet};
@@ -10,12 +10,13 @@ use crate::model::plan::{Clients, Effect, Fault, Plan, Step};
 
 /// How many of a million plans become such runs.
 const RACE_RUN_PPM: u32 = 400_000;
-/// The number of holds in one of them.
+/// The largest number of holds in a race run.
 const HOLDS: u64 = 128;
 /// How many of a million plans become burst runs.
 const BURST_RUN_PPM: u32 = 125_000;
 
-/// Turns some plans into race runs with so many `clients`. Returns true if it does.
+/// With a chance of `RACE_RUN_PPM`, turns `plan` into a race run. `clients` is its number of clients. Returns true if
+/// the plan has changed.
 pub(crate) fn make_race_run<Settings>(
     plan: &mut Plan<Settings>,
     servers: NodeSet,
@@ -36,7 +37,8 @@ pub(crate) fn make_race_run<Settings>(
         *timeout_ns = longest_ns;
     }
     let nodes = *choice.pick(&[servers, servers, servers, NodeSet::all(plan.groups())]);
-    // Some holds, such as those of a loop that accepts connections, keep all requests out. So most runs hold only at a few places.
+    // Some holds, such as those of a loop that accepts connections, keep all requests out. So most runs hold only at a
+    // few places.
     let places: Vec<(u64, u8)> = (0..*choice.pick(&[1, 3, 3, 32])).map(|_| draw_place(choice)).collect();
     for at_ns in (0..HOLDS).map(|number| number * gap_ns).filter(|at_ns| *at_ns < duration_ns) {
         let (&(polls, after), each_ns) = (choice.pick(&places), longest_ns >> choice.below(4));
@@ -50,7 +52,8 @@ pub(crate) fn make_race_run<Settings>(
 
 /// Turns some plans into runs in which up to 64 clients call at the same instant, twice. Returns true if it does.
 ///
-/// Tasks take no time, and calls pile up only behind one that waits. So tasks of the `held` nodes are held then.
+/// Tasks take no time, and calls pile up only behind one that waits. So tasks on the `held` nodes are held during each
+/// burst.
 pub(crate) fn make_burst_run<Settings>(
     plan: &mut Plan<Settings>,
     held: Option<NodeSet>,
@@ -88,7 +91,8 @@ fn make_short_and_fast<Settings>(plan: &mut Plan<Settings>, duration_ns: u64, lo
     *least_ns = (*most_ns / 2).min(*least_ns);
 }
 
-/// The polls of a step in which a task may be stopped, and the number of operations before that.
+/// Draws the fields `(polls, after)` of `Effect::HoldTasks`. The mask selects all polls of a step, except up to two at
+/// its start.
 pub(crate) fn draw_place(choice: &mut Choice) -> (u64, u8) {
     let (skipped, bound) = (*choice.pick(&[0, 0, 1, 2]), *choice.pick(&[5, 5, 5, 5, 12]));
     (u64::MAX << skipped, choice.below(bound) as u8)

@@ -45,8 +45,8 @@ const CLOCKS: [FaultClass; 4] =
     [FaultClass::ClockDrift, FaultClass::ClockForward, FaultClass::ClockBackward, FaultClass::ClockFreeze];
 
 impl Nemesis {
-    /// Everything that a Raft must survive: the faults of [`crashes`](Self::crashes), and clocks that are wrong. In most
-    /// runs the faults end at some point, and a quorum must then [recover](crate::plan::RecoveryPhase).
+    /// Everything that a Raft must survive: the faults of [`crashes`](Self::crashes), and clocks that are wrong. In
+    /// most runs the faults end at some point, and a quorum must then [recover](crate::plan::RecoveryPhase).
     ///
     /// One run in six has a cluster of one or two servers. It has no operations of operators: add to `operations` what
     /// your protocol supports.
@@ -62,8 +62,8 @@ impl Nemesis {
         Self { nodes, faults: [&MESSAGES[..], &CUTS, &NODES, &CLOCKS].concat(), ..Self::network() }
     }
 
-    /// What every protocol with a disk must survive: the faults of [`network`](Self::network), crashes at any moment, and
-    /// disks that are slow or full or lose what is not durable.
+    /// What every protocol with a disk must survive: the faults of [`network`](Self::network), crashes at any moment,
+    /// and disks that are slow or full or lose what is not durable.
     #[must_use]
     pub fn crashes() -> Self {
         Self { faults: [&MESSAGES[..], &CUTS, &NODES].concat(), ..Self::network() }

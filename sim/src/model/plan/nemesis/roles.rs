@@ -5,7 +5,7 @@ use super::faults::{drawn_length_ns, shuffled};
 use crate::base::{Choice, HostSet, MAX_NODES, NodeId};
 use crate::model::plan::{Aim, Effect, Fault, Plan, Shape, Step};
 
-/// In a large cluster, the client hosts share at most so many groups.
+/// The largest number of groups for client hosts, in a cluster of more than seven hosts.
 const CLIENT_GROUPS: u8 = 2;
 
 /// For each node that the nemesis has drawn faults for, the hosts that it stands for.
@@ -16,7 +16,7 @@ type Groups = [HostSet; MAX_NODES];
 pub(crate) struct HostRole {
     pub(crate) name: String,
     pub(crate) hosts: HostSet,
-    /// So many of them may be struck in one run. Faults of the network reach all.
+    /// The largest number of these hosts that faults may hit in one run. Faults of the network reach all of them.
     pub(crate) most_struck: usize,
 }
 
@@ -26,14 +26,15 @@ impl<Settings> Plan<Settings> {
         self.nodes.min(MAX_NODES as u8)
     }
 
-    /// How many of them stand for the last `client_hosts`.
+    /// The number of groups that stand for the `client_hosts` hosts with the highest ids.
     pub(crate) fn client_groups(&self, client_hosts: u8) -> u8 {
         if self.nodes > self.groups() { client_hosts.min(CLIENT_GROUPS) } else { client_hosts }
     }
 }
 
-/// Turns the faults of `plan` on its hosts, and keeps them off those that `roles` spare. If the plan `has_groups`, its
-/// faults are drawn for groups. Without `roles`, a cluster of up to seven nodes stays as it is, and nothing is drawn.
+/// Assigns the faults of `plan` to its hosts, and keeps them off the hosts that `roles` spare. `has_groups` is true if
+/// the node ids in the faults stand for groups. Without `roles`, a cluster of up to seven nodes stays as it is, and
+/// nothing is drawn.
 pub(crate) fn spread<Settings>(
     plan: &mut Plan<Settings>,
     roles: &[HostRole],
@@ -52,7 +53,7 @@ pub(crate) fn spread<Settings>(
     let clients = HostSet::all(plan.nodes).difference(HostSet::all(plan.nodes.saturating_sub(client_hosts)));
     let servers = HostSet::all(plan.nodes).difference(clients);
     let for_servers = usize::from(plan.groups().saturating_sub(plan.client_groups(client_hosts))).max(1);
-    // Some bugs need the same hosts to be struck again and again.
+    // Some bugs need the same hosts to be hit again and again.
     let regroup_ppm = *choice.pick(&[0, 250_000, 1_000_000]);
     let mut groups: Groups = std::array::from_fn(|node| HostSet::only(NodeId(node as u8)));
     let mut drawn_at_ns = None;
@@ -90,7 +91,7 @@ pub(crate) fn spread<Settings>(
     });
 }
 
-/// False for the steps that are drawn for the hosts themselves.
+/// True if the node ids in `step` may stand for groups. False for the steps that are drawn for real hosts.
 fn may_name_groups(step: &Step) -> bool {
     let is_for_hosts = |fault: &Fault| {
         let names_further_hosts = !fault.named().is_within(HostSet::all(MAX_NODES as u8));
@@ -99,8 +100,8 @@ fn may_name_groups(step: &Step) -> bool {
     !step.takes_turns() && !step.faults().iter().any(is_for_hosts)
 }
 
-/// Replaces the nodes of `fault` by their `groups`, without the `spared` hosts. If that leaves it no host, the first
-/// `for_servers` groups trade places until it has one. Returns false if it never has.
+/// Replaces the nodes of `fault` by their `groups`, without the `spared` hosts. If that leaves the fault without hosts,
+/// rotates the first `for_servers` groups and tries again. Returns false if no rotation gives it a host.
 fn turn_on_groups(fault: &mut Fault, mut groups: Groups, for_servers: usize, spared: HostSet) -> bool {
     for _ in 0..for_servers {
         let mut turned = *fault;
@@ -117,7 +118,8 @@ fn turn_on_groups(fault: &mut Fault, mut groups: Groups, for_servers: usize, spa
     false
 }
 
-/// False for what may hit spared hosts too: links fail, and tasks and files take time, on any host.
+/// True if the fault must be kept off spared hosts. False for the faults that may hit any host, such as failed links
+/// and delays of tasks and files.
 pub(crate) fn harms_its_hosts(Fault { effect, .. }: &Fault) -> bool {
     let takes_time = matches!(effect, Effect::HoldTasks { .. } | Effect::DelayFiles { .. });
     effect.has_hosts()
@@ -127,7 +129,7 @@ pub(crate) fn harms_its_hosts(Fault { effect, .. }: &Fault) -> bool {
         && *effect != Effect::ResetConnections
 }
 
-/// Divides `hosts` into parts, for so many `groups`.
+/// Divides `hosts` at random into parts, which `deal` then assigns to groups. `groups` is the number of groups.
 fn draw_parts(hosts: HostSet, roles: &[HostRole], groups: usize, choice: &mut Choice) -> Vec<HostSet> {
     let mut parts: Vec<HostSet> = roles.iter().map(|role| role.hosts.intersection(hosts)).collect();
     parts.retain(|part| !part.is_empty());
@@ -170,8 +172,8 @@ fn some_of(hosts: HostSet, count: usize, choice: &mut Choice) -> HostSet {
     shuffled(choice, &hosts.iter().collect::<Vec<_>>()).into_iter().take(count).collect()
 }
 
-/// Nobody knows how long a script takes, and the run ends with it. So this moves all faults towards the start, by a factor that
-/// differs from run to run. The closer they come, the fewer are kept.
+/// Moves all faults towards the start of the run, by a random power of two. The larger the factor, the fewer faults are
+/// kept. This is for tests with scripts: the run ends with its script, and the length of the script is unknown.
 pub(crate) fn hasten<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
     const SHORTEST_NS: u64 = 4_000_000;
     let halvings = choice.within((0, (plan.duration_ns / SHORTEST_NS).max(1).ilog2().into()));

@@ -9,11 +9,11 @@ use crate::model::plan::{
 /// A plan with very long faults gets no more crashes than this.
 const MAX_VANISHINGS: u64 = 200;
 
-/// Lets one node lose its power again and again, in one of eight plans. Its peers keep their ends of its connections. All other
-/// faults are left out, since a restart would free what the peers have leaked.
+/// Lets one node lose its power again and again, in one of eight plans. Its peers keep their ends of its connections.
+/// All other faults are left out, since a restart would free what the peers have leaked.
 ///
-/// That node is one of the last `client_hosts`, if there are any. `timeout_ns` is the longest timeout of the protocol. Returns
-/// true if the plan is changed.
+/// That node is one of the last `client_hosts`, if there are any. `timeout_ns` is the longest timeout of the protocol.
+/// Returns true if the plan is changed.
 pub(crate) fn add_vanishing_peer<Settings>(
     plan: &mut Plan<Settings>,
     client_hosts: u8,
@@ -32,8 +32,8 @@ pub(crate) fn add_vanishing_peer<Settings>(
     let gap_ns =
         if is_long { plan.duration_ns / MAX_VANISHINGS } else { choice.within((timeout_ns / 2, timeout_ns)) }.max(2);
     let crashes = (plan.duration_ns.min(LONGEST_NS) / gap_ns).min(MAX_VANISHINGS);
-    // Only a connection that is idle is left behind: bytes that are sent again get a reset. And a client whose request is lost in one
-    // crash must ask again before the next.
+    // Only a connection that is idle is left behind: bytes that are sent again get a reset. And a client whose request
+    // is lost in one crash must ask again before the next.
     if let Clients::Closed { think_ns, timeout_ns, .. } = &mut plan.clients
         && !is_long
     {
@@ -46,7 +46,7 @@ pub(crate) fn add_vanishing_peer<Settings>(
     true
 }
 
-/// Lets half of the kills strike at their time, without waiting for a write.
+/// Removes the trigger from half of the kills, so that they happen at the time of their step, and not during a write.
 pub(crate) fn kill_at_any_time<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
     for step in &mut plan.steps {
         let waits = step.trigger().is_some() && !step.takes_turns();
@@ -65,7 +65,8 @@ pub(crate) fn add_file_errors<Settings>(plan: &mut Plan<Settings>, classes: &[Fa
     }
 }
 
-/// A full disk shows in a sync or in a write. Some nodes restart on it, since that is when programs rewrite their files.
+/// Turns two thirds of the full disks into `FillDisk`, which fails writes instead of syncs. If `may_crash` is true,
+/// half of those also restart their nodes, since programs rewrite their files at a start.
 fn fill_disks<Settings>(plan: &mut Plan<Settings>, may_crash: bool, choice: &mut Choice) {
     let mut crashes = Vec::new();
     for step in &mut plan.steps {
@@ -84,7 +85,8 @@ fn fill_disks<Settings>(plan: &mut Plan<Settings>, may_crash: bool, choice: &mut
     plan.steps.append(&mut crashes);
 }
 
-/// What a failed sync has lost shows only if the power fails before those pages are written again.
+/// Adds failed syncs, each followed by a crash, to a third of the plans whose writes take time. The data that a failed
+/// sync has lost is missed only if the power fails before those pages are written again.
 fn crash_after_failed_syncs<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
     if plan.disk.write_ns.1 == 0 || !choice.chance_ppm(333_333) {
         return;

@@ -1,8 +1,8 @@
 //! Runs with [short plans](crate::plan::short_plan), for a Raft with [facts](crate::Options::with_raft_facts).
 //!
-//! Most rules of Raft matter only when logs differ. For that, a leader must go before it has repaired the log of its
-//! predecessor, which then returns for the next election. Faults that are drawn one by one seldom fit together so, and
-//! services and real servers make too few runs to wait for it.
+//! Most rules of Raft matter only when logs differ. For that, a leader must be deposed before it has repaired the log
+//! of its predecessor, which then returns for the next election. Independent random faults seldom form this sequence,
+//! and services and real servers make too few runs to hit it by chance.
 
 use super::held_tasks::{longest_hold_ns, small};
 use crate::base::{Choice, HostSet};
@@ -11,17 +11,18 @@ use crate::model::plan::{Action, Clients, Effect, Fault, FaultClass, Plan, Step,
 
 /// How many of a million plans become such runs.
 const RUN_PPM: u32 = 500_000;
-/// How many of a million other faults they keep.
+/// The chance that such a run keeps one of its other faults, in ppm.
 const KEPT_PPM: u32 = 125_000;
 /// In how many of a million such runs of a service clients give up early, and in how many tasks are held.
 const IMPATIENT_PPM: u32 = 250_000;
 const HELD_PPM: u32 = 500_000;
-/// So many tasks are held when a leader returns.
+/// The number of task holds when a deposed leader returns.
 const HOLDS: u32 = 16;
-/// In a longer run, the usual faults go on after so many timeouts.
+/// Short plans cover at most this many election timeouts. After that, a longer run keeps its usual faults.
 const MAX_TIMEOUTS: u64 = 200;
-/// A run has one short plan for so many timeouts: a usual run of real servers has one. The races of a service need many
-/// tries, and its steps can be shrunk one by one, so its plans follow each other without a pause.
+/// The time from one short plan to the next, in election timeouts, for real servers and for services. A usual run of
+/// real servers has room for one plan. The races of a service need many tries, and its steps can be shrunk one by one,
+/// so its plans follow each other without a pause.
 const PLAN_IN_TIMEOUTS: usize = 16;
 const PLAN_OF_SERVICE_IN_TIMEOUTS: usize = 4;
 
@@ -38,7 +39,7 @@ const EFFECTS: [(FaultClass, Effect); 6] = [
 #[derive(Debug)]
 pub struct ShortPlans {
     effects: Vec<Effect>,
-    /// Client hosts come after them.
+    /// The number of servers. They have the lowest ids, and client hosts follow.
     servers: u8,
     /// The longest hold of a task, if this run holds any.
     hold_ns: Option<u64>,
@@ -47,7 +48,8 @@ pub struct ShortPlans {
 }
 
 impl ShortPlans {
-    /// `None` for a run of another kind. `classes` are the faults that the scenario allows.
+    /// Draws whether this run gets short plans. `None` if it does not. `classes` are the faults that the scenario
+    /// allows.
     pub fn draw(classes: &[FaultClass], servers: u8, choice: &mut Choice) -> Option<Self> {
         let fixed = choice.fixed.classes();
         let is_on = |class| classes.contains(&class) && fixed.as_ref().is_none_or(|fixed| fixed.contains(&class));
@@ -58,7 +60,8 @@ impl ShortPlans {
         (is_possible && choice.chance_ppm(RUN_PPM)).then_some(plans)
     }
 
-    /// Varies the clients, and the tasks if it `may_hold` them. Real servers have dense runs for that.
+    /// Adapts the plans to a service: they come more often, some runs have impatient clients, and if `may_hold` is
+    /// true, some hold tasks. Real servers get such variety from dense runs.
     pub(crate) fn of_service(self, may_hold: bool, shortest_timeout_ns: u64, choice: &mut Choice) -> Self {
         let hold_ns = (choice.chance_ppm(HELD_PPM) && may_hold).then(|| longest_hold_ns(shortest_timeout_ns));
         Self {
@@ -89,7 +92,8 @@ impl ShortPlans {
             for outage in scale.draw_plan(&self.effects, choice) {
                 let (trigger, fault) = scale.parts(&outage);
                 plan.steps.push(Step { at_ns, action: Action::OnMoment(trigger, fault) });
-                // A task that has seen its server lead goes on when that has heard from its successor.
+                // Hold tasks just before the fault ends. A task that has seen its server as leader then continues after
+                // the server has heard from its successor.
                 if let Some(each_ns) = self.hold_ns {
                     let after_ns = trigger.after_ns + fault.for_ns - choice.within((0, each_ns));
                     // If the first task of each step were always held too, the successor's message could overtake

@@ -3,17 +3,17 @@
 use crate::base::{Choice, NodeId, NodeSet};
 use crate::model::plan::{Clients, Effect, Fault, FaultClass, Plan, Step};
 
-/// In so many of a million plans, a link fails in one direction shortly before the end.
+/// The chance that a node is cut off in one direction shortly before the faults end, in ppm.
 const LAST_CUT_PPM: u32 = 300_000;
-/// The other faults end so many timeouts before the end, so that the cluster is at work again.
+/// In such a plan, the other faults end this many election timeouts earlier, so that the cluster is working again.
 const CALM: u64 = 5;
-/// In so many of a million plans, a node misses thousands of entries.
+/// The chance that a node misses thousands of entries, in ppm.
 const LONG_ABSENCE_PPM: u32 = 5_000;
-/// The length of that absence in timeouts, and the requests in each of them.
+/// The length of that absence in timeouts, and the number of requests per timeout.
 const ABSENCE: (u64, u64) = (20, 200);
 
-/// `classes` are the faults that the scenario allows, and `timeout_ns` is the longest election timeout. Returns false
-/// if the plan stays as it is.
+/// Changes some plans so that one node is behind when the faults end. `classes` are the faults that the scenario
+/// allows, and `timeout_ns` is the longest election timeout. Returns false if the plan stays as it is.
 pub(crate) fn add_straggler<S>(
     plan: &mut Plan<S>,
     classes: &[FaultClass],

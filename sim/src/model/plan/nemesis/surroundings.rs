@@ -51,8 +51,8 @@ pub(super) fn draw_links(choice: &mut Choice, network: &Network, nodes: u8, temp
     (0..usize::from(nodes).pow(2)).map(|_| draw()).collect()
 }
 
-/// Latencies and writes are drawn for timeouts that differ by a factor of two, as election timeouts do. If `timeouts_ns` are further
-/// apart, this shortens them to fit the shortest one.
+/// Latencies and writes are drawn for timeouts that differ by a factor of two, as election timeouts do. If the shortest
+/// and the longest timeout are further apart, this scales latencies and write times down to fit the shortest.
 pub(crate) fn fit_latencies<Settings>(plan: &mut Plan<Settings>, (shortest_ns, longest_ns): (u64, u64)) {
     let fitting_ns = shortest_ns.saturating_mul(2).saturating_add(1);
     if longest_ns <= fitting_ns {
@@ -86,7 +86,7 @@ pub(super) fn draw_disk(
     DiskPlan { write_ns, loses: loses || tears, tears, overtakes }
 }
 
-/// A drift between `-most` and `most`. In half of the cases it is one of these two, which do most harm.
+/// A clock drift in ppm, between `-most` and `most`. In half of the cases it is one of these two, which do most harm.
 pub(super) fn draw_drift(choice: &mut Choice, most: u64) -> i32 {
     let most = most as i32;
     match choice.below(4) {
