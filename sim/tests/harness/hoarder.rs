@@ -201,7 +201,7 @@ fn a_subjects_own_checker_has_a_name_and_can_be_switched_off() {
     assert_eq!(failures(&broken(), 1), [(0, "modest/own_rule: it keeps # requests".to_owned())]);
     assert_eq!(failures(&broken().without(&["modest"]), 4), []);
     let (_, unknown) = &failures(&scenario(Flaw::NamesUnknownChecker, &[]), 1)[0];
-    assert!(unknown.starts_with("crash: ") && unknown.contains("`humble`, which is not in CHECKERS"), "{unknown}");
+    assert!(unknown.starts_with("crash/unknown_checker: humble"), "{unknown}");
 }
 
 #[test]
