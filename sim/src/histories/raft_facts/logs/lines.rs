@@ -15,20 +15,6 @@ use crate::histories::workload::TextStream;
 /// The limit for the lines that are kept.
 pub(super) const MAX_FACTS: usize = 10_000_000;
 
-/// The first bytes of further formats in which logs are stored: lz4, snappy, lzip, lzma, compress, lzop, 7z, rar and
-/// the journal of systemd.
-const PACKED: [&[u8]; 9] = [
-    b"\x04\x22\x4d\x18",
-    b"\xff\x06\0\0sNaPpY",
-    b"LZIP\x01",
-    b"\x5d\0\0",
-    b"\x1f\x9d",
-    b"\x89LZO",
-    b"7z\xbc\xaf",
-    b"Rar!\x1a",
-    b"LPKSHHRH",
-];
-
 #[derive(PartialEq)]
 pub(super) enum Content {
     /// With the part of the line that reports quote.
@@ -124,9 +110,6 @@ impl Lines {
         most: usize,
     ) -> io::Result<()> {
         let TextStream { start, mut all } = TextStream::of(input)?;
-        if PACKED.iter().any(|first| start.starts_with(first)) {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "it is compressed or binary; convert it to text"));
-        }
         records::read(&start, &mut all, &mut |record| {
             if record.text.starts_with(b"\x1f\x8b\x08") {
                 let problem = "a part of it is compressed; name the rotated files, or join them with `zcat -f`";
