@@ -89,7 +89,7 @@ fn assert_merges_as_before(here: &Path, options: &str) -> Value {
     for key in RESULTS.split(' ').filter(|key| stored.get(key).is_some()) {
         assert_has(&found[key], &stored[key], &format!("{}: {key}", here.display()));
     }
-    assert_eq!(found["verdict"] == "failed", stored["verdict"] == "failed", "{}", here.display());
+    assert_eq!(found["verdict"] == "failed", stored["failed_runs"] != 0, "{}", here.display());
     found
 }
 
