@@ -35,7 +35,7 @@ impl<O: Observer> Simulator<O> {
         let nodes = plan.nodes;
         plan.members = plan.members.intersection(plan.subject().servers(nodes));
         let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
-        let history = History::new(plan.subject().workload);
+        let history = History::of(plan.subject());
         let mut entries = Vec::with_capacity(plan.entry_count());
         plan.for_entries(&mut |_, entry| entries.push(entry));
         let ends_ns = match ready_within {

@@ -30,7 +30,7 @@ use super::{
     Claim, ImplicitClaim, LeadershipMessage, LogEntry, MachineEvent, Observation, RequestId, Response, Setup, Silence,
 };
 use crate::base::{Choice, HostSet, NodeId, PerNode};
-use crate::histories::linearizability::{Access, Outcome};
+use crate::histories::linearizability::{Access, Outcome, Verb};
 use crate::histories::workload::{Call, Reply};
 use crate::model::plan::{Operation, WriteError};
 
@@ -205,6 +205,16 @@ impl Command {
     /// True if the command only reads.
     pub(crate) fn is_read(&self) -> bool {
         self.access.is_some_and(|access| access.is_read())
+    }
+
+    /// True if the command gets or puts the value of one key.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.access.is_some_and(|access| matches!(access.verb, Verb::Get | Verb::Put(_)))
+    }
+
+    /// True if the command is a call of the subject's workload.
+    pub(crate) fn is_call(&self, adapter: &dyn AnyAdapter) -> bool {
+        adapter.call(self).is_some()
     }
 }
 

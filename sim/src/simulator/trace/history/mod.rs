@@ -27,8 +27,10 @@ use self::keys::{AtAnswers, CachedOps};
 pub(crate) use self::puzzle::Puzzle;
 use self::recorder::{Input, Interface, Recorder};
 pub(crate) use self::reports::ShownRequest;
+pub(crate) use self::workload::{WORKLOAD, WorkloadVerdict};
 use crate::base::NodeId;
 use crate::histories::linearizability::Access;
+pub(crate) use crate::histories::workload::Progress;
 use crate::histories::workload::{Clients, Rules};
 use crate::model::findings::{Checked, Finding};
 use crate::simulator::subject::{AnyAdapter, Command, Handle, RequestId, Response, SubjectInfo};
@@ -67,11 +69,16 @@ pub struct History {
     /// What reports show for values that no client wrote.
     pub(crate) texts: Vec<(crate::histories::linearizability::Value, String)>,
     /// `None` unless the subject has a workload. Its clients draw their calls from what has happened to earlier ones.
-    pub(crate) workload: Option<Box<Clients>>,
+    workload: Option<Box<Clients>>,
 }
 
 impl History {
-    pub(crate) fn new(workload: Option<Rules>) -> Self {
+    /// The empty history of a run of `subject`.
+    pub(crate) fn of(subject: &SubjectInfo) -> Self {
+        Self::new(subject.workload)
+    }
+
+    fn new(workload: Option<Rules>) -> Self {
         Self { workload: workload.map(|rules| Box::new(Clients::new(rules))), ..Self::default() }
     }
 
@@ -128,7 +135,7 @@ impl History {
     }
 
     /// Called when a node answers or refuses a request. Fails if the answer contradicts the request, or an earlier
-    /// answer to it. The reply to a call of a workload goes to [`replied`](Self::replied) afterwards.
+    /// answer to it. The reply to a call of a workload goes to [`record_reply`](Self::record_reply) afterwards.
     #[inline]
     pub(crate) fn answered(
         &mut self,

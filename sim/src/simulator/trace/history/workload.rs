@@ -1,10 +1,29 @@
 //! The adapter for a [workload](crate::workload): tells its clients when a call begins, is repeated and ends.
+//!
+//! The event loop reaches a workload only through the methods in this file.
 
 use super::recorder::{Input, Interface, Output};
 use super::{History, Stamp};
-use crate::base::NodeId;
-use crate::histories::workload::{Call, Moment, Progress, Reply};
-use crate::simulator::subject::RequestId;
+use crate::base::{Choice, NodeId};
+use crate::histories::workload::{CHECKER, Call, Clients, Kind, Moment, Progress, Reply, Report};
+use crate::model::findings::Finding;
+use crate::simulator::subject::{AnyAdapter, Command, Handle, RequestId, Response};
+
+/// The name of the checker of workloads.
+pub(crate) const WORKLOAD: &str = CHECKER.name;
+/// The largest number of cases of an anomaly that a failure describes. `check` shows all losses.
+const MAX_CASES: usize = 8;
+
+/// The result of checking the history of a workload.
+pub(crate) enum WorkloadVerdict {
+    Valid,
+    /// The check is inconclusive, and faults can cause that in a correct system.
+    Excused,
+    /// The check is inconclusive for another reason.
+    Undecided(Box<Finding>),
+    /// The gravest anomaly, and the moment when it became visible.
+    Violated(Box<Finding>, Stamp),
+}
 
 impl From<Stamp> for Moment {
     fn from(at: Stamp) -> Self {
@@ -13,6 +32,43 @@ impl From<Stamp> for Moment {
 }
 
 impl History {
+    #[inline]
+    pub(crate) fn has_workload(&self) -> bool {
+        self.workload.is_some()
+    }
+
+    /// True if clients have sessions, and so must stay with one node.
+    #[inline]
+    pub(crate) fn has_sessions(&self) -> bool {
+        self.workload.as_ref().is_some_and(|clients| clients.rules.has_sessions())
+    }
+
+    /// True if calls are transactions, which may abort each other.
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.workload.as_ref().is_some_and(|clients| clients.rules.kind == Kind::ListAppend)
+    }
+
+    /// True if the last call of `client` has got the lock.
+    pub(crate) fn has_got_lock(&self, client: u16) -> bool {
+        self.workload.as_ref().is_some_and(|clients| clients.is_granted(client))
+    }
+
+    /// True while the final reads go on.
+    pub(crate) fn reads_at_end(&self) -> bool {
+        self.workload.as_deref().is_some_and(Clients::reads_at_end)
+    }
+
+    /// Draws the command of request `id`. `None` without a workload.
+    #[inline]
+    pub(crate) fn draw_call(
+        &self,
+        adapter: &mut dyn AnyAdapter,
+        id: RequestId,
+        choice: &mut Choice,
+    ) -> Option<Command> {
+        adapter.command_of(self.workload.as_ref()?.draw(id.client, id.number, choice))
+    }
+
     /// Records that an attempt of `call` arrives at `node`.
     #[inline(never)]
     pub(super) fn add_call(&mut self, call: &Call, node: NodeId, now: Stamp) {
@@ -28,8 +84,25 @@ impl History {
         }
     }
 
-    /// Called when a node answers or refuses a call. An error says that the reply is of the wrong kind.
-    pub(crate) fn replied(&mut self, id: RequestId, reply: Reply, now: Stamp) -> Result<Progress, String> {
+    /// Called when a node answers or refuses a call. Returns whether the attempt has failed, and what the reply means for
+    /// the final reads. An error says that the reply is of the wrong kind. Returns `None` for an answer without a reply.
+    pub(crate) fn record_reply(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        id: RequestId,
+        response: &Response<Handle>,
+        now: Stamp,
+    ) -> Option<(bool, Result<Progress, String>)> {
+        let Response::Done { answer, .. } = response else {
+            let progress = self.replied(id, Reply::Failed, now);
+            self.end_session_of(id, now);
+            return Some((true, progress));
+        };
+        let reply = adapter.reply(answer)?;
+        Some((matches!(reply, Reply::Failed), self.replied(id, reply, now)))
+    }
+
+    fn replied(&mut self, id: RequestId, reply: Reply, now: Stamp) -> Result<Progress, String> {
         let (Some(clients), Some(entry)) = (&mut self.workload, self.recorder.find(Interface::Workload, id)) else {
             return Ok(Progress::None);
         };
@@ -46,13 +119,54 @@ impl History {
     }
 
     /// Called after a node has refused a call. The client turns to another node.
-    pub(crate) fn end_session_of(&mut self, id: RequestId, now: Stamp) {
+    fn end_session_of(&mut self, id: RequestId, now: Stamp) {
         if let (Some(clients), Some(entry)) = (&mut self.workload, self.recorder.find(Interface::Workload, id))
             && let Input::Workload(index) = entry.input
         {
             clients.end_session_of(id.client, index, now.into());
         }
     }
+
+    /// Ends the sessions of the clients that run on `node`, which has crashed.
+    pub(crate) fn end_sessions_on(&mut self, node: NodeId, now: Stamp) {
+        if let Some(clients) = &mut self.workload {
+            clients.end_sessions(Some(node), now.into());
+        }
+    }
+
+    /// Ends all sessions, and begins the final reads in a cluster of `nodes`.
+    pub(crate) fn begin_final_reads(&mut self, nodes: u8, now: Stamp) {
+        if let Some(clients) = &mut self.workload {
+            clients.end_sessions(None, now.into());
+            clients.begin_final_reads(nodes);
+        }
+    }
+
+    /// Checks the history of a run that has come to its end. `None` without a workload.
+    pub(crate) fn check_workload(&mut self) -> Option<WorkloadVerdict> {
+        self.workload.as_deref_mut().map(|clients| verdict(&clients.check(), clients))
+    }
+
+    /// Like [`check_workload`](Self::check_workload), for a run that may not have finished its final reads.
+    pub(crate) fn check_workload_so_far(&mut self) -> Option<WorkloadVerdict> {
+        self.workload.as_deref_mut().map(|clients| verdict(&clients.check_so_far(), clients))
+    }
+}
+
+/// Turns `report` into a verdict. `clients` keep the first case of an anomaly, for the report of the run.
+fn verdict(report: &Report, clients: &mut Clients) -> WorkloadVerdict {
+    let Some(finding) = report.findings.first() else {
+        return match report.doubt {
+            _ if report.is_excused => WorkloadVerdict::Excused,
+            Some(_) => WorkloadVerdict::Undecided(Finding::Undecided { report: report.text(0) }.boxed()),
+            None => WorkloadVerdict::Valid,
+        };
+    };
+    clients.first_case = finding.cases.first().cloned();
+    let op = &clients.history.ops[finding.op as usize];
+    let at = op.end.as_ref().map_or(op.called, |(at, _)| *at);
+    let anomaly = Finding::Anomaly { report: report.text(MAX_CASES) };
+    WorkloadVerdict::Violated(anomaly.boxed(), Stamp { event: at.order, at_ns: at.ns.unwrap_or(0) })
 }
 
 #[cfg(test)]

@@ -90,16 +90,14 @@ impl<O: Observer> Simulator<O> {
         self.enter_client(id.client, &self.clients[usize::from(id.client)].choice);
         let choice = &mut self.clients[usize::from(id.client)].choice;
         // A workload draws the command, if there is one. Otherwise the subject does.
-        let clients = self.history.workload.as_ref();
-        let call = clients.and_then(|clients| adapter.command_of(clients.draw(id.client, id.number, choice)));
-        call.unwrap_or_else(|| adapter.draw_command(id, choice))
+        self.history.draw_call(adapter, id, choice).unwrap_or_else(|| adapter.draw_command(id, choice))
     }
 
     /// Chooses the node that a client sends its request to.
     fn draw_target(&mut self, client: u16, is_read: bool) -> NodeId {
         let state = &mut self.clients[usize::from(client)];
         let nodes = self.cluster.plan.nodes;
-        if self.history.workload.as_ref().is_some_and(|clients| clients.rules.has_sessions()) {
+        if self.history.has_sessions() {
             return state.stay_with_target(nodes);
         }
         if is_read { state.target_of_read(nodes) } else { state.target(nodes) }

@@ -1,9 +1,9 @@
 //! Answers to clients, and what a client does when an answer arrives or does not arrive in time.
 
 use crate::base::NodeId;
-use crate::histories::workload::Progress;
 use crate::model::plan::Clients;
 use crate::simulator::subject::{AnyAdapter, RequestId, Response};
+use crate::simulator::trace::history::Progress;
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::recovery::Reply;
 use crate::simulator::world::{AnswerText, Answered, Checked, Event, Observer, Simulator};
@@ -21,9 +21,9 @@ impl<O: Observer> Simulator<O> {
             let contradiction = contradiction.as_deref();
             let answered = Answered { adapter, node, subject, id, response: &response, contradiction, is_read };
             self.observer.answered(&self.cluster, &answered)?;
-            let (kind, progress) = match self.history.workload {
-                None => (self.responders.kind_of(adapter, &response, is_read), Progress::None),
-                Some(_) => self.record_reply(adapter, id, &response)?,
+            let (kind, progress) = match self.history.has_workload() {
+                false => (self.responders.kind_of(adapter, &response, is_read), Progress::None),
+                true => self.record_reply(adapter, id, &response)?,
             };
             // The recovery phase needs the response without its contents.
             let plain = Some(match response {
@@ -168,7 +168,7 @@ impl<O: Observer> Simulator<O> {
                 let now_ns = self.cluster.now_ns - self.origin_ns.unwrap_or(0) + self.fast_forward.skipped_ns();
                 think_ns = state.pause_ns(&self.cluster.plan.bursts, now_ns, think_ns);
             }
-            if self.history.workload.is_some() {
+            if self.history.has_workload() {
                 think_ns += self.draw_hold_ns(client, timeout_ns);
             }
             self.trace.leads_to(Source::Client(client));

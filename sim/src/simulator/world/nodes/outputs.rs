@@ -2,13 +2,13 @@
 
 use crate::base::logs::OutsideNodes;
 use crate::base::{Interest, MAX_NODES, NodeId};
-use crate::histories::workload::Progress;
 use crate::model::findings::Finding;
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::{
     AnyAdapter, AnyNode, Claim, Driver, Handle, ImplicitClaim, Invariant, Leadership, Observation, Promise, RequestId,
     Response, Role, Shown,
 };
+use crate::simulator::trace::history::Progress;
 use crate::simulator::world::recovery::Reply;
 use crate::simulator::world::{Checked, Observer, ResponseKind, Simulator};
 

@@ -6,7 +6,6 @@
 use super::ResponseKind;
 use super::prober::MAX_DRAWS;
 use crate::base::NodeId;
-use crate::histories::linearizability::Verb;
 use crate::simulator::subject::{AnyAdapter, Command, RequestId};
 use crate::simulator::world::{Observer, Simulator};
 
@@ -62,13 +61,9 @@ impl Goal {
         }
     }
 
-    fn is_plain(command: &Command) -> bool {
-        command.access.is_some_and(|access| matches!(access.verb, Verb::Get | Verb::Put(_)))
-    }
-
     /// True if the simulator does not know what `command` does.
     pub(crate) fn is_opaque(adapter: &dyn AnyAdapter, command: &Command) -> bool {
-        !Self::is_plain(command) && adapter.call(command).is_none()
+        !command.is_plain() && !command.is_call(adapter)
     }
 
     /// The kind that the subject declares for `command`, or else the first word of its `Debug` text. Empty if that word
@@ -91,7 +86,7 @@ impl Goal {
 
     /// True if `command`, which has this `name`, is of this kind, whatever its key.
     pub(super) fn has_kind_of(&self, name: &str, command: &Command) -> bool {
-        self.name.as_ref().map_or(Self::is_plain(command), |own| own == name)
+        self.name.as_ref().map_or(command.is_plain(), |own| own == name)
             && self.is_read == command.access.map(|access| access.is_read())
     }
 

@@ -6,10 +6,10 @@
 use std::collections::VecDeque;
 
 use crate::base::{HostSet, NodeId};
-use crate::histories::workload::Progress;
 use crate::model::plan::Network;
 use crate::simulator::subject::{AnyAdapter, Command, Handle, RequestId, Response};
 use crate::simulator::trace::Source;
+use crate::simulator::trace::history::Progress;
 use crate::simulator::world::{AnswerText, Client, Event, Observer, Simulator};
 
 /// The maximum number of commands to draw in search of a read or a write. A subject may have no such command.

@@ -30,7 +30,6 @@ pub(super) use self::stable_leader::STABLE_FOR;
 
 use super::runner::Poll;
 use crate::base::About;
-use crate::histories::workload::Kind;
 use crate::simulator::subject::AnyAdapter;
 use crate::simulator::world::{Observer, Simulator};
 
@@ -128,8 +127,7 @@ impl<O: Observer> Simulator<O> {
 
     /// True if a healthy service may fail requests. Transactions that run at once may abort each other.
     pub(super) fn may_fail_requests(&self) -> bool {
-        self.is_off(StageId::Rounds)
-            || self.cluster.subject.workload.is_some_and(|rules| rules.kind == Kind::ListAppend)
+        self.is_off(StageId::Rounds) || self.history.has_transactions()
     }
 }
 

@@ -10,10 +10,10 @@ use std::fmt::Write;
 
 use super::condition::Condition;
 use crate::base::{HostSet, NodeId, PerHost};
-use crate::histories::workload::Progress;
 use crate::model::findings::Finding;
 use crate::model::plan::Clients;
 use crate::simulator::subject::{AnyAdapter, Command, ConditionKind, RequestId};
+use crate::simulator::trace::history::Progress;
 use crate::simulator::world::recovery::kinds::{DRAWS_FOR_RECALLED, Goal, OpenProbe};
 use crate::simulator::world::recovery::prober::{PAUSES_IN_TIMEOUT, TIMEOUTS_OF_AN_ATTEMPT};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
@@ -108,7 +108,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     sim.recovery.condition = Some(Condition::new(sim, busy));
     sim.use_bound_of_service();
     // A healthy quorum has served requests already, but not the final reads.
-    if !sim.has_clients() || (sim.exposes_raft() && sim.history.workload.is_none()) {
+    if !sim.has_clients() || (sim.exposes_raft() && !sim.history.has_workload()) {
         return Poll::NotDue;
     }
     Poll::begins(Serve::new(sim), sim.recovery_deadline_ns())
