@@ -8,4 +8,6 @@ pub mod trace;
 
 pub(crate) mod world;
 
+pub(crate) mod log_facts;
+
 pub mod checkers;

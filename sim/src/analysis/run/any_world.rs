@@ -9,6 +9,7 @@ use crate::base::hermetic::on_new_thread;
 use crate::base::{Scope, catch_panic};
 use crate::model::plan::{Decisions, PlanError};
 use crate::simulator::checkers::{Checkers, all_of, to_switch_off};
+use crate::simulator::log_facts;
 use crate::simulator::subject::{AnyAdapter, AnyPlan, SubjectInfo};
 use crate::simulator::trace::Totals;
 
@@ -78,7 +79,7 @@ impl AnyWorld {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
     pub(crate) fn new(plan: AnyPlan, seed: u64) -> Result<Self, PlanError> {
         let checkers = checkers_of(&plan)?;
-        Simulator::new(plan, seed, checkers).map(Self)
+        Simulator::new(plan, seed, checkers, log_facts::reader).map(Self)
     }
 
     /// Like `new`, but `decisions` from a tape override the random choices that they name.
@@ -94,7 +95,7 @@ impl AnyWorld {
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
         let checkers = checkers_of(&plan)?;
-        Simulator::taped(plan, seed, decisions, timetable, checkers).map(Self)
+        Simulator::taped(plan, seed, decisions, timetable, checkers, log_facts::reader).map(Self)
     }
 
     /// Turns off all checkers. Call it before the first event.

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! `fact.rs` has the format, `patterns.rs` and `libraries.rs` turn other lines into facts, and `counts.rs` says what
-//! they were enough for. `logs/` reads files and finds their speakers; in a run, `world/stated/` does. The checkers of
+//! they were enough for. `logs/` reads files and finds their speakers; in a run, `log_facts/` does. The checkers of
 //! state machines share `rules.rs`. The guide is `docs/raft-facts.md`.
 
 // Only `check`, tests of services and real servers have patterns.

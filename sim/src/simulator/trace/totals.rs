@@ -4,7 +4,7 @@ use super::advice::Advice;
 use super::evidence::Evidence;
 use super::marks::{Mark, MarkCounts};
 use super::stages::StageCounts;
-use crate::histories::raft_facts::FactCounts;
+pub(crate) use crate::histories::raft_facts::FactCounts;
 use crate::model::plan::{FaultClass, FaultCounts};
 use crate::simulator::context::{Assertions, Named};
 

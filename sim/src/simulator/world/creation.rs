@@ -1,6 +1,7 @@
 //! Makes a run from its plan and its seed, and reseeds a run that is under way.
 
 use super::network::connections::Connections;
+use super::nodes::statements::Stated;
 use super::recovery::{Recovery, Responders};
 use super::script::Script;
 use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
@@ -9,8 +10,8 @@ use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyPlan;
 use crate::simulator::trace::{FeatureCounts, History, Trace};
 use crate::simulator::world::{
-    Alarms, Ambushes, ByPriority, Client, Cluster, DamageBudget, EARLY_NS, Event, Growth, Host, Links, Observer,
-    Simulator, TapedRun, Unfinished, View,
+    Alarms, Ambushes, ByPriority, Client, Cluster, DamageBudget, EARLY_NS, Event, Growth, Host, Links, NewReader,
+    Observer, Simulator, TapedRun, Unfinished, View,
 };
 
 impl<O: Observer> Simulator<O> {
@@ -18,8 +19,8 @@ impl<O: Observer> Simulator<O> {
     ///
     /// # Errors
     /// If the plan is invalid, or the subject does not allow it.
-    pub(crate) fn new(plan: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
-        Self::with_choices(plan, Choices::new(seed), None, observer)
+    pub(crate) fn new(plan: AnyPlan, seed: u64, observer: O, new_reader: NewReader) -> Result<Self, PlanError> {
+        Self::with_choices(plan, Choices::new(seed), None, observer, new_reader)
     }
 
     /// Like [`new`](Self::new), but with these random numbers, and with a tape if `taped` is given.
@@ -28,6 +29,7 @@ impl<O: Observer> Simulator<O> {
         choices: Choices,
         taped: Option<Box<TapedRun>>,
         observer: O,
+        new_reader: NewReader,
     ) -> Result<Self, PlanError> {
         plan.validate()?;
         check_against_subject(&plan)?;
@@ -78,7 +80,7 @@ impl<O: Observer> Simulator<O> {
             history,
             is_undecided: false,
             script: plan.settings.layout().map(|layout| Script::new(layout, plan.entry_count())),
-            stated: super::stated::Stated::of(&plan),
+            stated: Stated::of(&plan, new_reader),
             context: RunContext::new(plan.subject().features, plan.small_knobs),
             growth: Growth::new(plan.subject().platform.has_kernel, nodes),
             trace: Trace::new(),

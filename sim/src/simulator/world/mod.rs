@@ -11,7 +11,7 @@
 //! | Faults | `faults/`: `steps.rs` follows the plan, `injection.rs` carries out each effect, `ambush.rs` lets them wait for a moment, `calls.rs` for a system call, `processes.rs` acts inside programs, `budget.rs` limits the damage to disks |
 //! | The clients of a `sim::Test` | `script.rs` |
 //! | Events that a story chooses | `by_hand.rs` |
-//! | Facts of Raft in log lines | `stated/` |
+//! | Facts of Raft in log lines | `fact_reader.rs` is the interface to their reader, and `nodes/statements.rs` acts on them |
 //! | After the faults | `recovery/` |
 //! | The checks at the end of a run, and its failure | `ending.rs`, `failing.rs` |
 //! | Other orders of events: exhaustive search and random priorities | `search/` |
@@ -25,6 +25,7 @@ pub(crate) mod clients;
 pub(crate) mod creation;
 mod ending;
 pub(crate) mod event;
+mod fact_reader;
 pub(crate) mod facts;
 mod failing;
 pub(crate) mod faults;
@@ -37,13 +38,13 @@ pub(crate) mod recovery;
 pub(crate) mod runaway;
 mod script;
 pub(crate) mod search;
-mod stated;
 pub(crate) mod tape;
 pub(crate) mod view;
 
 // What the files of this layer and of higher ones import.
 pub(crate) use self::clients::client::Client;
 pub(crate) use self::event::{AnswerText, ClientRequest, Event};
+pub(crate) use self::fact_reader::{Contradiction, FactReader, NewReader, Says, Statement};
 pub(crate) use self::facts::{
     Answered, Appended, Arrival, Checked, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
 };
@@ -151,7 +152,7 @@ pub(crate) struct Simulator<O> {
     /// `None` unless the run is that of a `sim::Test`.
     script: Option<Box<Script>>,
     /// `None` unless the run reads facts of Raft from log lines.
-    stated: Option<Box<stated::Stated>>,
+    stated: Option<Box<nodes::statements::Stated>>,
     /// The state that the subject's code reaches through a thread-local. It is lent to the thread while events are
     /// executed.
     context: RunContext,

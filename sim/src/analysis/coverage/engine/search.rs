@@ -15,6 +15,7 @@ use crate::base::{NodeId, Seen, boxed};
 use crate::model::findings::Failure;
 use crate::model::plan::PlanError;
 use crate::simulator::checkers::Checkers;
+use crate::simulator::log_facts;
 use crate::simulator::subject::{AnyPlan, SearchedSubject};
 use crate::simulator::world;
 use crate::simulator::world::{Bounds, Move};
@@ -92,7 +93,7 @@ pub(super) fn search(
 
 impl Search<'_> {
     fn run(&mut self, jobs: usize, watch: &mut dyn FnMut(u32, u64)) -> Result<Verdict, PlanError> {
-        let start = Position::start(self.plan, self.subject, false)?;
+        let start = Position::start(self.plan, self.subject, false, log_facts::reader)?;
         if let Some(failure) = start.failure() {
             return Ok(Verdict::Violated(failure.clone(), Vec::new()));
         }
@@ -174,7 +175,7 @@ impl Search<'_> {
     fn expand_part(&self, part: Range<usize>) -> Result<Vec<Tried>, PlanError> {
         // Each move opens this route too, which costs little once it is open.
         let _log_route = Route::Nowhere.open();
-        let mut position = Position::start(self.plan, self.subject, false)?;
+        let mut position = Position::start(self.plan, self.subject, false, log_facts::reader)?;
         // The places of the states on the way to the current one. Neighbours share most of them.
         let (mut trail, mut path, mut moves) = (Vec::new(), Vec::new(), Vec::new());
         let mut tried = Vec::new();
@@ -228,7 +229,7 @@ impl Search<'_> {
 
     /// Repeats the moves up to `last`, which fails, and records their events.
     fn retrace(&self, last: Branch, failure: Failure) -> Result<Verdict, PlanError> {
-        let mut position = Position::start(self.plan, self.subject, true)?;
+        let mut position = Position::start(self.plan, self.subject, true, log_facts::reader)?;
         let mut path = Vec::new();
         self.path_to(last.parent as usize, &mut path);
         for place in path {

@@ -7,5 +7,6 @@ pub(crate) mod machines;
 pub(crate) mod observing;
 mod open_steps;
 pub(crate) mod outputs;
+pub(super) mod statements;
 pub(crate) mod step_changes;
 pub(crate) mod steps;

@@ -12,6 +12,7 @@
 
 mod bounds;
 mod earlier;
+mod indexes;
 pub(crate) mod kinds;
 mod prober;
 mod quorum;
@@ -25,6 +26,7 @@ pub use self::quorum::{CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
 pub use self::stages::CALM;
 
 pub(crate) use self::earlier::EarlierRequests;
+pub(crate) use self::indexes::Indexes;
 pub(crate) use self::prober::{Reply, Responders, ResponseKind};
 pub(crate) use self::quorum::{LEFTOVERS, MemberChanges, Traffic};
 pub(crate) use self::runner::Stage;

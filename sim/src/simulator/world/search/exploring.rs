@@ -17,7 +17,7 @@ use crate::model::findings::Failure;
 use crate::model::plan::{FaultClass, PlanError};
 use crate::simulator::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject, check_invariant_is_asked};
 use crate::simulator::trace::{Record, Source, What};
-use crate::simulator::world::{Bounds, Checked, Event, Letter, Move, NEVER, Simulator};
+use crate::simulator::world::{Bounds, Checked, Event, Letter, Move, NEVER, NewReader, Simulator};
 
 /// The fault number of the crashes that the search makes. No fault of a plan has this number.
 const CRASH: usize = usize::MAX - 1;
@@ -105,9 +105,10 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         plan: &AnyPlan,
         subject: &'a dyn SearchedSubject,
         is_recorded: bool,
+        new_reader: NewReader,
     ) -> Result<Self, PlanError> {
         let _log_route = Route::Nowhere.open();
-        let mut simulator = Simulator::new(plan.clone(), 0, O::default())?;
+        let mut simulator = Simulator::new(plan.clone(), 0, O::default(), new_reader)?;
         let _scope = simulator.enter();
         let mut adapter = subject.adapter(&plan.settings, plan.nodes);
         if is_recorded {

@@ -10,7 +10,7 @@ use crate::base::{Choices, NodeId};
 use crate::model::plan::decisions::Request;
 use crate::model::plan::{Clients, Decisions, Jitter, PlanError};
 use crate::simulator::subject::{AnyAdapter, AnyInput, AnyPlan, RequestId};
-use crate::simulator::world::{Checked, Event, Observer, Simulator};
+use crate::simulator::world::{Checked, Event, NewReader, Observer, Simulator};
 
 /// The largest number of further deadlines that a node notices at one instant. A node has fewer kinds of deadlines than
 /// this.
@@ -31,12 +31,13 @@ impl<O: Observer> Simulator<O> {
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
         observer: O,
+        new_reader: NewReader,
     ) -> Result<Self, PlanError> {
         let mut choices = Choices::new(seed);
         if decisions.jitter == Jitter::Least {
             choices = choices.with_small_jitter();
         }
-        Self::with_choices(plan, choices, Some(Box::new(TapedRun::new(decisions, timetable))), observer)
+        Self::with_choices(plan, choices, Some(Box::new(TapedRun::new(decisions, timetable))), observer, new_reader)
     }
 
     /// What the run did, if it was taped.

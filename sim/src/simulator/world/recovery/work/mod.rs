@@ -23,11 +23,10 @@ mod lines;
 use self::commits::Commits;
 use self::lines::Lines;
 use crate::base::{Fingerprint, NodeId, PerHost};
-use crate::histories::raft_facts::{Fact, Kind};
 use crate::model::findings::Finding;
 use crate::simulator::context::RunContext;
 use crate::simulator::trace::advice::Advice;
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::{Observer, Says, Simulator, Statement};
 
 /// The bucket is checked after this many events.
 const CHECKED_EVERY: u64 = 500;
@@ -117,16 +116,16 @@ impl Work {
         }
     }
 
-    /// Called with each fact, and its line.
-    pub(crate) fn note_fact(&mut self, node: NodeId, fact: &Fact, line: &str) {
-        let index = [Kind::Snapshot, Kind::Appended, Kind::Applied].iter().position(|kind| *kind == fact.kind);
+    /// Called with each fact that a server states.
+    pub(crate) fn note_statement(&mut self, node: NodeId, statement: &Statement<'_>) {
+        let index = [Says::Snapshot, Says::Appended, Says::Applied].iter().position(|says| *says == statement.says);
         let Some((work, index)) = self.servers.as_mut().zip(index) else { return };
         let repeats = &mut work.repeats[node][index];
-        let entry = [fact.index, fact.term, fact.group.as_ref().map(Fingerprint::of)];
+        let entry = [statement.index, statement.term, statement.group.as_ref().map(Fingerprint::of)];
         let is_same = std::mem::replace(&mut repeats.entry, entry) == entry;
         repeats.count = if is_same { repeats.count + 1 } else { 1 };
         if repeats.count == 2 {
-            repeats.line = format!("{node}: {line}");
+            repeats.line = format!("{node}: {}", statement.line);
         }
     }
 

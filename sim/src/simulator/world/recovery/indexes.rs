@@ -4,9 +4,8 @@
 use litemap::LiteMap;
 
 use crate::base::{HostSet, NodeId};
-use crate::histories::raft_facts::{Fact, Kind};
 use crate::model::findings::Finding;
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::{Observer, Says, Simulator, Statement};
 
 /// The progress of the servers of one Raft group.
 #[derive(Clone, Debug, Default)]
@@ -25,7 +24,7 @@ struct Group {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Indexes {
+pub(crate) struct Indexes {
     groups: LiteMap<Option<String>, Group>,
     /// The servers that have stated `applied`.
     applying: HostSet,
@@ -33,25 +32,27 @@ pub(super) struct Indexes {
     servers: HostSet,
     /// True if a server has come closer to the goal since [`take_advance`](Simulator::take_advance) was last called.
     has_advanced: bool,
+    /// True if a connected server had a goal when the faults ended.
+    has_had_to_catch_up: bool,
 }
 
 impl Indexes {
     /// Called when the process of `node` has ended.
-    pub(super) fn note_end(&mut self, node: NodeId) {
+    pub(crate) fn note_end(&mut self, node: NodeId) {
         self.groups.iter_mut().for_each(|(_, group)| group.restarted = group.restarted.with(node));
     }
 
-    /// Records the index that `node` has reached, if `fact` names one.
-    pub(super) fn note(&mut self, node: NodeId, fact: &Fact) {
-        let group = self.groups.entry(fact.group.clone()).or_default();
+    /// Records the index that `node` has reached, if `statement` names one.
+    pub(crate) fn note(&mut self, node: NodeId, statement: &Statement<'_>) {
+        let group = self.groups.entry(statement.group.clone()).or_default();
         let reached = group.reached.entry(node).or_default();
-        if let (Kind::Applied | Kind::Snapshot, Some(index)) = (fact.kind, fact.index) {
+        if let (Says::Applied | Says::Snapshot, Some(index)) = (statement.says, statement.index) {
             // After a restart, the index may go back. Otherwise a snapshot never lowers it, since a server's own
             // snapshot is behind what it has applied.
-            let may_go_back = fact.kind == Kind::Applied || group.restarted.contains(node);
+            let may_go_back = statement.says == Says::Applied || group.restarted.contains(node);
             *reached = if may_go_back { index } else { index.max(*reached) };
             group.restarted = group.restarted.without(node);
-            if fact.kind == Kind::Applied {
+            if statement.says == Says::Applied {
                 group.latest = group.latest.max(Some((index, node)));
                 self.applying = self.applying.with(node);
             }
@@ -66,7 +67,7 @@ impl Indexes {
 
 impl<O: Observer> Simulator<O> {
     /// From now on, `servers` lag until they have reached what any server has applied by now.
-    pub(in crate::simulator::world) fn set_goal_of(&mut self, servers: HostSet) {
+    pub(crate) fn set_goal_of(&mut self, servers: HostSet) {
         let Some(indexes) = self.stated.as_mut().map(|stated| &mut stated.indexes) else { return };
         indexes.servers = servers;
         indexes.has_advanced = false;
@@ -77,45 +78,45 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Called when the faults have ended, if the `connected` servers must catch up. The `damaged` ones need not.
-    pub(in crate::simulator::world) fn begin_catch_up(&mut self, connected: HostSet, damaged: HostSet) {
+    pub(crate) fn begin_catch_up(&mut self, connected: HostSet, damaged: HostSet) {
         self.set_goal_of(connected.difference(damaged));
         let Some(stated) = &mut self.stated else { return };
         let is_tested =
             |group: &Group| group.goal.is_some() && group.reached.keys().any(|node| connected.contains(*node));
-        stated.checker.results.counts.catch_ups = stated.indexes.groups.values().any(is_tested).into();
+        stated.indexes.has_had_to_catch_up = stated.indexes.groups.values().any(is_tested);
     }
 
-    pub(in crate::simulator::world) fn has_had_to_catch_up(&self) -> bool {
-        self.stated.as_ref().is_some_and(|stated| stated.checker.results.counts.catch_ups > 0)
+    pub(crate) fn has_had_to_catch_up(&self) -> bool {
+        self.stated.as_ref().is_some_and(|stated| stated.indexes.has_had_to_catch_up)
     }
 
-    pub(in crate::simulator::world) fn applying_servers(&self) -> HostSet {
+    pub(crate) fn applying_servers(&self) -> HostSet {
         self.stated.as_ref().map_or(HostSet::NONE, |stated| stated.indexes.applying)
     }
 
-    pub(in crate::simulator::world) fn stated_groups(&self) -> usize {
+    pub(crate) fn stated_groups(&self) -> usize {
         self.stated.as_ref().map_or(0, |stated| stated.indexes.groups.len())
     }
 
     /// True if a server has come closer to the goal than ever in this stage. It is true once for each advance.
-    pub(in crate::simulator::world) fn take_advance(&mut self) -> bool {
+    pub(crate) fn take_advance(&mut self) -> bool {
         self.stated.as_mut().is_some_and(|stated| std::mem::take(&mut stated.indexes.has_advanced))
     }
 
     /// True if all servers of each group have stated the same index.
-    pub(in crate::simulator::world) fn have_servers_caught_up(&self) -> bool {
+    pub(crate) fn have_servers_caught_up(&self) -> bool {
         let is_level = |group: &Group| group.reached.values().min() == group.reached.values().max();
         self.stated.as_ref().is_none_or(|stated| stated.indexes.groups.values().all(is_level))
     }
 
     /// True if `node` has not reached the goal of some group.
-    pub(in crate::simulator::world) fn lags(&self, node: NodeId) -> bool {
+    pub(crate) fn lags(&self, node: NodeId) -> bool {
         let lags = |group: &Group| group.goal.zip(group.reached.get(&node)).is_some_and(|((goal, _), own)| *own < goal);
         self.stated.as_ref().is_some_and(|stated| stated.indexes.groups.values().any(lags))
     }
 
     /// The finding for the first server that must reach the goal and has not.
-    pub(in crate::simulator::world) fn find_lagging_server(&self) -> Option<Finding> {
+    pub(crate) fn find_lagging_server(&self) -> Option<Finding> {
         let Indexes { groups, servers, .. } = &self.stated.as_ref()?.indexes;
         groups.values().find_map(|Group { goal, reached, .. }| {
             let (index, other) = (*goal)?;

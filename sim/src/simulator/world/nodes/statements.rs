@@ -1,34 +1,25 @@
-//! The [facts of Raft](crate::histories::raft_facts) that the nodes of a run state in their log lines.
-//!
-//! They go to the checker and trigger faults. `naming.rs` finds their servers, `lanes.rs` shows them in reports, and
-//! `indexes.rs` follows how far each server has come.
-
-mod indexes;
-mod lanes;
-mod naming;
+//! Follows what servers state in their log lines: who leads, and what is committed. That triggers faults, and guides the
+//! recovery phase. A [`FactReader`] finds the statements.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use self::indexes::Indexes;
-use self::lanes::Lane;
-use self::naming::Naming;
 use crate::base::logs::{Heard, Listening};
 use crate::base::{HostSet, NodeId, PerHost, Role};
-use crate::histories::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Quote, Reader, Speaker};
 use crate::model::plan::Moment;
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::trace::totals::FactCounts;
+use crate::simulator::world::recovery::Indexes;
+use crate::simulator::world::{Contradiction, FactReader, NewReader, Observer, Says, Simulator, Statement};
 
 /// What the servers of a run have stated in their log lines so far.
 #[derive(Clone, Debug)]
-pub(super) struct Stated {
-    checker: Checker,
+pub(crate) struct Stated {
+    reader: Box<dyn FactReader>,
+    /// True if the reader may have found a contradiction since it was last asked. Most steps print nothing.
+    may_be_contradicted: bool,
     servers: PerHost<Server>,
-    /// The group of the first fact. Lanes and faults follow only this one.
-    first_group: Option<Option<String>>,
-    indexes: Indexes,
+    pub(in crate::simulator::world) indexes: Indexes,
     /// The servers that have stated a fact of the first group.
     stating: HostSet,
     /// The latest term whose leader has stated a leadership transfer.
@@ -37,10 +28,8 @@ pub(super) struct Stated {
     latest_leader: Option<(u64, NodeId)>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Server {
-    reader: Reader,
-    naming: Naming,
     /// The output since the server's oldest blocking sync that is not durable yet. A crash discards these lines.
     waiting: VecDeque<Heard>,
     /// The process that has stated its latest fact.
@@ -48,7 +37,6 @@ struct Server {
     /// The term that it leads, as far as it has said.
     leads: Option<u64>,
     commit_index: u64,
-    lane: Lane,
 }
 
 impl Server {
@@ -72,23 +60,12 @@ impl Server {
 
 impl Stated {
     /// `None` if the run reads no facts.
-    pub(super) fn of(plan: &AnyPlan) -> Option<Box<Self>> {
+    pub(crate) fn of(plan: &AnyPlan, new_reader: NewReader) -> Option<Box<Self>> {
         plan.subject().reads_facts().then(|| {
-            let patterns = plan.settings.raft_patterns();
-            let server = Server {
-                reader: Reader::new(&patterns),
-                naming: Naming::default(),
-                waiting: VecDeque::new(),
-                process: None,
-                leads: None,
-                commit_index: 0,
-                lane: Lane::default(),
-            };
-            let servers = PerHost::from_fn(plan.nodes, |_| server.clone());
             Box::new(Self {
-                checker: Checker::new(&patterns, true),
-                servers,
-                first_group: None,
+                reader: new_reader(plan),
+                may_be_contradicted: false,
+                servers: PerHost::from_fn(plan.nodes, |_| Server::default()),
                 indexes: Indexes::default(),
                 stating: HostSet::NONE,
                 handed_over: None,
@@ -101,7 +78,7 @@ impl Stated {
 impl<O: Observer> Simulator<O> {
     /// Called before `node` starts or is stepped, in a run that reads facts.
     #[cold]
-    pub(super) fn listen_for_facts(&self) {
+    pub(crate) fn listen_for_facts(&self) {
         Heard::listen(match self.hears_loggers() {
             true if self.cluster.subject.options.has_raft_facts => Listening::Fully,
             true => Listening::InPassing,
@@ -110,73 +87,60 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// True if facts come through `tracing` and `log`. An exhaustive search cannot take a line back, and reads none.
-    pub(super) fn hears_loggers(&self) -> bool {
+    pub(crate) fn hears_loggers(&self) -> bool {
         self.stated.is_some() && self.cluster.subject.platform.is_users_code && !self.cluster.is_searched
     }
 
     /// Reads the facts in the lines that `node` has printed since [`listen_for_facts`](Self::listen_for_facts).
     #[cold]
-    pub(super) fn read_facts(&mut self, node: NodeId) {
+    pub(crate) fn read_facts(&mut self, node: NodeId) {
         let due = self.stated.as_mut().map(|stated| stated.servers[node].take_due()).unwrap_or_default();
         for heard in due {
-            let Some(server) = self.stated.as_mut().map(|stated| &mut stated.servers[node]) else { return };
+            let Some(stated) = &mut self.stated else { return };
             match heard {
                 Heard::Line { process, text, is_cut } => {
-                    let facts: Vec<_> = text.lines().flat_map(|line| server.reader.read(line, is_cut)).collect();
+                    stated.reader.read(node, &text, is_cut);
+                    stated.may_be_contradicted = true;
                     self.growth.work.note_line(node, &text);
-                    facts.into_iter().for_each(|(fact, quoted)| self.take_fact(node, process, fact, quoted));
+                    while self.take_statement(node, process) {}
                 }
-                Heard::End(process) if server.process == Some(process) => self.forget_stated_role(node),
+                Heard::End(process) if stated.servers[node].process == Some(process) => self.forget_stated_role(node),
                 _ => {}
             }
         }
         self.fail_if_contradicted();
     }
 
-    /// Passes one fact to the checker, updates what is known of the server, and triggers the faults that wait for it.
-    /// `fact` is an error if the line `text` could not be read.
-    fn take_fact(&mut self, node: NodeId, process: u64, fact: Result<Fact, String>, text: String) {
+    /// Takes the next statement in the lines that `process` of `node` has just printed. Returns false if there is none.
+    fn take_statement(&mut self, node: NodeId, process: u64) -> bool {
+        let Some(Stated { reader, indexes, .. }) = self.stated.as_deref_mut() else { return false };
+        let Some(statement) = reader.next_statement(node, self.cluster.now_ns, &mut self.trace) else { return false };
+        self.growth.work.note_statement(node, &statement);
+        indexes.note(node, &statement);
+        if let Statement { says, term, index, is_of_first_group: true, .. } = statement {
+            self.update_server(node, process, says, term, index);
+        }
+        true
+    }
+
+    /// Updates what is known of the server on `node`, and triggers the faults that wait for that.
+    fn update_server(&mut self, node: NodeId, process: u64, says: Says, term: Option<u64>, index: Option<u64>) {
         let Some(stated) = &mut self.stated else { return };
-        let naming = &mut stated.servers[node].naming;
-        let place = Place::Time(self.cluster.now_ns);
-        let fact = &mut match fact {
-            Ok(fact) => fact,
-            Err(problem) => {
-                let speaker = Arc::new(Speaker { source: node.index(), ..Speaker::default() });
-                return stated.checker.take_unreadable(&Quote { speaker, place, text }, &problem);
-            }
-        };
-        naming.add_cluster_to_group(fact);
-        let (speaker, is_followed) = naming.speaker(node, fact);
-        let quote = Arc::new(Quote { speaker, place, text });
-        if !stated.checker.take(&quote, fact) || !is_followed || fact.kind == Kind::NamesLeader {
-            return;
-        }
-        self.growth.work.note_fact(node, fact, &quote.text);
-        stated.indexes.note(node, fact);
-        if *stated.first_group.get_or_insert_with(|| fact.group.clone()) != fact.group {
-            return;
-        }
         stated.stating = stated.stating.with(node);
         let server = &mut stated.servers[node];
         let led = server.leads;
         let committed = server.commit_index;
         server.process = Some(process);
-        match fact.kind {
-            Kind::Role(role) => server.leads = fact.term.filter(|_| role == Role::Leader),
-            Kind::Handover => stated.handed_over = stated.handed_over.max(fact.term.or(server.leads)),
-            Kind::Committed | Kind::Applied => server.commit_index = committed.max(fact.index.unwrap_or(0)),
+        match says {
+            Says::Role(role) => server.leads = term.filter(|_| role == Role::Leader),
+            Says::Handover => stated.handed_over = stated.handed_over.max(term.or(server.leads)),
+            Says::Committed | Says::Applied => server.commit_index = committed.max(index.unwrap_or(0)),
             _ => {}
         }
         let leads = server.leads;
         let commits = server.commit_index > committed;
         stated.latest_leader = stated.latest_leader.max(leads.map(|term| (term, node)));
-        if self.trace.is_recording() {
-            server.lane.learn_name(fact);
-            let is_candidate = |other: &NodeId| stated.servers[*other].lane.gets_vote(*other, fact);
-            let candidate = NodeId::all(self.cluster.plan.nodes).find(is_candidate);
-            stated.servers[node].lane.show(node, fact, candidate, &mut self.trace);
-        }
+
         if leads != led {
             self.publish_stated_leader();
             if let Some(term) = leads {
@@ -196,44 +160,43 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the process of `node` has ended, and before it starts.
     #[cold]
-    pub(super) fn forget_stated_role(&mut self, node: NodeId) {
-        let Some(Stated { servers, indexes, checker, .. }) = self.stated.as_deref_mut() else { return };
-        let server = &mut servers[node];
-        indexes.note_end(node);
-        checker.interrupt(node.index());
-        server.naming.note_end_of_process();
+    pub(crate) fn forget_stated_role(&mut self, node: NodeId) {
+        let Some(stated) = self.stated.as_deref_mut() else { return };
+        stated.indexes.note_end(node);
+        stated.reader.end_process(node, &mut self.trace);
+        stated.may_be_contradicted = true;
+        let server = &mut stated.servers[node];
         server.waiting.clear();
         if server.process.take().is_some() {
             server.leads = None;
             server.commit_index = 0;
-            server.lane.forget(node, &mut self.trace);
             self.publish_stated_leader();
         }
     }
 
     /// The leader and its term, by the log lines. Of the servers that are up and say that they lead, it is the one with
     /// the latest term.
-    pub(super) fn stated_leadership(&self) -> Option<(NodeId, u64)> {
+    pub(crate) fn stated_leadership(&self) -> Option<(NodeId, u64)> {
         let servers = &self.stated.as_ref()?.servers;
         let up = self.cluster.all().iter().filter(|node| self.hosts[*node].downed_by.is_none());
         up.filter_map(|node| Some((node, servers[node].leads?))).max_by_key(|(_, term)| *term)
     }
 
     /// Like [`stated_leadership`](Self::stated_leadership), but returns the last leader if no server leads now.
-    pub(super) fn latest_stated_leadership(&self) -> Option<(NodeId, u64)> {
+    pub(crate) fn latest_stated_leadership(&self) -> Option<(NodeId, u64)> {
         self.stated_leadership().or(self.stated.as_ref()?.latest_leader.map(|(term, leader)| (leader, term)))
     }
 
-    pub(super) fn stated_leader(&self) -> Option<NodeId> {
+    pub(crate) fn stated_leader(&self) -> Option<NodeId> {
         self.stated_leadership().map(|(leader, _)| leader)
     }
 
-    pub(super) fn stating_servers(&self) -> HostSet {
+    pub(crate) fn stating_servers(&self) -> HostSet {
         self.stated.as_ref().map_or(HostSet::NONE, |stated| stated.stating)
     }
 
     /// True if the leader of `term`, or of a later one, has stated a leadership transfer.
-    pub(super) fn has_stated_handover(&self, term: u64) -> bool {
+    pub(crate) fn has_stated_handover(&self, term: u64) -> bool {
         self.stated.as_ref().is_some_and(|stated| stated.handed_over >= Some(term))
     }
 
@@ -243,26 +206,36 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the run ends, for whatever reason.
     #[cold]
-    pub(super) fn finish_facts(&mut self) {
-        self.stated.iter_mut().for_each(|stated| stated.checker.finish());
+    pub(crate) fn finish_facts(&mut self) {
+        let Some(stated) = &mut self.stated else { return };
+        stated.reader.end_run();
+        stated.may_be_contradicted = true;
         self.fail_if_contradicted();
     }
 
     /// A contradiction takes the place of a crash or a stall, since it is their likely cause.
     fn fail_if_contradicted(&mut self) {
         let Some(stated) = &mut self.stated else { return };
-        for contradiction in std::mem::take(&mut stated.checker.results.contradictions) {
-            if !self.has_violation() && !self.observer.ignores(contradiction.finding.checker()) {
-                let lines = format!("\n| {}", contradiction.lines().join("\n| "));
-                self.fail_with_lines(*contradiction.finding, &lines);
-                self.trace.note_quotes(&contradiction.quotes);
+        if !std::mem::take(&mut stated.may_be_contradicted) {
+            return;
+        }
+        for Contradiction { finding, lines, note_quotes } in stated.reader.take_contradictions() {
+            if !self.has_violation() && !self.observer.ignores(finding.checker()) {
+                self.fail_with_lines(*finding, &lines);
+                note_quotes(&mut self.trace);
             }
         }
     }
 
     /// `None` unless the run has asked for facts, or has found some.
     pub(crate) fn fact_counts(&self) -> Option<Box<FactCounts>> {
-        let counts = &self.stated.as_ref()?.checker.results.counts;
-        (self.cluster.subject.options.has_raft_facts || *counts != FactCounts::default()).then(|| counts.clone().into())
+        let counts = self.stated.as_ref()?.reader.counts();
+        let catch_ups = u64::from(self.has_had_to_catch_up());
+        if !self.cluster.subject.options.has_raft_facts && catch_ups == 0 && *counts == FactCounts::default() {
+            return None;
+        }
+        let mut counts = Box::new(counts.clone());
+        counts.catch_ups = catch_ups;
+        Some(counts)
     }
 }
