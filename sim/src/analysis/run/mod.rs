@@ -34,7 +34,7 @@ use crate::simulator::checkers;
 use crate::simulator::subject::Subject;
 use crate::simulator::subject::adapter::{AnyPlan, SubjectInfo};
 use crate::simulator::trace::Divergence;
-use crate::simulator::world::tape::timetable::Timetable;
+use crate::simulator::world::playback::timetable::Timetable;
 use crate::stored::tape::{AnyTape, Tape, TapeError};
 
 pub use self::world::World;

@@ -8,7 +8,7 @@ use crate::base::{MAX_HOSTS, NodeId};
 use crate::model::plan::decisions::{Message, Request};
 use crate::model::plan::{Decision, Decisions, Effect, Engine, LONGEST_NS, Otherwise, Plan, TimedOperation};
 use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::tape::recording::Step;
+use crate::simulator::world::playback::recording::Step;
 use crate::simulator::world::{Cause, Recording};
 
 /// Delay after the previous write, in nanoseconds, that is given to a write which the recorded run never completed.

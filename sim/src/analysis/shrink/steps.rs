@@ -8,7 +8,7 @@ use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::NodeId;
 use crate::model::plan::Fault;
 use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::tape::recording::Step;
+use crate::simulator::world::playback::recording::Step;
 use crate::simulator::world::{Cause, Recording, Undelivered};
 
 /// What happens to the deliveries that follow from a removed step.
@@ -16,7 +16,7 @@ use crate::simulator::world::{Cause, Recording, Undelivered};
 pub(super) enum Effects {
     /// They are removed too.
     Removed,
-    /// They stay, and deliver what the nodes send instead: see [`Timetable`](crate::simulator::world::tape::timetable::Timetable).
+    /// They stay, and deliver what the nodes send instead: see [`Timetable`](crate::simulator::world::playback::timetable::Timetable).
     Kept(Undelivered),
 }
 

@@ -15,7 +15,7 @@
 //! | After the faults | `recovery/` |
 //! | The checks at the end of a run, and its failure | `ending.rs`, `failing.rs` |
 //! | Other orders of events: exhaustive search and random priorities | `search/` |
-//! | Tapes | `tape/` |
+//! | Following given decisions or a timetable, and recording the steps of a run | `playback/` |
 //! | What checkers are told, and what they can read | `facts.rs`, `view/` |
 //! | Runs that never end, or are too long | `runaway.rs`, `length.rs` |
 
@@ -33,12 +33,12 @@ pub(crate) mod length;
 pub(crate) mod network;
 pub(crate) mod nodes;
 mod opt_outs;
+pub(crate) mod playback;
 mod readiness;
 pub(crate) mod recovery;
 pub(crate) mod runaway;
 mod script;
 pub(crate) mod search;
-pub(crate) mod tape;
 pub(crate) mod view;
 
 // What the files of this layer and of higher ones import.
@@ -57,14 +57,14 @@ pub(crate) use self::network::links::{Arrivals, Links, Passage};
 pub(crate) use self::nodes::host::{Alarms, FOR_GOOD, Host, NEVER};
 pub(crate) use self::nodes::machines::Machines;
 pub(crate) use self::nodes::outputs::Unfinished;
+pub(crate) use self::playback::recording::{Cause, Recording, Reign};
+pub(crate) use self::playback::timetable::{Timetable, Undelivered};
+pub(crate) use self::playback::{EARLY_NS, TapedRun};
 pub(crate) use self::recovery::ResponseKind;
 pub(crate) use self::runaway::Growth;
 pub(crate) use self::search::by_priority::ByPriority;
 pub(crate) use self::search::moves::{Bounds, Move};
 pub(crate) use self::search::priorities::Priorities;
-pub(crate) use self::tape::recording::{Cause, Recording, Reign};
-pub(crate) use self::tape::timetable::{Timetable, Undelivered};
-pub(crate) use self::tape::{EARLY_NS, TapedRun};
 pub(crate) use self::view::{Cluster, View, VoteRequest};
 
 use faults::fast_forward::FastForward;

@@ -12,7 +12,7 @@ use crate::base::{Choice, Choices, NodeId, in_ms};
 use crate::model::plan::decisions::Message;
 use crate::model::plan::{Action, Clients, Decision, Decisions, Effect, Fault, Jitter, Otherwise, Plan, PlanError};
 use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::tape::leeway::Leeway;
+use crate::simulator::world::playback::leeway::Leeway;
 use crate::stored::tape::{AnyTape, TestPlan};
 
 const MS: u64 = 1_000_000;

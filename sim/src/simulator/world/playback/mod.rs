@@ -1,4 +1,6 @@
-//! Plays a tape, and records the run so that it can become a new tape.
+//! Makes a run follow given [`Decisions`] or a [`Timetable`], and records its steps.
+//!
+//! *Tape* here means those values. Higher layers read them from a file, and turn a recording into a new one.
 //!
 //! The simulator asks [`TapedRun`] about every decision that it takes, and tells it of every step. A run without a tape
 //! has no `TapedRun`, which costs it one check at each of these places.
