@@ -6,6 +6,8 @@ pub mod subject;
 
 pub mod trace;
 
+pub(crate) mod texts;
+
 pub(crate) mod world;
 
 pub(crate) mod log_facts;

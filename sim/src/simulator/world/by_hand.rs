@@ -7,6 +7,7 @@ use crate::base::{Kind, NodeId};
 use crate::histories::linearizability::Access;
 use crate::model::plan::{Entry, Fault, Operation};
 use crate::simulator::subject::{AnyAdapter, RequestId};
+use crate::simulator::texts::{Caption, TurningPoint};
 use crate::simulator::trace::{ShownFault, Source, What};
 use crate::simulator::world::{Checked, ClientRequest, Event, HeldMessage, NEVER, Observer, Owner, Simulator};
 
@@ -108,7 +109,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.fold(self.cluster.now_ns);
         let result = self.execute_by_hand(adapter, hand, chosen);
         if let Some(caption) = hand.caption.take() {
-            self.trace.turning_point(|| caption);
+            self.trace.note_turning_point(TurningPoint::Story(&caption));
         }
         self.end_event(result);
         self.context = loan.end();
@@ -134,7 +135,7 @@ impl<O: Observer> Simulator<O> {
                 self.deliver_request(adapter, to, 0, request)
             }
             HandMove::Operate(node, operation) => {
-                let says = format!("──▶ {node}  {operation}");
+                let says = Caption::Operation { to: Some(node), operation }.text();
                 self.trace.note(now_ns, Some(node), Source::Plan, || What::Operation {
                     number: 0,
                     says,

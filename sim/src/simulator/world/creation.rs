@@ -4,8 +4,8 @@ use super::network::connections::Connections;
 use super::nodes::statements::Stated;
 use super::recovery::{Recovery, Responders};
 use super::script::Script;
-use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
-use crate::model::plan::{Clients, Effect, Engine, FaultClass, FaultCounts, LONGEST_NS, PlanError};
+use crate::base::{Choices, Clock, HostSet, NodeId, PerHost, PerNode, Queue, Turn};
+use crate::model::plan::{Clients, Effect, FaultClass, FaultCounts, LONGEST_NS, PlanError};
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyPlan;
 use crate::simulator::trace::{FeatureCounts, History, Trace};
@@ -32,7 +32,7 @@ impl<O: Observer> Simulator<O> {
         new_reader: NewReader,
     ) -> Result<Self, PlanError> {
         plan.validate()?;
-        check_against_subject(&plan)?;
+        plan.check_against_subject()?;
         plan.clients = plan.subject().possible_clients(plan.clients);
         let nodes = plan.nodes;
         plan.members = plan.members.intersection(plan.subject().servers(nodes));
@@ -169,56 +169,6 @@ impl<O: Observer> Simulator<O> {
             host.reroll(choices, node);
         }
     }
-}
-
-/// Refuses a plan in which something may happen that the subject does not allow.
-fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
-    if plan.settings.trusts_clocks() && plan.has(Effect::breaks_clocks) {
-        let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
-        return Err(PlanError { field: "faults", problem });
-    }
-    if !plan.subject().platform.has_other_orders && plan.engine != Engine::Time {
-        let who = if plan.subject().has_scripts {
-            "scripts"
-        } else if plan.settings.layout().is_some() {
-            "tests with `after`"
-        } else {
-            "real servers"
-        };
-        return Err(PlanError { field: "engine", problem: format!("{who} run only in the order of time") });
-    }
-    if usize::from(plan.nodes) > MAX_NODES && plan.settings.promises_timing(plan.nodes) {
-        let problem =
-            format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", plan.nodes);
-        return Err(PlanError { field: "nodes", problem });
-    }
-    if let Some(hosts) = plan.settings.layout().map(|layout| layout.names.all().len())
-        && hosts != usize::from(plan.nodes)
-    {
-        return Err(PlanError {
-            field: "nodes",
-            problem: format!("{} nodes, but the test has {hosts} hosts", plan.nodes),
-        });
-    }
-    if plan.nodes <= plan.subject().client_hosts {
-        let problem = format!(
-            "{} nodes leave no server, since the last {} are client hosts",
-            plan.nodes,
-            plan.subject().client_hosts
-        );
-        return Err(PlanError { field: "nodes", problem });
-    }
-    let roles = plan.settings.roles();
-    if let Some(role) = plan.faults().filter_map(|fault| fault.role).find(|role| usize::from(*role) >= roles.len()) {
-        let known: Vec<String> = roles.iter().enumerate().map(|(role, (name, _))| format!("{role} ({name})")).collect();
-        let known = if known.is_empty() { "has no roles".to_owned() } else { format!("has {}", known.join(", ")) };
-        return Err(PlanError { field: "faults", problem: format!("there is no role {role}; the cluster {known}") });
-    }
-    if plan.disk.overtakes && !plan.subject().options.writes_may_overtake {
-        let problem = format!("writes that overtake each other, which {} does not allow", plan.subject().name);
-        return Err(PlanError { field: "disk.overtakes", problem });
-    }
-    Ok(())
 }
 
 /// The cluster at the start of a run: no node is started. `early_ns` is how much earlier than

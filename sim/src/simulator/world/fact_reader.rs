@@ -1,6 +1,7 @@
 //! The interface to the code that finds facts of Raft in log lines, and checks them. `nodes/statements.rs` calls it.
 
 use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use crate::base::{NodeId, Role};
 use crate::model::findings::Finding;
@@ -13,7 +14,7 @@ pub(crate) type NewReader = fn(&AnyPlan) -> Box<dyn FactReader>;
 
 /// Turns the log lines of one run into [`Statement`]s. It is a trait so that the event loop does not depend on patterns,
 /// parsers and rules.
-pub(crate) trait FactReader: Debug + Send + Sync {
+pub(crate) trait FactReader: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Reads lines that `node` has printed. The caller then takes all [statements](Self::next_statement) in them.
     fn read(&mut self, node: NodeId, text: &str, is_cut: bool);
     /// Checks the next fact in the lines of `node`, adds it to `trace`, and returns it.

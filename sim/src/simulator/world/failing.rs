@@ -3,6 +3,7 @@
 use crate::model::findings::{Code, Failure, Finding};
 use crate::model::plan::PlanError;
 use crate::simulator::context::RunContext;
+use crate::simulator::texts::add_last_lines;
 use crate::simulator::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
@@ -21,13 +22,7 @@ impl<O: Observer> Simulator<O> {
         let deployment = self.cluster.plan.settings.deployment.as_deref();
         let mut failure = Failure::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
         RunContext::with(|context| failure.spell_out_site(&context.crash_sites));
-        let choices = deployment.map(|deployment| deployment.choices.join("; "));
-        if let Some(choices) = choices.filter(|text| !text.is_empty()) {
-            failure.detail = format!("{}\nthe run has {choices}", failure.detail.trim_end());
-        }
-        if let Some(line) = self.how_to_opt_out(&finding) {
-            failure.detail = format!("{}\n{line}", failure.detail.trim_end());
-        }
+        add_last_lines(&mut failure.detail, &finding, &self.cluster.plan, &self.optional_parts(finding.code()));
         self.trace.note_finding(&failure.signature, finding);
         self.failure = Some(Box::new(failure));
     }

@@ -2,6 +2,7 @@
 //! thousand events with one protocol, and a billion with another.
 
 use crate::model::findings::Finding;
+use crate::simulator::texts::Detail;
 use crate::simulator::world::{Observer, Simulator};
 
 /// The largest number of events in a run.
@@ -22,25 +23,17 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn check_length(&mut self) {
         let events = self.trace.events;
         let now_ns = self.cluster.now_ns;
-        let (max, kind) = if self.taped.is_some() { (MAX_TAPED, "a tape") } else { (MAX_EVENTS, "a run") };
-        let ends_ns = if self.are_faults_over && events < STUCK_AFTER { now_ns } else { self.ends_ns };
+        let (is_taped, is_recovering) = (self.taped.is_some(), self.are_faults_over);
+        let max = if is_taped { MAX_TAPED } else { MAX_EVENTS };
+        let ends_ns = if is_recovering && events < STUCK_AFTER { now_ns } else { self.ends_ns };
         let expected = u128::from(events) * u128::from(ends_ns) / u128::from(now_ns.max(1));
         let why = if expected > max.into() {
-            let (end, field) = match self.are_faults_over {
-                true => ("has not recovered, and the deadline for that is", "recovery.catch_up_ns"),
-                false => ("ends", "duration_ns"),
-            };
-            format!(
-                "the run has {events} events after {} ms. It {end} at {} ms, after about {expected} events. The limit \
-                 for {kind} is {max}; lower {field}",
-                now_ns / 1_000_000,
-                ends_ns / 1_000_000
-            )
+            Detail::TooLong { events, now_ns, expected, ends_ns, max, is_taped, is_recovering }
         } else if self.trace.is_recording() && events > MAX_RECORDED {
-            format!("the run has more than {MAX_RECORDED} events, which is the limit for a timeline")
+            Detail::TooLongForTimeline { max: MAX_RECORDED }
         } else {
             return;
         };
-        self.fail(Finding::TooLong { why });
+        self.fail(Finding::TooLong { why: why.text() });
     }
 }

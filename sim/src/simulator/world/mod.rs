@@ -1,5 +1,8 @@
 //! The simulator: executes the events of a run in order, and reports what happens to an [`Observer`].
 //!
+//! It reaches workloads through the [`History`], and facts in log lines through a [`FactReader`]. It formats no text:
+//! [`texts`](super::texts) does. `sim/tests/layers.rs` checks that.
+//!
 //! | What | Files |
 //! |---|---|
 //! | The start of a run | `creation.rs` makes a run from its plan and its seed, and `readiness.rs` lets it wait for real servers |

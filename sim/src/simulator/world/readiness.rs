@@ -4,6 +4,7 @@
 use crate::base::{Caller, HostSet, NodeId, Scope};
 use crate::model::findings::{Failure, Finding};
 use crate::simulator::subject::{AnyAdapter, AnyInput, ConditionKind};
+use crate::simulator::texts::TurningPoint;
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::{Links, Observer, Simulator};
 
@@ -47,7 +48,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.events += 1;
         self.trace.fold(now_ns);
         self.trace.note(now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
-        self.trace.turning_point(|| "READY: faults and clients begin".to_owned());
+        self.trace.note_turning_point(TurningPoint::Ready);
         let result = all.iter().try_for_each(|node| self.step_node(adapter, node, AnyInput::Ready));
         self.end_event(result);
     }
@@ -64,7 +65,7 @@ impl<O: Observer> Simulator<O> {
             return true;
         }
         let problem = adapter.condition(ConditionKind::Eventually, all, now_ns).err().unwrap_or_default();
-        let problem = problem + &self.waiting_tasks(adapter, all, HostSet::NONE);
+        let problem = problem + &self.waiting_tasks(adapter, all, HostSet::NONE).text();
         self.fail(Finding::NotReady { after_ms: now_ns / 1_000_000, problem });
         false
     }

@@ -10,6 +10,7 @@ use super::recovery::Work;
 use crate::base::{MAX_NODES, NodeId, sort_by_key};
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::Detail;
 use crate::simulator::world::{Observer, Simulator};
 
 /// A run may have this many events, and [`MAX_EVENTS_PER_MS`] more for each millisecond since its start. Both are ten
@@ -28,8 +29,6 @@ const USUAL_PLANNED: usize = 1_000;
 const ENTRIES_OF_A_REQUEST: usize = 50;
 /// The number of extra events that each further entry of a large plan is allowed.
 const EVENTS_PER_ENTRY: u64 = 4;
-/// The largest number of kinds of messages that a failure names.
-const MAX_KINDS: usize = 4;
 
 /// Counts what grows in a runaway.
 #[derive(Clone, Debug)]
@@ -122,10 +121,7 @@ impl<O: Observer> Simulator<O> {
         adapter.for_each_message(&mut |kind| *counts.entry(kind).or_insert(0_u64) += 1);
         let mut counts: Vec<(u8, u64)> = counts.into_iter().collect();
         sort_by_key(&mut counts, |(_, count)| Reverse(*count));
-        let name = |kind: u8| self.cluster.subject.message_name(kind);
-        let shown: Vec<String> =
-            counts.iter().take(MAX_KINDS).map(|(kind, count)| format!("{count} {}", name(*kind))).collect();
-        if shown.is_empty() { String::new() } else { format!("\nmessages under way: {}", shown.join(", ")) }
+        Detail::MessagesUnderWay { counts: &counts, subject: &self.cluster.subject }.text()
     }
 
     /// Makes the run fail because `node` leaves its deadline in the past. It would be woken again and again at one

@@ -10,6 +10,7 @@ use crate::model::findings::Finding;
 use crate::model::plan::{Effect, Fault, WriteError};
 use crate::simulator::context::{LinkSetting, Order, ProcessFaults, RunContext, Signal};
 use crate::simulator::subject::{AnyAdapter, AnyInput, AnyNode, Layout};
+use crate::simulator::texts::{Caption, Detail, Note};
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::{Checked, FOR_GOOD, Observer, Owner, Simulator};
 
@@ -149,15 +150,12 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn continue_scripts(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(script) = self.script.as_deref().filter(|script| !script.running.is_empty()) else { return false };
         if self.cluster.now_ns >= self.limit_of_scripts_ns(script) {
-            let mut more = format!(
-                "\nIt has had {} ms{}. If it needs longer, call `Test::within`.",
-                script.layout.within_ns / 1_000_000,
-                if script.layout.has_drawn_faults { " after the faults of the seed" } else { "" }
-            );
-            let stopping: HostSet = script.stopping.iter().map(|(node, _)| *node).collect();
-            if !stopping.is_empty() {
-                more += &format!("\nThe process of {stopping:?} has not exited after its signal.");
+            let more = Detail::EndlessScript {
+                within_ns: script.layout.within_ns,
+                has_drawn_faults: script.layout.has_drawn_faults,
+                stopping: script.stopping.iter().map(|(node, _)| *node).collect(),
             }
+            .text();
             // This notes what each task waits for, with those of the scripts first.
             for node in script.running.iter().chain(self.cluster.all().difference(script.running).iter()) {
                 self.cluster.node(adapter, node).map(AnyNode::waiting_tasks);
@@ -260,7 +258,7 @@ impl<O: Observer> Simulator<O> {
         self.change_processes(self.cluster.all(), &|faults| faults.is_hurried = false);
         for node in waiting.iter() {
             self.begin_own_event(Some(node), || What::Timer);
-            self.trace.remark(|| format!("{node} goes on, since the hosts are idle"));
+            self.trace.add_note(Note::ScriptGoesOn(node));
             let result = self.signal(adapter, node, Signal::GoOn);
             self.end_event(result);
         }
@@ -277,7 +275,7 @@ impl<O: Observer> Simulator<O> {
             }
             Order::Ends(node) => {
                 script.running = script.running.without(node);
-                self.trace.remark(|| format!("the script of {node} ends"));
+                self.trace.add_note(Note::ScriptEnds(node));
             }
             Order::Inject { faults, says } => self.carry_out(adapter, &faults, true, &says),
             Order::Undo { faults, says } => self.carry_out(adapter, &faults, false, &says),
@@ -290,7 +288,7 @@ impl<O: Observer> Simulator<O> {
         faults.iter().for_each(|fault| script.note_order(fault, is_injected));
         let number = script.next_number;
         script.next_number += 1;
-        self.begin_own_event(None, || What::Fault { number, says: format!("by script: {says}") });
+        self.begin_own_event(None, || What::Fault { number, says: Caption::ByScript(says).text() });
         self.trace.note_details(|details| details.is_by_script = true);
         let result = faults.iter().try_for_each(|fault| match is_injected {
             true => self.inject(adapter, Owner::Script, fault).map(|_| ()),

@@ -3,7 +3,8 @@
 use serde_json::value::RawValue;
 
 use super::{AnySettings, SubjectInfo};
-use crate::model::plan::Plan;
+use crate::base::MAX_NODES;
+use crate::model::plan::{Effect, Engine, Plan, PlanError};
 use crate::simulator::subject::Subject;
 
 /// A plan for any subject. Its settings say for which.
@@ -31,6 +32,61 @@ impl AnyPlan {
 
     pub(crate) fn subject(&self) -> &SubjectInfo {
         &self.settings.subject
+    }
+
+    /// Refuses a plan in which something may happen that the subject does not allow.
+    pub(crate) fn check_against_subject(&self) -> Result<(), PlanError> {
+        if self.settings.trusts_clocks() && self.has(Effect::breaks_clocks) {
+            let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
+            return Err(PlanError { field: "faults", problem });
+        }
+        if !self.subject().platform.has_other_orders && self.engine != Engine::Time {
+            let who = if self.subject().has_scripts {
+                "scripts"
+            } else if self.settings.layout().is_some() {
+                "tests with `after`"
+            } else {
+                "real servers"
+            };
+            return Err(PlanError { field: "engine", problem: format!("{who} run only in the order of time") });
+        }
+        if usize::from(self.nodes) > MAX_NODES && self.settings.promises_timing(self.nodes) {
+            let problem =
+                format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", self.nodes);
+            return Err(PlanError { field: "nodes", problem });
+        }
+        if let Some(hosts) = self.settings.layout().map(|layout| layout.names.all().len())
+            && hosts != usize::from(self.nodes)
+        {
+            return Err(PlanError {
+                field: "nodes",
+                problem: format!("{} nodes, but the test has {hosts} hosts", self.nodes),
+            });
+        }
+        if self.nodes <= self.subject().client_hosts {
+            let problem = format!(
+                "{} nodes leave no server, since the last {} are client hosts",
+                self.nodes,
+                self.subject().client_hosts
+            );
+            return Err(PlanError { field: "nodes", problem });
+        }
+        let roles = self.settings.roles();
+        if let Some(role) = self.faults().filter_map(|fault| fault.role).find(|role| usize::from(*role) >= roles.len())
+        {
+            let known: Vec<String> =
+                roles.iter().enumerate().map(|(role, (name, _))| format!("{role} ({name})")).collect();
+            let known = if known.is_empty() { "has no roles".to_owned() } else { format!("has {}", known.join(", ")) };
+            return Err(PlanError {
+                field: "faults",
+                problem: format!("there is no role {role}; the cluster {known}"),
+            });
+        }
+        if self.disk.overtakes && !self.subject().options.writes_may_overtake {
+            let problem = format!("writes that overtake each other, which {} does not allow", self.subject().name);
+            return Err(PlanError { field: "disk.overtakes", problem });
+        }
+        Ok(())
     }
 
     /// False if not every order of its events is possible, so that it has no runs under random priorities.

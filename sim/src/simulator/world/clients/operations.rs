@@ -3,6 +3,7 @@
 use crate::base::{NodeId, NodeSet};
 use crate::model::plan::Operation;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::{Caption, Note};
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::{Checked, Observer, Simulator};
 
@@ -19,13 +20,10 @@ impl<O: Observer> Simulator<O> {
         let client_hosts = NodeSet::all(nodes).difference(self.cluster.subject.servers(nodes));
         let operation = without_gone(planned, self.damage_budget.gone().union(self.rotten()).union(client_hosts));
         let leader = self.current_leader();
-        let asks = || {
-            let says = leader.map_or(String::new(), |leader| format!("──▶ {leader}  "));
-            What::Operation {
-                number,
-                says: format!("{says}{planned}"),
-                is_dropped: leader.is_none() || operation.is_none(),
-            }
+        let asks = || What::Operation {
+            number,
+            says: Caption::Operation { to: leader, operation: planned }.text(),
+            is_dropped: leader.is_none() || operation.is_none(),
         };
         self.trace.note(self.cluster.now_ns, leader, Source::Plan, asks);
         let (Some(leader), Some(operation)) = (leader, operation) else { return Ok(()) };
@@ -52,7 +50,7 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn fit_operation(&mut self, leader: NodeId, operation: Operation) -> Operation {
         let fitted = self.supported_part(leader, operation);
         if fitted != operation {
-            self.trace.remark(|| format!("{leader} is asked only for this: {fitted}"));
+            self.trace.add_note(Note::AsksForPart { leader, fitted });
         }
         fitted
     }

@@ -3,6 +3,7 @@
 use crate::base::NodeId;
 use crate::model::plan::Clients;
 use crate::simulator::subject::{AnyAdapter, RequestId, Response};
+use crate::simulator::texts::Caption;
 use crate::simulator::trace::history::Progress;
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::recovery::Reply;
@@ -63,7 +64,7 @@ impl<O: Observer> Simulator<O> {
     #[inline(never)]
     pub(crate) fn receive_response(&mut self, id: RequestId, response: &Response<AnswerText>) {
         let RequestId { client, number } = id;
-        let answer = || What::Answer { client, number, says: response.to_string() };
+        let answer = || What::Answer { client, number, says: Caption::Answer(response).text() };
         self.trace.note(self.cluster.now_ns, None, Source::Answered(id), answer);
         let asks_again = self.taped.as_ref().is_some_and(|taped| taped.asks_again(id));
         let is_stream = self.is_stream(client);

@@ -4,6 +4,7 @@
 use crate::base::{HostSet, NodeId};
 use crate::model::plan::{Aim, Entry, Moment, Trigger};
 use crate::simulator::subject::{AnyAdapter, Handle, Role};
+use crate::simulator::texts::Caption;
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::{Event, Observer, Simulator};
 
@@ -112,7 +113,9 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn begin_wait_for_moment(&mut self, number: usize, trigger: Trigger) {
-        let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
+        let message_kinds = self.cluster.subject.message_kinds;
+        let waits =
+            || What::FaultWaits { number, says: Caption::AwaitsMoment { trigger: &trigger, message_kinds }.text() };
         self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
         self.ambushes.add(number, trigger);
         if let Some(ns) = trigger.longest_wait_ns {

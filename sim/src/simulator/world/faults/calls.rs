@@ -3,6 +3,7 @@
 use crate::base::{HostSet, NodeId};
 use crate::model::plan::{CallTrigger, Calls, Entry};
 use crate::simulator::subject::{AnyAdapter, MachineEvent};
+use crate::simulator::texts::{Caption, TurningPoint};
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::{Checked, Event, Observer, Simulator};
 
@@ -15,7 +16,10 @@ impl<O: Observer> Simulator<O> {
         trigger: CallTrigger,
     ) -> Checked {
         let now_ns = self.cluster.now_ns;
-        self.trace.note(now_ns, None, Source::Plan, || What::FaultWaits { number, says: trigger.in_words() });
+        self.trace.note(now_ns, None, Source::Plan, || What::FaultWaits {
+            number,
+            says: Caption::AwaitsCall(&trigger).text(),
+        });
         self.end_wait_for_call(None);
         debug_assert!(self.awaited_call.is_none(), "only one entry waits for a call at a time");
         self.awaited_call = Some(number);
@@ -55,7 +59,7 @@ impl<O: Observer> Simulator<O> {
         *left -= 1;
         if *left == 0 {
             self.skip_if_reached(true);
-            self.end_wait_for_call(Some((node, format!("prints that it has won term {term}"))));
+            self.end_wait_for_call(Some((node, Caption::Wins { term }.text())));
         }
     }
 
@@ -75,8 +79,10 @@ impl<O: Observer> Simulator<O> {
         // The faults of the step are the `count` entries after the wait.
         let waiting = number + 1..number + 1 + count;
         if let Some((caller, description)) = call {
-            self.trace.turning_point(|| format!("CALL: {caller} {description}"));
-            self.trace.note_details(|details| details.awaited_call = Some(format!("{caller} {description}")));
+            let description = description.as_str();
+            self.trace.note_turning_point(TurningPoint::Call { caller, description });
+            self.trace
+                .note_details(|details| details.awaited_call = Some(Caption::Call { caller, description }.text()));
             // Aim the faults at the caller: it swaps places with a victim. Faults that lose durable data keep their
             // victims, since only a minority may lose data, and the caller may be outside that minority.
             let first = self.entries[waiting.start].fault().filter(|fault| !fault.effect.loses_durable_data());

@@ -6,6 +6,7 @@
 use crate::base::{Choice, HostSet, NodeId, NodeSet};
 use crate::model::plan::{FaultClass, Operation};
 use crate::simulator::subject::{AnyAdapter, DiskState};
+use crate::simulator::texts::Note;
 use crate::simulator::world::{Checked, Event, FOR_GOOD, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
@@ -75,7 +76,7 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         let operation = Operation::ChangeMembership { voters, learners };
-        self.trace.remark(|| format!("an operator asks {leader} for {operation:?}, since {gone} is gone"));
+        self.trace.add_note(Note::AsksForRemoval { leader, operation, gone });
         if let Some(taped) = &mut self.taped {
             taped.operation(self.cluster.now_ns, leader, operation);
         }
@@ -100,7 +101,7 @@ impl<O: Observer> Simulator<O> {
         }
         if adapter.disk_mut(node).lose_entries_after(kept) {
             self.counts[FaultClass::LostLog] += 1;
-            self.trace.remark(|| format!("{node} keeps its log up to {kept}"));
+            self.trace.add_note(Note::KeepsLog { node, kept });
             self.observe_lost_log(adapter, node, kept)?;
         }
         Ok(())
@@ -161,7 +162,7 @@ impl<O: Observer> Simulator<O> {
         let has_lied = before.last_index != now.last_index || before.term_and_vote != now.term_and_vote;
         if has_lied && self.can_lose(adapter, node) {
             self.counts[FaultClass::LyingSync] += 1;
-            self.trace.remark(|| format!("{node}'s disk lied, and it is gone"));
+            self.trace.add_note(Note::DiskLied(node));
             self.hosts[node].downed_by = Some(FOR_GOOD);
             return self.lose_for_good(adapter, node);
         }

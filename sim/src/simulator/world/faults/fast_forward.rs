@@ -7,10 +7,10 @@
 //! If a required milestone does not come in time, the faults end, and the recovery phase checks the cluster. Going on
 //! would hide bugs: the next fault or log entry often ends a stall that would otherwise last for ever.
 
-use crate::base::in_ms;
 use crate::model::findings::Finding;
 use crate::model::plan::Milestone;
 use crate::simulator::context::RunContext;
+use crate::simulator::texts::{Note, TurningPoint};
 use crate::simulator::trace::advice::Advice;
 use crate::simulator::world::{Event, Observer, Simulator};
 
@@ -62,8 +62,7 @@ impl<O: Observer> Simulator<O> {
             && until_ns <= self.cluster.now_ns
         {
             self.fast_forward.has_ended_faults = true;
-            let why = if milestone == Milestone::CaughtUp { "A SERVER STAYS BEHIND" } else { "NO WRITE SUCCEEDS" };
-            self.trace.turning_point(|| format!("{why}: the faults end early"));
+            self.trace.note_turning_point(TurningPoint::MissedMilestone(milestone));
         }
     }
 
@@ -96,6 +95,6 @@ impl<O: Observer> Simulator<O> {
         self.ends_ns += std::mem::take(&mut self.fast_forward.withheld_ns);
         self.ends_ns = self.ends_ns.max(until_ns + 1) - by_ns;
         self.fast_forward.skips.push((now_ns, self.fast_forward.skipped_ns() + by_ns));
-        self.trace.remark(|| format!("the plan skips {}, after {}", in_ms(by_ns), milestone.in_words()));
+        self.trace.add_note(Note::PlanSkips { by_ns, milestone });
     }
 }

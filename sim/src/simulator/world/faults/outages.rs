@@ -3,6 +3,7 @@
 use crate::base::{HostSet, NodeId};
 use crate::model::plan::{FaultClass, Moment};
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::Caption;
 use crate::simulator::trace::{Change, Source, What};
 use crate::simulator::world::{Checked, Event, NEVER, Observer, Simulator};
 
@@ -130,7 +131,7 @@ impl<O: Observer> Simulator<O> {
         }
         let ends = || What::FaultEnds {
             number: fault,
-            says: format!("{} of {{{node}}}", self.cluster.subject.platform.crash),
+            says: Caption::CrashOf { node, crash: self.cluster.subject.platform.crash }.text(),
         };
         self.trace.note(self.cluster.now_ns, Some(node), Source::Fault(fault), ends);
         if let Some(taped) = &mut self.taped {

@@ -2,7 +2,8 @@
 //! of an entry of the plan.
 
 use crate::model::plan::{Effect, Entry, Fault, FaultClass};
-use crate::simulator::subject::{AnyAdapter, AnyPlan};
+use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::Caption;
 use crate::simulator::trace::{ShownFault, Source, What};
 use crate::simulator::world::{Checked, Event, Observer, Owner, Simulator};
 
@@ -66,7 +67,7 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     fn note_fault(&mut self, number: usize, fault: Fault) {
         let wording = self.cluster.plan.settings.wording();
-        let what = || What::Fault { number, says: describe(&fault, &self.cluster.plan) };
+        let what = || What::Fault { number, says: Caption::Fault { fault: &fault, plan: &self.cluster.plan }.text() };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), what);
         self.trace
             .note_details(|details| details.fault = Some(Box::new(ShownFault { fault, title: fault.title(wording) })));
@@ -86,7 +87,8 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         };
         self.note_large_change();
-        let ends = || What::FaultEnds { number, says: describe(&fault, &self.cluster.plan) };
+        let ends =
+            || What::FaultEnds { number, says: Caption::Fault { fault: &fault, plan: &self.cluster.plan }.text() };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
         if let Some(taped) = &mut self.taped
             && !matches!(fault.effect, Effect::Wipe { .. })
@@ -95,10 +97,4 @@ impl<O: Observer> Simulator<O> {
         }
         self.undo(adapter, Owner::Entry(number), &fault)
     }
-}
-
-/// Describes `fault` for timelines.
-fn describe(fault: &Fault, plan: &AnyPlan) -> String {
-    let may_end_early = fault.lasts_ns() > 0 && plan.has(Effect::is_fast_forward);
-    fault.in_words(plan.settings.wording()) + if may_end_early { " (it may end early)" } else { "" }
 }

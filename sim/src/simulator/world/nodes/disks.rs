@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use crate::base::NodeId;
 use crate::model::plan::{FaultClass, WriteError};
 use crate::simulator::subject::{AnyAdapter, AnyInput, Handle};
+use crate::simulator::texts::{Caption, Note};
 use crate::simulator::trace::{STALLED_WRITE, Source, What};
 use crate::simulator::world::{Checked, Observer, Simulator};
 
@@ -118,7 +119,7 @@ impl<O: Observer> Simulator<O> {
     fn step_with_early_write(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, index: usize) -> Checked {
         debug_assert!(index > 0, "the oldest write overtakes no other");
         self.counts[FaultClass::ReorderedWrites] += 1;
-        self.trace.remark(|| format!("{index} writes of {node} that were started before it are not"));
+        self.trace.add_note(Note::Overtakes { node, count: index });
         self.step_node(adapter, node, AnyInput::Overtaken { place: index })
     }
 
@@ -144,7 +145,7 @@ impl<O: Observer> Simulator<O> {
         let torn = may_be_torn.then(|| self.draw_damage(node, |choice| adapter.tear(&oldest, choice))).flatten();
         self.counts[if error == WriteError::Io { FaultClass::IoError } else { FaultClass::DiskFull }] += 1;
         self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, 0), || What::WriteFails {
-            error: format!("{error:?}"),
+            error: Caption::WriteError(error).text(),
         });
         self.trace.writes_are_over(node);
         let mut goes_on = true;
@@ -189,7 +190,7 @@ impl<O: Observer> Simulator<O> {
         let writes = self.take_surviving_writes(adapter, node);
         if !writes.is_empty() {
             self.counts[FaultClass::ProcessCrash] += 1;
-            self.trace.remark(|| format!("they are in {node}'s page cache only"));
+            self.trace.add_note(Note::WritesAreCached(node));
         }
         writes.into_iter().for_each(|write| adapter.cache(node, write));
     }
@@ -201,7 +202,7 @@ impl<O: Observer> Simulator<O> {
             let seed = self.cluster.subject.has_files.then(|| self.draw_damage(node, |choice| choice.below(u64::MAX)));
             adapter.disk_mut(node).lose_cached_writes(seed);
             self.counts[FaultClass::LostWrite] += 1;
-            self.trace.remark(|| format!("{node} loses what was in its page cache only"));
+            self.trace.add_note(Note::LosesCache(node));
         }
     }
 
@@ -231,8 +232,7 @@ impl<O: Observer> Simulator<O> {
             self.hosts[node].has_torn_write = true;
             self.counts[FaultClass::TornWrite] += 1;
         }
-        let torn_words = if torn.is_some() { ", and a part of the next" } else { "" };
-        self.trace.remark(|| format!("{node} keeps {surviving} of {} writes under way{torn_words}", writes.len()));
+        self.trace.add_note(Note::KeepsWrites { node, surviving, of: writes.len(), is_torn: torn.is_some() });
         writes.drain(surviving..).for_each(|write| adapter.drop_write(write));
         writes.extend(torn);
         writes

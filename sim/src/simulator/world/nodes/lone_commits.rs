@@ -6,6 +6,7 @@
 
 use crate::base::{NodeId, NodeSet};
 use crate::simulator::subject::{AnyDisk, Role, TermAndVote};
+use crate::simulator::texts::Note;
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::view::LoneCommit;
 use crate::simulator::world::{Checked, Observer, Simulator};
@@ -63,7 +64,7 @@ impl<O: Observer> Simulator<O> {
         let seen = &mut view.nodes[node].seen;
         seen.commit_index = seen.commit_index.min(kept);
         seen.applied_index = seen.applied_index.min(kept);
-        self.trace.remark(|| format!("the commits of {node} after entry {kept} were only in its memory"));
+        self.trace.add_note(Note::LosesCommits { node, kept });
         self.observer.lone_commit_lost(kept);
     }
 }

@@ -5,6 +5,7 @@ use crate::base::{Aside, HostSet, NodeId};
 use crate::model::findings::Finding;
 use crate::model::plan::Operation;
 use crate::simulator::subject::{AnyAdapter, AnyInput, Driver, Shown};
+use crate::simulator::texts::Note;
 use crate::simulator::trace::Source;
 use crate::simulator::world::script::HAS_TESTS;
 use crate::simulator::world::{Arrival, Checked, ClientRequest, Host, NEVER, Observer, Simulator};
@@ -225,7 +226,7 @@ impl<O: Observer> Simulator<O> {
                 result
             }
             Err(reason) if self.hosts[node].is_rotten => {
-                self.trace.remark(|| format!("{node} does not start: {reason}"));
+                self.trace.add_note(Note::DoesNotStart { node, reason: &reason });
                 self.lose_for_good(adapter, node)
             }
             Err(reason) => {

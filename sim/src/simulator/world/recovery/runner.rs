@@ -9,6 +9,7 @@ use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::TurningPoint;
 use crate::simulator::trace::stages::StageCounts;
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::{Checked, Observer, Simulator};
@@ -263,7 +264,7 @@ impl<O: Observer> Simulator<O> {
     pub(in crate::simulator::world) fn stop_skipping_busy_waits(&mut self) -> bool {
         let is_first = RunContext::with(|context| context.busy_waits.stop_skipping());
         if is_first {
-            self.trace.turning_point(|| "STALLED: busy waits are not skipped for a while".to_owned());
+            self.trace.note_turning_point(TurningPoint::Stalled);
         }
         is_first
     }
@@ -331,13 +332,13 @@ impl<O: Observer> Simulator<O> {
         result
     }
 
-    /// Like [`in_own_event`](Self::in_own_event), but `act` may step nodes, and timelines show the event as a turning
-    /// point with the text `says`.
-    pub(super) fn in_turning_point(&mut self, says: &str, act: impl FnOnce(&mut Self) -> Checked) {
+    /// Like [`in_own_event`](Self::in_own_event), but `act` may step nodes, and timelines show the event as the
+    /// turning `point`.
+    pub(super) fn in_turning_point(&mut self, point: TurningPoint<'_>, act: impl FnOnce(&mut Self) -> Checked) {
         self.trace.events += 1;
         self.trace.fold(self.cluster.now_ns);
         self.trace.note(self.cluster.now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
-        self.trace.turning_point(|| says.to_owned());
+        self.trace.note_turning_point(point);
         let result = act(self);
         self.end_event(result);
     }

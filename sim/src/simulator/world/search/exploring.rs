@@ -16,6 +16,7 @@ use crate::base::{Fingerprint, MAX_NODES, NodeId, NodeSet, catch_panic};
 use crate::model::findings::Failure;
 use crate::model::plan::{FaultClass, PlanError};
 use crate::simulator::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject, check_invariant_is_asked};
+use crate::simulator::texts::Caption;
 use crate::simulator::trace::{Record, Source, What};
 use crate::simulator::world::{Bounds, Checked, Event, Letter, Move, NEVER, NewReader, Simulator};
 
@@ -360,7 +361,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
                 self.set_time_of(node);
                 let number = self.used.crashes as usize;
                 let now_ns = self.simulator.cluster.now_ns;
-                let ends = || What::FaultEnds { number, says: format!("{node} starts again") };
+                let ends = || What::FaultEnds { number, says: Caption::StartsAgain(node).text() };
                 self.simulator.trace.note(now_ns, None, Source::Fault(CRASH), ends);
                 self.simulator.restart(&mut *self.adapter, node, CRASH)
             }
@@ -402,10 +403,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         let mut writes = std::mem::take(&mut simulator.hosts[node].writes);
         let lost = writes.len() - surviving;
         let number = self.used.crashes as usize - 1;
-        let crashes = || match lost {
-            0 => What::Fault { number, says: format!("{node} crashes") },
-            _ => What::Fault { number, says: format!("{node} crashes and loses its last {lost} writes") },
-        };
+        let crashes = || What::Fault { number, says: Caption::Crashes { node, lost }.text() };
         simulator.trace.note(simulator.cluster.now_ns, None, Source::Fault(CRASH), crashes);
         simulator.counts[FaultClass::LostWrite] += u64::from(lost > 0);
         writes.drain(surviving..).for_each(|write| self.adapter.drop_write(write));

@@ -4,6 +4,7 @@ use super::Quorum;
 use crate::base::{NodeId, NodeSet};
 use crate::model::plan::Outside;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::{Note, TurningPoint};
 use crate::simulator::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
@@ -15,9 +16,7 @@ impl<O: Observer> Simulator<O> {
         // A leader may take the steps of a change from the time of the faults in any order, so the choice of the quorum
         // could not allow for them. If the change gives the votes to broken nodes, no Raft makes progress.
         if has_earlier_change && !self.can_decide(adapter, before.union(bystanders)) {
-            self.trace.turning_point(|| {
-                "the operator's change leaves no working quorum, so recovery is not checked".to_owned()
-            });
+            self.trace.note_turning_point(TurningPoint::NoWorkingQuorum);
             self.recovery.quorum = Quorum::default();
             self.traffic = None;
             return false;
@@ -36,7 +35,7 @@ impl<O: Observer> Simulator<O> {
         state.members = quorum;
         state.bystanders = bystanders;
         if quorum != before {
-            self.trace.remark(|| format!("the healthy quorum is {quorum:?} now"));
+            self.trace.add_note(Note::NewQuorum(quorum));
             self.links.calm(quorum.union(others).union(hung).into());
         }
         let result = broken.iter().try_for_each(|node| self.break_for_good(adapter, node, Outside::CutOff));

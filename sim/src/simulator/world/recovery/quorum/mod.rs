@@ -46,6 +46,7 @@ use crate::base::{NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::model::plan::Outside;
 use crate::simulator::subject::{AnyAdapter, Role};
+use crate::simulator::texts::TurningPoint;
 use crate::simulator::world::{Checked, Observer, Simulator};
 
 /// In this many of a million recoveries, nobody writes at first.
@@ -88,9 +89,9 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn repair_quorum(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         debug_assert!(!self.are_faults_over, "the healthy quorum is chosen in the event that ends the faults");
         let members = self.recover_quorum(adapter)?;
-        let Others { description, bystanders, hung, deaf } = self.break_others(adapter, members)?;
+        let Others { states, bystanders, hung, deaf } = self.break_others(adapter, members)?;
         self.links.calm(members.union(bystanders).union(hung).into());
-        self.trace.turning_point(|| format!("RECOVERY PHASE, healthy quorum {members:?}{description}"));
+        self.trace.note_turning_point(TurningPoint::RecoveryBegins { quorum: members, others: &states });
         self.trace.fold(u64::from(members.0));
         let learners = self.learners_among(adapter, bystanders, members);
         self.use_bound(self.settles_within_ns(members.union(learners)), 0);

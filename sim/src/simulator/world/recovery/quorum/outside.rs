@@ -14,8 +14,8 @@ const WORKING_LEARNER_PPM: u32 = 500_000;
 /// The nodes outside the healthy quorum.
 #[derive(Default)]
 pub(super) struct Others {
-    /// The state of each node, as text for the timeline.
-    pub(super) description: String,
+    /// The state of each node, for the timeline. Empty unless the run is recorded.
+    pub(super) states: Vec<(NodeId, Outside)>,
     /// Those that work normally.
     pub(super) bystanders: NodeSet,
     /// Those that are connected and whose disk hangs.
@@ -38,7 +38,9 @@ impl<O: Observer> Simulator<O> {
             let state = self.draw_state(adapter, quorum, node);
             self.lose_messages_from(node);
             self.break_for_good(adapter, node, state)?;
-            others.description += &format!("; {node} {state:?}");
+            if self.trace.is_recording() {
+                others.states.push((node, state));
+            }
             match state {
                 Outside::Connected => others.bystanders = others.bystanders.with(node),
                 Outside::HungDisk => others.hung = others.hung.with(node),

@@ -9,6 +9,7 @@ use crate::base::{About, Choice, Membership, NodeId};
 use crate::model::findings::Finding;
 use crate::model::plan::Outside;
 use crate::simulator::subject::{AnyAdapter, RequestId, Response};
+use crate::simulator::texts::TurningPoint;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::recovery::{Draw, Reply, Traffic};
 use crate::simulator::world::{FOR_GOOD, Observer, Simulator};
@@ -110,9 +111,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     sim.recovery.quorum.settled_under = None;
     sim.in_own_event(|sim| {
         let until_ns = calm.send_round(sim, adapter);
-        let fault = if is_hung { "has a hung disk" } else { "is down" };
-        let fault = || straggler.map(|node| format!(", while {node} {fault}")).unwrap_or_default();
-        sim.trace.turning_point(|| format!("CALM, requests come in rounds of {burst}{}", fault()));
+        sim.trace.note_turning_point(TurningPoint::Calm { burst, straggler, is_hung });
         match straggler {
             Some(node) if is_hung => sim.hang_disk(node),
             Some(node) => {
@@ -193,7 +192,7 @@ impl Calm {
         let last_index = sim.cluster.seen(node).last_index;
         let shortest_ns = sim.recovery.plan.election_timeout_ns.0;
         let speed = sim.traffic().slow_down(node, last_index, shortest_ns, &mut self.choice);
-        sim.trace.turning_point(|| format!("{node} works again, and its link carries {speed} bytes a second"));
+        sim.trace.note_turning_point(TurningPoint::StragglerReturns { node, speed });
     }
 
     /// Sends the leader a request from each client, and returns when they are late. Some rounds are one confirmed read

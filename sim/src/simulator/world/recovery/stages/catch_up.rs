@@ -9,6 +9,7 @@
 use crate::base::HostSet;
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::Miss;
 use crate::simulator::world::recovery::Draw;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::{Observer, Simulator};
@@ -58,9 +59,7 @@ impl<O: Observer> Stage<O> for CatchUp {
             Some(_) if sim.stated_leader().is_some_and(|leader| sim.lags(leader)) => Poll::Done,
             Some(_) if sim.cluster.now_ns < sim.recovery_deadline_ns() => Poll::WakeAt(next_look_ns(sim)),
             Some(problem) => {
-                let bound = sim.describe_bound();
-                let stall = sim.describe_stall(adapter, HostSet::NONE);
-                let more = format!("\nThat is still so after {bound} without faults.{stall}");
+                let more = sim.describe_stall(adapter, Miss::StillSo, HostSet::NONE);
                 Poll::Missed(Finding::NotConverged { problem: problem.boxed(), more }.boxed())
             }
         }

@@ -4,6 +4,7 @@
 use super::condition::Converge;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, MachineEvent};
+use crate::simulator::texts::TurningPoint;
 use crate::simulator::world::recovery::runner::Poll;
 use crate::simulator::world::{Observer, Simulator};
 
@@ -15,7 +16,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     condition.must_stay_true = false;
     sim.note_progress();
     let working = sim.recovery.working;
-    sim.in_turning_point("RECOVERED: the checks begin", |sim| {
+    sim.in_turning_point(TurningPoint::ChecksBegin, |sim| {
         sim.notify_machines(adapter, working, MachineEvent::Recovered)
     });
     match sim.watch_condition(adapter) {

@@ -4,6 +4,7 @@
 use crate::base::{HostSet, NodeId};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, AnyNode, ConditionKind};
+use crate::simulator::texts::{Miss, TurningPoint};
 use crate::simulator::world::recovery::Draw;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::{Observer, Simulator};
@@ -89,15 +90,14 @@ impl<O: Observer> Simulator<O> {
                 let stable_part = self.cluster.subject.platform.stable_part;
                 let stable_ns = if must_stay_true { self.bound_ns() / stable_part } else { 0 };
                 if self.cluster.subject.has_eventually {
-                    self.trace.turning_point(|| "CONDITION true".to_owned());
+                    self.trace.note_turning_point(TurningPoint::ConditionTrue);
                 }
                 Poll::WakeAt(from_ns.saturating_add(stable_ns + self.round_trip_ns() + 1))
             }
-            (true, false) if now_ns >= deadline_ns => self.fail_to_converge(adapter, "again"),
+            (true, false) if now_ns >= deadline_ns => self.fail_to_converge(adapter, Miss::SoAgain),
             (true, false) => {
                 let problem = self.recovery.condition.as_ref().and_then(|condition| condition.problem.as_ref());
-                self.trace
-                    .turning_point(|| format!("CONDITION false: {}", problem.map_or(String::new(), Finding::text)));
+                self.trace.note_turning_point(TurningPoint::ConditionFalse(problem));
                 Poll::WakeAt(deadline_ns)
             }
             _ => Poll::Waiting,
@@ -110,7 +110,7 @@ impl<O: Observer> Simulator<O> {
         match self.watch_condition(adapter) {
             Poll::Waiting if self.condition().holds() => None,
             Poll::Waiting if self.cluster.now_ns >= self.recovery_deadline_ns() => {
-                Some(self.fail_to_converge(adapter, "still"))
+                Some(self.fail_to_converge(adapter, Miss::StillSo))
             }
             Poll::Waiting => Some(Poll::WakeAt(self.recovery_deadline_ns())),
             change => Some(change),
@@ -150,13 +150,10 @@ impl<O: Observer> Simulator<O> {
         nodes.all(|node| self.cluster.node(adapter, node).is_none_or(AnyNode::shows_state))
     }
 
-    /// Fails because the condition is false after the recovery deadline. `state` is a word for the report: `"still"` or
-    /// `"again"`.
-    fn fail_to_converge(&mut self, adapter: &dyn AnyAdapter, state: &str) -> Poll<O> {
+    /// Fails because the condition is false after the recovery deadline. `miss` says whether it is so still or again.
+    fn fail_to_converge(&mut self, adapter: &dyn AnyAdapter, miss: Miss<'_>) -> Poll<O> {
         let problem = self.condition().problem.clone().expect("the condition is false").boxed();
-        let bound = self.describe_bound();
-        let stall = self.describe_stall(adapter, HostSet::NONE);
-        let more = format!("\nThat is {state} so after {bound} without faults.{stall}");
+        let more = self.describe_stall(adapter, miss, HostSet::NONE);
         Poll::Failed(Finding::NotConverged { problem, more }.boxed())
     }
 }

@@ -6,6 +6,7 @@ use crate::base::{HostSet, NodeId};
 use crate::model::findings::Finding;
 use crate::model::plan::Outside;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::{Miss, TurningPoint};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::recovery::{Draw, Reply, ResponseKind};
 use crate::simulator::world::{Checked, FOR_GOOD, Observer, Simulator};
@@ -40,9 +41,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     debug_assert!(!stopped.is_empty(), "other stages recognise a failover by its stopped servers");
     sim.recovery.stopped = stopped;
     sim.recovery.working = sim.recovery.working.difference(stopped);
-    sim.in_turning_point(&format!("FAILOVER, which stops {stopped:?} for good"), |sim| {
-        sim.stop_for_good(adapter, state)
-    });
+    sim.in_turning_point(TurningPoint::Failover { stopped }, |sim| sim.stop_for_good(adapter, state));
     sim.add_writer(false);
     sim.start_writer();
     sim.schedule_next_write();
@@ -66,11 +65,8 @@ impl<O: Observer> Stage<O> for Failover {
     }
 
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
-        let leader = match sim.leadership() {
-            Some((leader, term)) => format!("By its facts, {leader} leads term {term}"),
-            None => "By their facts, none of them leads now".to_owned(),
-        };
-        sim.fail_to_fail_over(&format!(". {leader}.{}", sim.describe_stall(adapter, HostSet::NONE)))
+        let miss = Miss::FailoverUnserved { stopped: sim.recovery.stopped, leadership: sim.leadership() };
+        Poll::Failed(Finding::NoFailover { more: sim.describe_stall(adapter, miss, HostSet::NONE) }.boxed())
     }
 
     fn waits_for(&self, _: &Simulator<O>) -> Option<Finding> {
@@ -143,13 +139,5 @@ impl<O: Observer> Simulator<O> {
             self.shrink_quorum_to(self.recovery.quorum.members.difference(stopped.narrow()));
         }
         result
-    }
-
-    /// Fails because the other servers have not recovered in time. `detail` ends the sentence that says so.
-    pub(super) fn fail_to_fail_over(&self, detail: &str) -> Poll<O> {
-        let stopped = self.recovery.stopped;
-        let bound = self.describe_bound();
-        let more = format!("\nThe others are a quorum, and have had {bound} since {stopped:?} stopped{detail}");
-        Poll::Failed(Finding::NoFailover { more }.boxed())
     }
 }

@@ -5,6 +5,7 @@
 use crate::base::HostSet;
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::Miss;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::{Observer, Simulator};
 
@@ -51,9 +52,7 @@ impl<O: Observer> Stage<O> for Follow {
 
     fn time_is_up(&mut self, sim: &mut Simulator<O>, adapter: &mut dyn AnyAdapter) -> Poll<O> {
         let Some(problem) = self.waits_for(sim) else { return Poll::Done };
-        let bound = sim.describe_bound();
-        let stall = sim.describe_stall(adapter, HostSet::NONE);
-        let more = format!("\nThat is still so after {bound} with further writes.{stall}");
+        let more = sim.describe_stall(adapter, Miss::StillSoWithWrites, HostSet::NONE);
         Poll::Failed(Finding::NotConverged { problem: problem.boxed(), more }.boxed())
     }
 

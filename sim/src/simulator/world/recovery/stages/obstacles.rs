@@ -11,6 +11,7 @@ use crate::base::{Choice, Membership, NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::{Hindrance, TurningPoint};
 use crate::simulator::world::recovery::quorum::{MAX_UNCOMMITTED, Queue, SPEEDS};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::recovery::{Draw, Traffic};
@@ -148,15 +149,13 @@ impl<O: Observer> Simulator<O> {
         let queue = Queue::new(*choice.pick(&SPEEDS[..2]), longest_ns);
         let outages = Obstacle::draw_outage(&mut choice);
         let obstacle = *choice.pick(&[outages, outages, Obstacle::SlowCheck, Obstacle::SlowInstall]);
-        self.trace.turning_point(|| {
-            let what = match obstacle {
-                Obstacle::Outages { .. } => "outages",
-                Obstacle::SlowCheck => "a slow check of snapshots",
-                Obstacle::SlowInstall => "a slow install of snapshots",
-            };
-            let speed = queue.bytes_per_second();
-            format!("{follower} works again, with {speed} bytes a second and {what}. Only {connected:?} are connected")
-        });
+        let hindrance = match obstacle {
+            Obstacle::Outages { .. } => Hindrance::Outages,
+            Obstacle::SlowCheck => Hindrance::SlowCheck,
+            Obstacle::SlowInstall => Hindrance::SlowInstall,
+        };
+        let speed = queue.bytes_per_second();
+        self.trace.note_turning_point(TurningPoint::ObstaclesBegin { follower, speed, hindrance, connected });
         RunContext::with(|context| {
             context.has_slow_link = true;
             context.holds_snapshot_checks = obstacle == Obstacle::SlowCheck;
@@ -195,7 +194,7 @@ impl<O: Observer> Stage<O> for Obstructed {
                 if state.connected.contains(follower) =>
             {
                 state.connected = state.connected.without(follower);
-                sim.trace.turning_point(|| format!("the link of {follower} fails"));
+                sim.trace.note_turning_point(TurningPoint::LinkFails(follower));
             }
             Phase::Obstructed { obstacle, last_index, .. } => {
                 // A snapshot beyond the former end of the log must have come from the leader.
@@ -242,14 +241,14 @@ impl<O: Observer> Simulator<O> {
             if *timeouts == 0 {
                 state.connected = state.connected.with(follower);
                 *obstacle = Obstacle::draw_outage(&mut state.choice);
-                self.trace.turning_point(|| format!("the link of {follower} works again"));
+                self.trace.note_turning_point(TurningPoint::LinkWorks(follower));
             }
         }
         if *until_ns <= now_ns && state.connected.contains(follower) {
             state.phase =
                 Phase::CatchingUp { index, bytes: 0, idle_since_ns: now_ns + state.backlog_ns(now_ns), bound_ns };
             RunContext::with(|context| context.holds_snapshot_checks = false);
-            self.trace.turning_point(|| format!("the writes end, and {follower} has only its slow link left"));
+            self.trace.note_turning_point(TurningPoint::ObstaclesEnd(follower));
             let result = self.recover(adapter, follower);
             self.judge(result);
         } else if let Some(leader) = leader.filter(|leader| self.backlog_of(*leader) < MAX_UNCOMMITTED) {

@@ -8,6 +8,7 @@ use super::settle::Settle;
 use crate::base::{Kind, NodeId, NodeSet};
 use crate::model::plan::{Operation, OperationClass};
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::Caption;
 use crate::simulator::trace::{Source, What};
 use crate::simulator::world::recovery::runner::Poll;
 use crate::simulator::world::{Observer, Simulator};
@@ -60,7 +61,8 @@ impl<O: Observer> Simulator<O> {
     fn ask_for(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId, operated: Operated) -> Settle {
         let Operated { operation, newcomer, attempts } = operated;
         let number = self.cluster.plan.operations.len();
-        let asks = || What::Operation { number, says: format!("──▶ {leader}  {operation}"), is_dropped: false };
+        let caption = Caption::Operation { to: Some(leader), operation };
+        let asks = || What::Operation { number, says: caption.text(), is_dropped: false };
         self.trace.note(self.cluster.now_ns, Some(leader), Source::Plan, asks);
         let load = if attempts == 1 { self.load_transfer(adapter, leader) } else { None };
         if self.failure.is_none() {

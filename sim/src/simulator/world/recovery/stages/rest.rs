@@ -5,6 +5,7 @@
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, POLLS_TO_REST};
+use crate::simulator::texts::Detail;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::{Observer, Simulator};
 
@@ -42,13 +43,7 @@ impl<O: Observer> Stage<O> for Rest {
         if now_ns - self.began_ns < limit_ns || polls < POLLS_TO_REST {
             return Poll::WakeAt(now_ns + LOOKS_EVERY_NS);
         }
-        let more = format!(
-            "\nThe node has been busy without a break for the limit of {} ms and {POLLS_TO_REST} polls. Look for a \
-             loop around `yield_now`, `sleep(0)` or a closed channel in: {}. A task that polls for ever, or for longer \
-             than that, must sleep between its polls.",
-            limit_ns / 1_000_000,
-            tasks.join(", ")
-        );
+        let more = Detail::Restless { limit_ns, tasks: &tasks }.text();
         Poll::Missed(Finding::Restless { node, more }.boxed())
     }
 }

@@ -8,12 +8,11 @@
 //! - Without them, a round is one kind of request, to the node that has served last and then to the others. It fails if
 //!   no node carries it out, unless all redirect it.
 
-use std::fmt::Write;
-
 use crate::base::{HostSet, NodeId};
 use crate::model::findings::Finding;
 use crate::model::plan::Clients;
 use crate::simulator::subject::{AnyAdapter, AnyNode};
+use crate::simulator::texts::{FailedRequest, Miss};
 use crate::simulator::world::recovery::kinds::{Goal, OpenProbe};
 use crate::simulator::world::recovery::prober::{PAUSES_IN_TIMEOUT, TIMEOUTS_OF_AN_ATTEMPT};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
@@ -251,24 +250,17 @@ impl Rounds {
         let last = &rounds[MAX_FAILURES - 1];
         let span = last.number - rounds[0].number + 1;
         let is_refused = |round: &FailedRound| round.response == Some(ResponseKind::NoEffect);
-        let bound = sim.describe_bound();
-        let failed = rounds.len();
-        let mut detail = format!(
-            "\nAfter more than {bound} without faults, requests have failed in {failed} of the last {span} rounds:"
-        );
-        for FailedRound { request, response, error, .. } in rounds {
-            let (node, command) = (request.node, &request.kind.example);
-            let _ = match (error, response) {
-                (Some(error), _) => write!(detail, "\n- on {node}: {error}"),
-                (None, None) => write!(detail, "\n- {node} does not respond to {command}"),
-                (None, Some(ResponseKind::GivenUp)) => write!(detail, "\n- {node} gives up {command}"),
-                (None, Some(ResponseKind::Unclear)) => {
-                    write!(detail, "\n- {node} answers {command} without an outcome")
-                }
-                (None, Some(_)) => write!(detail, "\n- {node} refuses {command}"),
+        let requests = Vec::from_iter(rounds.iter().map(|FailedRound { request, response, error, .. }| {
+            let failure = match (error, response) {
+                (Some(error), _) => FailedRequest::Error(error),
+                (None, None) => FailedRequest::NoResponse,
+                (None, Some(ResponseKind::GivenUp)) => FailedRequest::GivenUp,
+                (None, Some(ResponseKind::Unclear)) => FailedRequest::NoOutcome,
+                (None, Some(_)) => FailedRequest::Refused,
             };
-        }
-        let more = detail + &sim.describe_stall(adapter, HostSet::NONE);
+            (request.node, request.kind.example.as_str(), failure)
+        }));
+        let more = sim.describe_stall(adapter, Miss::FailedRounds { requests: &requests, span }, HostSet::NONE);
         match last.response {
             _ if sim.cluster.subject.client_hosts > 0 => Finding::KeepsFailing { more },
             None | Some(ResponseKind::GivenUp) => Finding::DropsRequests { node: last.request.node, more },

@@ -6,13 +6,12 @@
 //!    during the faults: see `earlier.rs`.
 //! 2. Then all nodes get a probe at once, in a roll call. It finds a node that is stalled while the others do the work.
 
-use std::fmt::Write;
-
 use super::condition::Condition;
 use crate::base::{HostSet, NodeId, PerHost};
 use crate::model::findings::Finding;
 use crate::model::plan::Clients;
 use crate::simulator::subject::{AnyAdapter, Command, ConditionKind, RequestId};
+use crate::simulator::texts::{Miss, TurningPoint};
 use crate::simulator::trace::history::Progress;
 use crate::simulator::world::recovery::kinds::{DRAWS_FOR_RECALLED, Goal, OpenProbe};
 use crate::simulator::world::recovery::prober::{PAUSES_IN_TIMEOUT, TIMEOUTS_OF_AN_ATTEMPT};
@@ -93,7 +92,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
         sim.recovery.working = sim.recovery.quorum.members.into();
         sim.stop_writer();
     } else if std::mem::take(&mut sim.recovery.is_quiet) {
-        sim.in_turning_point("CAUGHT UP: requests go on", |sim| {
+        sim.in_turning_point(TurningPoint::CaughtUp, |sim| {
             sim.tell_hosts_of_recovery(adapter)?;
             if sim.taped.is_some() {
                 sim.reset_all_alarms(adapter);
@@ -170,12 +169,7 @@ impl<O: Observer> Stage<O> for Serve {
             self.finish(sim)
         } else {
             let silent = self.missing_responses(sim);
-            let bound = sim.describe_bound();
-            let more = format!(
-                "\nThey were sent requests for {bound}. A node that cannot serve a request may refuse it, or give it \
-                 up.{}",
-                sim.describe_stall(adapter, silent)
-            );
+            let more = sim.describe_stall(adapter, Miss::SilentNodes, silent);
             Poll::Failed(Finding::SilentNodes { silent, more }.boxed())
         }
     }
@@ -404,21 +398,17 @@ impl Serve {
 
     /// Describes the failure that no node carries out the probes.
     fn no_service<O: Observer>(&self, sim: &Simulator<O>, adapter: &dyn AnyAdapter) -> Finding {
-        let like = self.goals.iter().find(|goal| !goal.example.is_empty());
-        let like = like.map_or(String::new(), |goal| format!(" like {}", goal.example));
-        let mut detail = format!("\nAll nodes were sent requests{like} for {}.", sim.describe_bound());
         let silent: HostSet = self.nodes.iter().filter(|node| self.timeouts[*node].ends_ns > 0).collect();
-        if !silent.is_empty() {
-            let _ = write!(detail, " There is no answer from {silent:?}.");
-        }
-        if sim.cluster.subject.platform.explains_stalls {
-            // Its condition knows why requests fail: a wrong port, for example.
-            if let Err(problem) = adapter.condition(ConditionKind::Eventually, sim.cluster.all(), sim.cluster.now_ns) {
-                let _ = write!(detail, "\n{problem}");
-            }
-        } else if self.responded.is_empty() && sim.cluster.subject.client_hosts == 0 {
-            detail += " If the protocol has no clients, write `type Command = sim::NoClients`.";
-        }
-        Finding::NoService { more: detail + &sim.describe_stall(adapter, silent) }
+        let explains = sim.cluster.subject.platform.explains_stalls;
+        // The condition of such a subject knows why requests fail: a wrong port, for example.
+        let condition = || adapter.condition(ConditionKind::Eventually, sim.cluster.all(), sim.cluster.now_ns);
+        let reason = explains.then(condition).and_then(Result::err);
+        let miss = Miss::NoService {
+            example: self.goals.iter().map(|goal| goal.example.as_str()).find(|example| !example.is_empty()),
+            silent,
+            reason: reason.as_deref(),
+            may_lack_clients: !explains && self.responded.is_empty() && sim.cluster.subject.client_hosts == 0,
+        };
+        Finding::NoService { more: sim.describe_stall(adapter, miss, silent) }
     }
 }

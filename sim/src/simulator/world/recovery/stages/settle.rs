@@ -6,6 +6,7 @@
 use super::StageId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::Miss;
 use crate::simulator::world::recovery::quorum::{Load, MAX_UNCOMMITTED, Newcomer};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::{Observer, Simulator};
@@ -138,7 +139,8 @@ impl<O: Observer> Simulator<O> {
         self.recovery.quorum.has_stalled = true;
         self.stop_writer();
         if !self.recovery.stopped.is_empty() {
-            return self.fail_to_fail_over(&format!(": {}.", problem.text()));
+            let miss = Miss::FailoverUnsettled { stopped: self.recovery.stopped, problem: &problem };
+            return Poll::Failed(Finding::NoFailover { more: miss.text(self.bound_ns()) }.boxed());
         }
         let members = self.recovery.quorum.members;
         let memberships = self.cluster.view.current_memberships(members);

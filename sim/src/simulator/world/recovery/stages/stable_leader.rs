@@ -8,6 +8,7 @@ use crate::base::HostSet;
 use crate::model::findings::Finding;
 use crate::model::plan::is_timely;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::texts::{Miss, TurningPoint};
 use crate::simulator::world::recovery::Reply;
 use crate::simulator::world::recovery::quorum::Duties;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
@@ -38,7 +39,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
         && let Some(write) = sim.answered_write()
     {
         let (leader, term) = leadership;
-        sim.trace.turning_point(|| format!("SETTLED {leader} leads t{term}"));
+        sim.trace.note_turning_point(TurningPoint::Settled { leader, term });
         sim.stop_writer();
         let duties = Some(Duties::begin(sim, adapter, leader, write));
         return Poll::begins(
@@ -59,7 +60,7 @@ pub(super) fn begin<O: Observer>(sim: &mut Simulator<O>, adapter: &mut dyn AnyAd
     }
     let Some(leadership) = sim.latest_stated_leadership() else { return Poll::LeftOut(NO_LEADER) };
     sim.note_progress();
-    sim.in_turning_point("RECOVERED: now a leader must last", |_| Ok(()));
+    sim.in_turning_point(TurningPoint::LeaderMustLast, |_| Ok(()));
     Poll::begins(StableLeader { leadership, duties: None, changes: 0, is_vacant: false }, sim.end_of_stable_time())
 }
 
@@ -73,7 +74,7 @@ impl<O: Observer> Stage<O> for StableLeader {
                 sim.fail(Finding::Unsettled { leader, term, problem: problem.boxed() });
                 return Poll::Waiting;
             }
-            sim.trace.turning_point(|| format!("UNSETTLED {}", problem.text()));
+            sim.trace.note_turning_point(TurningPoint::Unsettled(&problem));
             sim.unsettle();
             sim.schedule_next_write();
             return Poll::begins(Settle::default(), sim.recovery_deadline_ns());
@@ -89,14 +90,8 @@ impl<O: Observer> Stage<O> for StableLeader {
             sim.speed_up();
             return Poll::WakeAt(sim.end_of_stable_time());
         }
-        let more = format!(
-            "\nThe leader has changed {} times in {}, and none has lasted for {STABLE_FOR} timeouts. Now {}.\n\
-             A leader that hands over on purpose can say so: raft-fact: handover term=T :end{}",
-            self.changes,
-            sim.describe_bound(),
-            problem.text(),
-            sim.describe_stall(adapter, HostSet::NONE)
-        );
+        let miss = Miss::LeaderChanges { changes: self.changes, timeouts: STABLE_FOR, problem: &problem };
+        let more = sim.describe_stall(adapter, miss, HostSet::NONE);
         Poll::Failed(Finding::NoStableLeader { more }.boxed())
     }
 
@@ -131,9 +126,7 @@ impl StableLeader {
         }
         if std::mem::replace(&mut self.is_vacant, true) {
             let (leader, term) = self.leadership;
-            let bound = sim.describe_bound();
-            let stall = sim.describe_stall(adapter, HostSet::NONE);
-            let more = format!("\n{leader} no longer leads term {term}, and none has followed it in {bound}.{stall}");
+            let more = sim.describe_stall(adapter, Miss::NoSuccessor { leader, term }, HostSet::NONE);
             return Poll::Failed(Finding::NoStableLeader { more }.boxed());
         }
         if self.changes == 0 {

@@ -7,6 +7,7 @@
 //! - There were more than 20 events per millisecond in that time. Runs with many clients have a higher limit.
 //! - At that rate, the run would have more events at its deadline than a tape can hold.
 
+use crate::simulator::texts::Detail;
 use crate::simulator::world::length::MAX_TAPED;
 use crate::simulator::world::recovery::bounds::SETTLES_WITHIN;
 use crate::simulator::world::{Observer, Simulator};
@@ -69,10 +70,7 @@ impl<O: Observer> Simulator<O> {
     /// A further line for the report of a quorum that has just run out of time. Empty if it has had all its time.
     pub(in crate::simulator::world::recovery) fn describe_livelock(&self) -> String {
         match self.growth.work.commits.cut_short_ns == Some(self.cluster.now_ns) {
-            true => format!(
-                "\nthe recovery was cut short as a livelock: the nodes were busy for {TIMEOUTS_WITHOUT_COMMIT} \
-                 election timeouts, and committed nothing"
-            ),
+            true => Detail::CutShort { timeouts: TIMEOUTS_WITHOUT_COMMIT }.text(),
             false => String::new(),
         }
     }

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use litemap::LiteMap;
 
 use crate::base::{Fingerprint, NodeId, sort_by_key};
+use crate::simulator::texts::Detail;
 
 /// With this many kinds of lines, the rare ones are forgotten.
 const MAX_KINDS: usize = 1_000;
@@ -12,8 +13,6 @@ const MAX_KINDS: usize = 1_000;
 const QUOTED_CHARS: usize = 200;
 /// A line keeps coming if it has come this often.
 pub(super) const MIN_REPEATS: u64 = 10;
-/// A report has at most this many lines.
-const SHOWN: usize = 8;
 
 /// Lines that differ only in their digits are of one kind. Each kind has its count and its latest line.
 #[derive(Clone, Debug, Default)]
@@ -33,27 +32,20 @@ impl Lines {
         let kind = text.replace(|ch: char| ch.is_ascii_digit(), "");
         let (count, latest) = self.0.entry(Fingerprint::of(&kind)).or_default();
         *count += 1;
-        *latest = format!("{node}: ");
+        *latest = Detail::Printed { node, line: "" }.text();
         latest.extend(text.chars().take(QUOTED_CHARS).map(|ch| if ch.is_control() { ' ' } else { ch }));
     }
 
     /// The kinds of lines that keep coming, the most frequent first.
-    fn frequent(&self) -> Vec<&(u64, String)> {
-        let mut kinds: Vec<_> = self.0.values().filter(|(count, _)| *count >= MIN_REPEATS).collect();
+    pub(super) fn frequent(&self) -> Vec<(u64, &str)> {
+        let kinds = self.0.values().filter(|(count, _)| *count >= MIN_REPEATS);
+        let mut kinds: Vec<_> = kinds.map(|(count, line)| (*count, line.as_str())).collect();
         sort_by_key(&mut kinds, |(count, _)| Reverse(*count));
         kinds
     }
 
     pub(super) fn most_frequent_one(&self) -> Option<String> {
-        self.frequent().first().map(|(_, line)| line.clone())
-    }
-
-    /// Further lines for a report. Empty if no line keeps coming.
-    pub(super) fn most_frequent(&self) -> String {
-        let kinds = self.frequent();
-        let head = if kinds.is_empty() { "" } else { "\nThe most frequent lines of all servers together:" };
-        let rows = kinds.iter().take(SHOWN).map(|(count, line)| format!("\n| {count} times like {line}"));
-        rows.fold(head.to_owned(), |text, row| text + &row)
+        self.frequent().first().map(|(_, line)| (*line).to_owned())
     }
 }
 
@@ -70,8 +62,8 @@ mod tests {
     #[test]
     fn lines_that_differ_in_numbers_are_shown_once() {
         let lines = lines_of(50, |n| vec![format!("08:00:{n:02} replays entry {n}")]);
-        assert!(lines.most_frequent().ends_with(":\n| 50 times like n2: 08:00:49 replays entry 49"));
-        assert_eq!(lines_of(9, |_| vec!["rare".to_owned()]).most_frequent(), "");
+        assert_eq!(lines.frequent(), [(50, "n2: 08:00:49 replays entry 49")]);
+        assert_eq!(lines_of(9, |_| vec!["rare".to_owned()]).frequent(), []);
     }
 
     #[test]

@@ -25,6 +25,7 @@ use self::lines::Lines;
 use crate::base::{Fingerprint, NodeId, PerHost};
 use crate::model::findings::Finding;
 use crate::simulator::context::RunContext;
+use crate::simulator::texts::{Detail, TurningPoint, frequent_lines};
 use crate::simulator::trace::advice::Advice;
 use crate::simulator::world::{Observer, Says, Simulator, Statement};
 
@@ -125,7 +126,7 @@ impl Work {
         let is_same = std::mem::replace(&mut repeats.entry, entry) == entry;
         repeats.count = if is_same { repeats.count + 1 } else { 1 };
         if repeats.count == 2 {
-            repeats.line = format!("{node}: {}", statement.line);
+            repeats.line = Detail::Printed { node, line: statement.line }.text();
         }
     }
 
@@ -161,9 +162,9 @@ impl<O: Observer> Simulator<O> {
         RunContext::with(|context| context.busy_waits.forget());
     }
 
-    /// Further lines for the report of a stall: what real servers have kept printing since the last progress.
-    pub(super) fn most_frequent_lines(&self) -> String {
-        self.growth.work.servers.as_ref().map(|work| work.lines.most_frequent()).unwrap_or_default()
+    /// The lines that real servers have kept printing since the last progress, each with its count.
+    pub(super) fn frequent_lines(&self) -> Vec<(u64, &str)> {
+        self.growth.work.servers.as_ref().map(|work| work.lines.frequent()).unwrap_or_default()
     }
 
     /// Updates the bucket and the budget, and acts as the table at the top of this file says.
@@ -203,11 +204,11 @@ impl<O: Observer> Simulator<O> {
         if has_faults && (is_used_up || fact.is_some()) {
             work.written_off = if is_used_up { events } else { 0 };
             work.ended_faults = Some(fact.or_else(|| work.lines.most_frequent_one()).unwrap_or_default());
-            self.trace.turning_point(|| "REPEATED WORK: the faults end early".to_owned());
+            self.trace.note_turning_point(TurningPoint::RepeatedWork);
             self.end_faults_early();
         } else if is_used_up {
             let ms = now_ns / 1_000_000;
-            let lines = work.lines.most_frequent();
+            let lines = frequent_lines(&work.lines.frequent());
             self.fail(Finding::SetAside { events, ms, requests, lines });
         } else if let Some(fact) = fact {
             self.fail_with_livelock(busy_ns, &fact);
@@ -217,12 +218,7 @@ impl<O: Observer> Simulator<O> {
     /// A server has repeated `fact` for `busy_ns`. That fails the run if its stage still waits for something.
     fn fail_with_livelock(&mut self, busy_ns: u64, fact: &str) {
         let Some(problem) = self.stage.as_ref().and_then(|stage| stage.waits_for(self)) else { return };
-        let more = format!(
-            "\nFor {} ms, a server has kept stating:\n| {fact}{}\nIf such work is normal in a recovery, raise \
-             storm_after.",
-            busy_ns / 1_000_000,
-            self.most_frequent_lines()
-        );
+        let more = Detail::RepeatedFact { busy_ns, fact, lines: &self.frequent_lines() }.text();
         // Check the final reads first: a failure of the workload says more than a livelock.
         let _doubt = self.check_workload();
         self.fail(Finding::Livelock { problem: problem.boxed(), more });
@@ -231,7 +227,7 @@ impl<O: Observer> Simulator<O> {
     /// The warning of a run whose faults have ended early.
     pub(crate) fn advice_on_repeated_work(&self, seed: u64) -> Option<Advice> {
         let line = self.growth.work.servers.as_ref()?.ended_faults.as_ref()?;
-        let example = if line.is_empty() { String::new() } else { format!(", as in `{line}`") };
+        let example = Detail::Example(line).text();
         Some(Advice::of(&Finding::RepeatedWork { example }, seed))
     }
 }

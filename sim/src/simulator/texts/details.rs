@@ -1,0 +1,157 @@
+//! The fields of findings that are free text, and the lines that end the text of a failure.
+
+use std::fmt::Write;
+
+use super::frequent_lines;
+use crate::base::{HostSet, NodeId};
+use crate::model::findings::{Code, Finding, OPT_OUT};
+use crate::model::plan::FaultClass;
+use crate::simulator::subject::{AnyPlan, POLLS_TO_REST, SubjectInfo};
+
+/// The largest number of kinds of messages that a failure names.
+const MAX_KINDS: usize = 4;
+
+/// A field of a finding.
+#[derive(Clone, Copy)]
+pub(crate) enum Detail<'a> {
+    /// A run that would have `expected` events at `ends_ns`, and may have `max`.
+    TooLong {
+        events: u64,
+        now_ns: u64,
+        expected: u128,
+        ends_ns: u64,
+        max: u64,
+        is_taped: bool,
+        is_recovering: bool,
+    },
+    TooLongForTimeline {
+        max: u64,
+    },
+    /// Each kind of message with its count, the most frequent first.
+    MessagesUnderWay {
+        counts: &'a [(u8, u64)],
+        subject: &'a SubjectInfo,
+    },
+    /// `stopping` are the hosts that were signalled, and have not exited.
+    EndlessScript {
+        within_ns: u64,
+        has_drawn_faults: bool,
+        stopping: HostSet,
+    },
+    Restless {
+        limit_ns: u64,
+        tasks: &'a [String],
+    },
+    /// The recovery has ended after this many election `timeouts` without a commit.
+    CutShort {
+        timeouts: u64,
+    },
+    /// A line of a node's log.
+    Printed {
+        node: NodeId,
+        line: &'a str,
+    },
+    /// `fact` is the line that has repeated, and `lines` are all that keep coming.
+    RepeatedFact {
+        busy_ns: u64,
+        fact: &'a str,
+        lines: &'a [(u64, &'a str)],
+    },
+    /// A line that shows repeated work. It may be empty.
+    Example(&'a str),
+}
+
+impl Detail<'_> {
+    pub(crate) fn text(self) -> String {
+        match self {
+            Self::TooLong { events, now_ns, expected, ends_ns, max, is_taped, is_recovering } => {
+                let kind = if is_taped { "a tape" } else { "a run" };
+                let (end, field) = match is_recovering {
+                    true => ("has not recovered, and the deadline for that is", "recovery.catch_up_ns"),
+                    false => ("ends", "duration_ns"),
+                };
+                format!(
+                    "the run has {events} events after {} ms. It {end} at {} ms, after about {expected} events. The \
+                     limit for {kind} is {max}; lower {field}",
+                    now_ns / 1_000_000,
+                    ends_ns / 1_000_000
+                )
+            }
+            Self::TooLongForTimeline { max } => {
+                format!("the run has more than {max} events, which is the limit for a timeline")
+            }
+            Self::MessagesUnderWay { counts: [], .. } | Self::Example("") => String::new(),
+            Self::MessagesUnderWay { counts, subject } => {
+                let shown = counts
+                    .iter()
+                    .take(MAX_KINDS)
+                    .map(|(kind, count)| format!("{count} {}", subject.message_name(*kind)));
+                format!("\nmessages under way: {}", Vec::from_iter(shown).join(", "))
+            }
+            Self::EndlessScript { within_ns, has_drawn_faults, stopping } => {
+                let mut text = format!(
+                    "\nIt has had {} ms{}. If it needs longer, call `Test::within`.",
+                    within_ns / 1_000_000,
+                    if has_drawn_faults { " after the faults of the seed" } else { "" }
+                );
+                if !stopping.is_empty() {
+                    let _ = write!(text, "\nThe process of {stopping:?} has not exited after its signal.");
+                }
+                text
+            }
+            Self::Restless { limit_ns, tasks } => format!(
+                "\nThe node has been busy without a break for the limit of {} ms and {POLLS_TO_REST} polls. Look for a \
+                 loop around `yield_now`, `sleep(0)` or a closed channel in: {}. A task that polls for ever, or for \
+                 longer than that, must sleep between its polls.",
+                limit_ns / 1_000_000,
+                tasks.join(", ")
+            ),
+            Self::CutShort { timeouts } => format!(
+                "\nthe recovery was cut short as a livelock: the nodes were busy for {timeouts} election timeouts, and \
+                 committed nothing"
+            ),
+            Self::Printed { node, line } => format!("{node}: {line}"),
+            Self::RepeatedFact { busy_ns, fact, lines } => format!(
+                "\nFor {} ms, a server has kept stating:\n| {fact}{}\nIf such work is normal in a recovery, raise \
+                 storm_after.",
+                busy_ns / 1_000_000,
+                frequent_lines(lines)
+            ),
+            Self::Example(line) => format!(", as in `{line}`"),
+        }
+    }
+}
+
+/// Ends the `text` of a failure with the choices of a cluster file, and with the ways to opt out of `finding`. `parts`
+/// are the optional parts of the run that could cause it in a correct system.
+pub(crate) fn add_last_lines(text: &mut String, finding: &Finding, plan: &AnyPlan, parts: &[&'static str]) {
+    let choices = plan.settings.deployment.as_ref().map(|deployment| deployment.choices.join("; "));
+    if let Some(choices) = choices.filter(|choices| !choices.is_empty()) {
+        *text = format!("{}\nthe run has {choices}", text.trim_end());
+    }
+    if let Some(line) = how_to_opt_out(finding, plan.subject(), parts) {
+        *text = format!("{}\n{line}", text.trim_end());
+    }
+}
+
+/// `None` if only a bug can cause `finding`.
+fn how_to_opt_out(finding: &Finding, subject: &SubjectInfo, parts: &[&'static str]) -> Option<String> {
+    // Each element of `names` is one way to opt out: a list of names for `without`.
+    let (cause, names) = match finding.code().correct_cause() {
+        // A lease also needs clocks that neither jump nor stop.
+        Some(cause) if finding.code() == Code::UnconfirmedRead => {
+            let clocks = [FaultClass::ClockForward, FaultClass::ClockBackward, FaultClass::ClockFreeze];
+            let names = [finding.checker()].into_iter().chain(clocks.map(FaultClass::name)).collect();
+            (cause, vec![names])
+        }
+        Some(cause) => (cause, vec![vec![finding.checker()]]),
+        None => ("your system is not meant to pass this", parts.iter().map(|name| vec![*name]).collect()),
+    };
+    // Real servers opt out with a key in their cluster file, and other subjects with a method call.
+    let spelled = |names: &Vec<&str>| match subject.platform.has_kernel {
+        true => format!(" = {names:?}"),
+        false => format!("(&{names:?})"),
+    };
+    let calls = Vec::from_iter(names.iter().map(spelled)).join(", or without");
+    (!names.is_empty()).then(|| format!("If {cause}{OPT_OUT}{calls}"))
+}
