@@ -130,6 +130,57 @@ fn a_decision_by_text_is_found() {
     assert_eq!(decisions_by_text("first.signature == second.signature\nfailure.detail.lines()"), [""; 0]);
 }
 
+/// The lines of `code` that the event loop must not have: those that name a workload, Raft's facts, the checker for
+/// histories, serde or stored files, and those that format a text. Comments and the module `tests` do not count.
+///
+/// This finds only what a line names. The loop still depends on all of these through the concrete types of `trace`,
+/// `subject` and `texts`. It also has constant phrases, such as the reasons for leaving out a stage.
+fn foreign_to_the_event_loop(code: &str) -> Vec<&str> {
+    const NAMES: [&str; 7] =
+        ["histories::", "workload::", "raft_facts::", "subject.workload", "subject().workload", "serde", "stored::"];
+    const FORMATTING: [&str; 6] = ["format!", "format_args!", "write!", "writeln!", "to_string", ".in_words("];
+    /// The key and the verb of a command. The loop passes them on to the checkers.
+    const PLAIN_DATA: &str = "use crate::histories::linearizability::Access;";
+    let is_foreign = |line: &&str| {
+        let code = line.split("//").next().unwrap_or_default();
+        code != PLAIN_DATA && NAMES.iter().chain(&FORMATTING).any(|word| code.contains(word))
+    };
+    code.lines().take_while(|line| *line != "mod tests {").filter(is_foreign).collect()
+}
+
+#[test]
+fn the_event_loop_names_no_workload_or_file_format_and_formats_no_text() {
+    let (mut open, mut wrong) = (vec![sources().join("simulator/world")], Vec::new());
+    while let Some(path) = open.pop() {
+        if path.is_dir() {
+            open.extend(entries(&path));
+        } else {
+            let code = fs::read_to_string(&path).expect("a source file");
+            wrong.extend(foreign_to_the_event_loop(&code).iter().map(|line| format!("{}: {line}", path.display())));
+        }
+    }
+    assert!(wrong.is_empty(), "use `History`, `FactReader` or `texts` in these lines:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_workload_a_file_format_or_a_text_in_the_event_loop_is_found() {
+    for line in [
+        "use crate::histories::workload::Reply;",
+        "use crate::histories::raft_facts::Fact;",
+        "use crate::histories::linearizability::{Access, Verb};",
+        "self.cluster.subject.workload.is_some()",
+        "#[derive(serde::Serialize)]",
+        "crate::stored::read(text)",
+        "self.trace.remark(|| format!(\"{node} stops\"));",
+        "let _ = write!(detail, \"{node}\");",
+        "says: response.to_string(),",
+    ] {
+        assert_eq!(foreign_to_the_event_loop(line), [line]);
+    }
+    let correct = "assert!(is_up, \"{node} is down\");\n/// No `format!`.\nmod tests {\nformat!(\"{node}\")";
+    assert_eq!(foreign_to_the_event_loop(correct), [""; 0]);
+}
+
 #[test]
 fn every_source_file_is_in_a_layer() {
     let mut expected = [modules("lib.rs"), vec!["lib".to_owned()]].concat();
