@@ -74,6 +74,7 @@ impl Totals {
     }
 
     /// Calls `visit` for every count, with its key `[group, name]` and its value. `features` are those of the subject.
+    #[cfg_attr(not(feature = "command-line"), allow(dead_code, reason = "only checkpoints use it"))]
     pub(crate) fn for_each_count(&mut self, features: &[&'static str], mut visit: impl FnMut([&str; 2], &mut u64)) {
         let plain = [
             ("events", &mut self.events),
