@@ -4,7 +4,7 @@ pub(crate) mod context;
 
 pub mod subject;
 
-pub mod trace;
+pub(crate) use crate::trace;
 
 pub(crate) mod texts;
 
