@@ -52,7 +52,7 @@ impl Environment {
     ///
     /// # Errors
     /// As for [`read`](Self::read).
-    pub fn from_variables(variables: impl Iterator<Item = (String, String)>) -> Result<Self, String> {
+    pub(crate) fn from_variables(variables: impl Iterator<Item = (String, String)>) -> Result<Self, String> {
         let mut found = Self::default();
         for (name, value) in variables.filter(|(name, _)| name.starts_with(PREFIX)) {
             let number = || parse_seed(&value).map_err(|problem| format!("{name}: {problem}"));
@@ -87,7 +87,8 @@ impl Environment {
     /// Like [`folder`](Self::folder), but the folder's name also contains the name of the protocol. So the runs of
     /// different protocols and scenarios never share a folder.
     #[must_use]
-    pub fn run_folder(&self, subject: &str, scenario: &str, seed: u64) -> PathBuf {
+    #[cfg(any(test, feature = "command-line"))]
+    pub(crate) fn run_folder(&self, subject: &str, scenario: &str, seed: u64) -> PathBuf {
         let all = self.artifacts.as_deref().unwrap_or(Path::new("target/raft-sim"));
         all.join(run_name(subject, scenario, seed))
     }
@@ -136,7 +137,7 @@ pub(crate) fn short_hash(text: &str) -> u32 {
 ///
 /// # Errors
 /// One line that says what is wrong with `text`.
-pub fn parse_seed(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_seed(text: &str) -> Result<u64, String> {
     let parsed = match text.strip_prefix("0x").or(text.strip_prefix("0X")) {
         Some(digits) if !digits.starts_with('+') => u64::from_str_radix(digits, 16),
         None if !text.starts_with('+') => text.parse(),

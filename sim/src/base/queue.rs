@@ -131,7 +131,7 @@ impl<T> Queue<T> {
 
     /// The time of the next event. `None` if the queue is empty.
     #[must_use]
-    pub fn peek_ns(&self) -> Option<u64> {
+    pub(crate) fn peek_ns(&self) -> Option<u64> {
         if self.near > 0 {
             let bucket = self.first_occupied();
             return Some(self.slots[self.buckets[bucket].0 as usize].at_ns);
@@ -146,7 +146,7 @@ impl<T> Queue<T> {
 
     /// Takes out the next event, together with its time. `None` if it is later than `last_ns`.
     #[inline(always)]
-    pub fn pop_until(&mut self, last_ns: u64) -> Option<(u64, T)> {
+    pub(crate) fn pop_until(&mut self, last_ns: u64) -> Option<(u64, T)> {
         if self.near == 0 {
             if self.far_ns > last_ns || self.far.is_empty() {
                 return None;

@@ -63,7 +63,7 @@ pub struct Shrinking<'a> {
 }
 
 /// The usual value of [`Shrinking::most_events`]: some seconds of work for one failure.
-pub const USUAL_EVENTS: u64 = 30_000_000;
+pub(crate) const USUAL_EVENTS: u64 = 30_000_000;
 
 impl Shrinking<'_> {
     /// One thread, and the usual amount of work.

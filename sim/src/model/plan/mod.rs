@@ -73,6 +73,7 @@ pub use self::surroundings::{Clients, DiskPlan, Network};
 pub(crate) use self::triggers::MAX_KINDS;
 pub(crate) use self::triggers::{Aim, CallTrigger, Calls, Milestone, Moment, Trigger};
 pub(crate) use self::words::{ProcessRole, Wording, clocks_in_words};
+#[cfg(feature = "command-line")]
 pub(crate) use classes::Family;
 
 use crate::base::{MAX_NODES, NodeId, NodeSet, sort_by_key};

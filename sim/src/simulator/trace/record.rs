@@ -409,7 +409,7 @@ impl StateChange {
 
     /// True if the log entry at `index` was added, replaced or removed.
     #[must_use]
-    pub fn changes_entry(&self, index: u64) -> bool {
+    pub(crate) fn changes_entry(&self, index: u64) -> bool {
         self.log_from.is_some_and(|from| from <= index) && self.log_reach().is_some_and(|last| index <= last)
     }
 
@@ -438,7 +438,7 @@ impl Change {
 impl Record {
     /// The change in the visible state of `node`, if there is one.
     #[must_use]
-    pub fn state_change(&self, node: NodeId) -> Option<&StateChange> {
+    pub(crate) fn state_change(&self, node: NodeId) -> Option<&StateChange> {
         self.changes.iter().find_map(|change| match change {
             Change::State(state) if state.node == node => Some(state),
             _ => None,

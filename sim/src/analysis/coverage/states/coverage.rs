@@ -47,7 +47,8 @@ impl Coverage {
 
     /// The number of states that were first reached by `seed` or a higher seed.
     #[must_use]
-    pub fn new_from(&self, seed: u64) -> u64 {
+    #[cfg(any(test, feature = "command-line"))]
+    pub(crate) fn new_from(&self, seed: u64) -> u64 {
         self.0.values().filter(|(first, _)| *first >= seed).count() as u64
     }
 

@@ -19,7 +19,7 @@ use crate::simulator::subject::{AnyPlan, Subject};
 use crate::stored::tape::{AnyTape, Tape};
 
 /// The number of reruns, each with redrawn small choices, from which a `Share` is computed.
-pub const REROLLS: u64 = 16;
+pub(crate) const REROLLS: u64 = 16;
 
 /// If a tape has more decisions than this, `explain` does not test which of them the failure needs.
 pub const MAX_DECISIONS: usize = 200;

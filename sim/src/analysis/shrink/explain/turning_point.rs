@@ -28,7 +28,7 @@ pub struct Share {
 impl Share {
     /// True if at least half of them fail.
     #[must_use]
-    pub fn is_likely(self) -> bool {
+    pub(crate) fn is_likely(self) -> bool {
         2 * self.failing >= self.of
     }
 }
