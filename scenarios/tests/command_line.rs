@@ -14,7 +14,7 @@ const PEERS: &str = r#"{"Peers":[
 ]}"#;
 
 fn raft_sim(line: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
     command.args(line.split_whitespace());
     // With the last one, replay lines would name `cargo run`.
     command.env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS").env_remove("CARGO_MANIFEST_DIR");
@@ -333,7 +333,7 @@ fn the_command_that_replays_a_failure_names_the_subject_and_its_files() {
     let document: Value = serde_json::from_slice(&output.stdout).expect("one JSON document");
     assert_eq!((&document["subject"], &document["nodes"]), (&"kvstore-go".into(), &serde_json::json!([3, 3])));
     let failure = &document["failures"][0];
-    let program = format!("{} ", env!("CARGO_BIN_EXE_raft-sim"));
+    let program = format!("{} ", env!("CARGO_BIN_EXE_scenarios"));
     let replay = failure["replay"].as_str().expect("a command").strip_prefix(&program).expect("this program");
     assert!(replay.contains("--subject kvstore-go") && replay.contains(&files), "{replay}");
     let again: Value =

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 
 fn raft_sim(line: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
     command.args(line.split_whitespace()).env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS");
     command.output().expect("the command starts")
 }

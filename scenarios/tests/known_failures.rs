@@ -10,7 +10,7 @@ use serde_json::Value;
 const FAILING: &str = "fuzz --subject kvstore-go --count 30 --no-shrink";
 
 fn raft_sim(line: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
     command.args(line.split_whitespace()).env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS");
     command.output().expect("the command starts")
 }

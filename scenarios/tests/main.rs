@@ -1,8 +1,9 @@
-//! The tests of the command `raft-sim`, and the limits on allocations, in one executable.
+//! The tests of the command line, and the limits on allocations, in one executable.
 
 // Its allocator counts for each thread apart, so the other tests do not change its numbers.
 mod allocations;
 mod bench;
+mod cargo_sim;
 mod check;
 mod check_files;
 mod check_logs;

@@ -198,7 +198,7 @@ fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
     let printing = Scenario::<Printing<S>>::new("printing", "", &[], move |_| plan.clone()).without(&off);
     let run = sim::run_seed(&printing, seed).expect("the plan is valid");
     assert!(run.failure.is_none() || S::NAME == KvstoreGo::NAME, "seed {seed}: {:?}", run.failure);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
     command.args(["check", "--raft", "facts", "--json"]);
     for (name, lines) in files_of(PRINTED.take().into_iter().take(run.nodes.into()).collect(), &mut choice) {
         // The rotated part overlaps with the newest one.

@@ -88,7 +88,7 @@ fn the_summary_comes_before_shrinking_begins() {
 
 #[test]
 fn a_second_ctrl_c_ends_shrinking_and_still_prints_the_failures() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
     command.args("fuzz --subject kvstore-go --count 1000000000 --shrink-time 1h --out all".split(' '));
     let mut running = command.current_dir(folder("interrupted")).stdout(Stdio::piped()).spawn().expect("it starts");
     let id = running.id().to_string();

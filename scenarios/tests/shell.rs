@@ -13,7 +13,7 @@ pub(crate) fn folder(name: &str) -> PathBuf {
 
 /// Runs a line of a shell in `here`, in which `raft-sim` stands for the program.
 pub(crate) fn shell(here: &Path, line: &str) -> Output {
-    let line = line.replace("raft-sim", &format!("'{}'", env!("CARGO_BIN_EXE_raft-sim")));
+    let line = line.replace("raft-sim", &format!("'{}'", env!("CARGO_BIN_EXE_scenarios")));
     let mut command = Command::new("bash");
     command.args(["-o", "pipefail", "-c", &line]).current_dir(here);
     for name in ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_ARTIFACTS", "CARGO_MANIFEST_DIR"] {

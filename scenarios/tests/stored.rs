@@ -21,7 +21,7 @@ fn can_run() -> bool {
 }
 
 fn command(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
     command.args(arguments).env_clear();
     command
 }

@@ -20,7 +20,7 @@ fn row<'a>(text: &'a str, label: &str) -> &'a str {
 
 /// The lines of `text`, without those that have the path of the program.
 fn without_commands(text: &str) -> impl Iterator<Item = &str> {
-    text.lines().filter(|line| !line.contains(env!("CARGO_BIN_EXE_raft-sim")))
+    text.lines().filter(|line| !line.contains(env!("CARGO_BIN_EXE_scenarios")))
 }
 
 #[test]

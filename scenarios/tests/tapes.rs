@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 const KEPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/tapes/E3-counts-replies.json");
 
 fn raft_sim(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
     command.args(arguments).env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS");
     command.output().expect("the command starts")
 }

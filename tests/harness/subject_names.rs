@@ -12,9 +12,9 @@ fn each_subject_is_named_as_another_crate_must_name_it() {
         ($($subject:path),*) => { [$((stringify!($subject), type_name::<$subject>())),*] };
     }
     let named = named![
-        scenarios_light::subjects::raft_core_subject::RaftCore,
+        scenarios::subjects::raft_core_subject::RaftCore,
         scenarios::subjects::kvstore_subject::KvstoreServer,
-        scenarios_light::subjects::kvstore_go::KvstoreGo,
+        scenarios::subjects::kvstore_go::KvstoreGo,
         scenarios::subjects::tikv_raft::TikvRaft
     ];
     for (path, name) in named {

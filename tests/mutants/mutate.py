@@ -147,10 +147,10 @@ def main() -> None:
     # Names have no line numbers, so later commits draw mostly the same sample.
     drawn = sorted(mutants, key=lambda mutant: random.Random(args.draw + mutant.name).random())[: args.sample]
     sample = named_in(args.only, mutants) if args.only else drawn
-    build = ["build", "--quiet", "--profile=light", "--package=scenarios-light", f"--target-dir={work / 'target'}"]
-    call("cargo", *build, folder=work / "clone")
+    build = ["build", "--quiet", "--profile=light", "--package=scenarios", "--no-default-features"]
+    call("cargo", *build, f"--target-dir={work / 'target'}", folder=work / "clone")
 
-    campaign = Campaign(work / "target/light/raft-sim-light", args.scenario, args.seeds)
+    campaign = Campaign(work / "target/light/scenarios", args.scenario, args.seeds)
     counts: collections.Counter[tuple[str, str]] = collections.Counter()
     for mutant in sample:
         verdict = campaign.judge(mutant)

@@ -1,8 +1,8 @@
 //! Takes the place of the `main` of `cargo sim`. Runs the seeds on standard input in the scenario that its argument
 //! names, until one fails. Prints a line of JSON for the scenario, and then one for each seed.
 
-use scenarios_light::catalogue;
-use scenarios_light::subjects::raft_core_subject::RaftCore;
+use scenarios::catalogue;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::Subject;
 
 #[global_allocator]

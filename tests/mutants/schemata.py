@@ -210,5 +210,5 @@ def rewrite(clone: Path) -> list[Mutant]:
     write(source / "mutant.rs", switch.replace("COUNT: usize = 0;", f"COUNT: usize = {len(rewriter.mutants)};"))
     lib = original(source / "lib.rs").replace("#![no_std]", "#![no_std] #![allow(warnings)]")
     write(source / "lib.rs", lib + "pub mod mutant;\n")
-    write(clone / "scenarios/light/src/main.rs", (HERE / "runner.rs").read_text())
+    write(clone / "scenarios/src/main.rs", (HERE / "runner.rs").read_text())
     return rewriter.mutants

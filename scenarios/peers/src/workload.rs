@@ -1,4 +1,4 @@
-//! The parameters of the workload. They must equal those of `bench_plan` in `scenarios/light/src/catalogue/bench.rs`.
+//! The parameters of the workload. They must equal those of `bench_plan` in `scenarios/src/catalogue/bench.rs`.
 
 use std::ops::Range;
 use std::time::Duration;

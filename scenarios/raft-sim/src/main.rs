@@ -14,7 +14,7 @@ use std::process::ExitCode;
 static ALLOCATOR: sim::CountingAllocator<mimalloc::MiMalloc> = sim::CountingAllocator::new(mimalloc::MiMalloc);
 
 fn main() -> ExitCode {
-    // Without `-p`, cargo would start the program of `scenarios`, which has the same name.
+    // Without `-p`, cargo would start the program of `scenarios`.
     let cargo_options = if cfg!(feature = "openraft") { "-p raft-sim --features openraft" } else { "-p raft-sim" };
     let program = scenarios::cli::program().started_by(cargo_options);
     let program = sim::__private::with_full_version(program, env!("FULL_VERSION"));

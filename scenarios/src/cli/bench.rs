@@ -10,16 +10,16 @@ use crate::subjects::tikv_raft::TikvRaft;
 use crate::subjects::{CatalogueSubject, SubjectName};
 use crate::subjects::{kvstore_go::KvstoreGo, kvstore_subject::KvstoreServer, raft_core_subject::RaftCore};
 use clap::Parser;
-use scenarios_light::cli::{bench_raft_core, run_raft_core};
 use serde::Serialize;
 use sim::choices::Choices;
 use sim::command_line::numbers::{counted, grouped, per_second};
 use sim::command_line::{exit_code, hex, print, print_json};
 use sim::plan::PlanError;
+use sim::run::run_plan_with_general_checkers;
 use sim::{CampaignReport, Plan, RunReport, Subject, run_plan};
 
 use super::bench_swarm::{self, Swarm};
-use super::{VERSION, parsed};
+use super::full::{VERSION, parsed};
 
 /// Measure the speed of a fixed workload, and of the default scenario by fault class
 #[derive(Parser, Debug)]
@@ -78,7 +78,11 @@ struct Document {
 pub(super) fn run(arguments: Vec<OsString>) -> Result<ExitCode, String> {
     let Some(args) = parsed::<Args>(arguments)? else { return Ok(ExitCode::SUCCESS) };
     match args.subject {
-        SubjectName::RaftCore => measure::<RaftCore>(&args, Checkers::General, [bench_raft_core, run_raft_core]),
+        SubjectName::RaftCore => measure::<RaftCore>(
+            &args,
+            Checkers::General,
+            [run_plan_with_general_checkers::<RaftCore>, run_plan::<RaftCore>],
+        ),
         SubjectName::Kvstore => measure::<KvstoreServer>(&args, Checkers::All, [run_plan::<KvstoreServer>; 2]),
         SubjectName::KvstoreGo => measure::<KvstoreGo>(&args, Checkers::All, [run_plan::<KvstoreGo>; 2]),
         #[cfg(feature = "tikv-raft")]

@@ -1,62 +1,61 @@
-//! The command `raft-sim`: the protocols that it tests, and the commands that only this project has.
+//! The command line. `light.rs` has that of `cargo sim`, and `full.rs` that of `raft-sim`. This file has what they share.
 
+#[cfg(feature = "full")]
 mod bench;
+#[cfg(feature = "full")]
 mod bench_swarm;
+#[cfg(feature = "full")]
+mod full;
+#[cfg(not(feature = "full"))]
+mod light;
+#[cfg(feature = "full")]
 mod score;
 
-use std::ffi::OsString;
+use sim::command_line::{Files, Program, Protocol, Scenarios};
+use sim::engine::Explorable;
 
-use clap::Parser;
-use clap::error::ErrorKind;
-use scenarios_light::cli::{protocol, with_kvstore_go, with_raft_core};
-use sim::Replayed;
-use sim::command_line::{Program, usage_error};
+#[cfg(feature = "full")]
+pub use self::full::program;
+#[cfg(not(feature = "full"))]
+pub use self::light::program;
+use crate::subjects::CatalogueSubject;
+use crate::subjects::kvstore_go::{self, KvstoreGo};
+use crate::subjects::raft_core_subject::{self, RaftCore};
+use crate::{catalogue, cluster_files};
 
-use crate::explored::ExploredSubject;
-use crate::subjects::kvstore_subject::KvstoreServer;
-#[cfg(feature = "tikv-raft")]
-use crate::subjects::tikv_raft::TikvRaft;
-
-/// The version in reports.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
-
-/// The beginning of `--help`. `-h` shows its first line.
-const ABOUT: &str = "Deterministic simulation testing for Raft and other distributed systems.
-
-Runs a Raft in simulated clusters with faults, and checks election safety, log matching and more.
-Installed on Linux for x86-64, it also tests real servers: raft-sim fuzz --cluster FILE.";
-
-/// Describes the command line.
-#[must_use]
-pub fn program() -> Program {
-    let explored = Replayed::<KvstoreServer>::explored_settings;
-    let kvstore = protocol::<KvstoreServer, Replayed<KvstoreServer>>(explored);
-    let program = with_raft_core().about(ABOUT).started_by("-p scenarios").with(kvstore);
-    let program = with_kvstore_go(program);
-    #[cfg(feature = "tikv-raft")]
-    let program = program.with(protocol::<TikvRaft, Replayed<TikvRaft>>(Replayed::<TikvRaft>::explored_settings));
-    program
-        .command(
-            "check",
-            "Check a history from raft-sim, Jepsen or elle-cli, or the log files of a Raft",
-            sim::command_line::check_history,
+/// The command line with its default subject.
+fn with_raft_core() -> Program {
+    Program::new("raft-sim", env!("CARGO_PKG_VERSION"))
+        .about("Tests Raft in simulated clusters.")
+        .file_option(
+            "conf",
+            "Take the timeouts from this file (like raft_conf.json: EToutStart, EToutEnd and HTout in ms). Without \
+             --peers, all clusters then have 5 nodes",
         )
-        .command(
-            "bench",
-            "Measure the speed of a fixed workload, and of the default scenario by fault class",
-            bench::run,
+        .file_option(
+            "peers",
+            "Simulate a cluster with as many nodes as this file lists (like peers.json: Peers, each with P_id and \
+             Host). Nothing connects to the hosts",
         )
-        .command("score", "Inject known bugs, one at a time, and measure how soon fuzzing finds each", score::run)
+        .with(protocol::<RaftCore, RaftCore>(raft_core_subject::explored_settings))
 }
 
-/// Reads the arguments of a command. `None` if the user only wanted its `--help`, which is then printed.
-fn parsed<Args: Parser>(arguments: Vec<OsString>) -> Result<Option<Args>, String> {
-    match Args::try_parse_from(arguments) {
-        Ok(args) => Ok(Some(args)),
-        // clap reports `--help` as an error too.
-        Err(help) if help.kind() == ErrorKind::DisplayHelp => {
-            help.print().map(|()| None).map_err(|error| error.to_string())
-        }
-        Err(error) => Err(usage_error(&error)),
+/// Adds the subject `kvstore-go`.
+fn with_kvstore_go(program: Program) -> Program {
+    program.with(protocol::<KvstoreGo, KvstoreGo>(kvstore_go::explored_settings))
+}
+
+/// A protocol with all scenarios of the catalogue. `explore` searches `E` with `settings`.
+fn protocol<S: CatalogueSubject, E: Explorable + 'static>(settings: fn(bool) -> E::Settings) -> Protocol<S> {
+    Protocol::from_files(S::ABOUT, scenarios).explored_as::<E>(settings)
+}
+
+fn scenarios<S: CatalogueSubject>(files: &Files) -> Result<Scenarios<S>, String> {
+    let (conf, peers) = (files.get("conf"), files.get("peers"));
+    if conf.is_none() && peers.is_none() {
+        return Ok(catalogue::all::<S>(None).into_iter().collect());
     }
+    let files = cluster_files::read(conf, peers)?;
+    let scenarios: Scenarios<S> = catalogue::all::<S>(Some(&files)).into_iter().collect();
+    Ok(scenarios.with_note(files.describe()))
 }

@@ -10,6 +10,9 @@ use super::bugs::Bug;
 use super::trial::Trial;
 use crate::subjects::SubjectName;
 
+/// The package that is built. Its program has the same name.
+const PACKAGE: &str = "scenarios";
+
 /// A copy of the project, to which one patch after the other is applied and reverted. All builds share a target folder,
 /// so each compiles only what its patch changes.
 #[derive(Debug)]
@@ -88,13 +91,11 @@ impl Builds {
     fn build(&self, name: &str, trials: &[Trial]) -> Result<PathBuf, String> {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo.current_dir(&self.copy).arg("build").arg("--target-dir").arg(&self.target);
-        // The program of `cargo sim` builds much faster.
-        let is_light = trials.iter().all(|trial| trial.subject == SubjectName::RaftCore.name());
-        let (package, binary) =
-            if is_light { ("scenarios-light", "raft-sim-light") } else { ("scenarios", "raft-sim") };
-        cargo.args(["--quiet", "--profile", &self.profile, "--package", package, "--bin", binary]);
-        // None of the bugs is in the subjects behind features, and these take time to build.
-        cargo.arg("--no-default-features");
+        cargo.args(["--quiet", "--profile", &self.profile, "--package", PACKAGE, "--no-default-features"]);
+        // Without features, the build is much faster. No bug is in the subject `tikv-raft`.
+        if trials.iter().any(|trial| trial.subject != SubjectName::RaftCore.name()) {
+            cargo.args(["--features", "full"]);
+        }
         let run = |cargo: &mut Command| cargo.output().map_err(|error| format!("cannot run cargo: {error}"));
         let mut output = run(&mut cargo)?;
         // A bug may leave unused code behind. That must not fail the build, but other flags compile every crate again.
@@ -107,7 +108,7 @@ impl Builds {
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());
         }
         let program = self.programs.join(format!("{name}{EXE_SUFFIX}"));
-        let built = self.target.join(&self.profile).join(format!("{binary}{EXE_SUFFIX}"));
+        let built = self.target.join(&self.profile).join(format!("{PACKAGE}{EXE_SUFFIX}"));
         fs::copy(built, &program).map_err(|error| error.to_string())?;
         Ok(program)
     }

@@ -28,7 +28,7 @@ use trial::{Outcome, Trial};
 use sim::command_line::numbers::{counted, grouped};
 use sim::command_line::{print, print_json};
 
-use super::parsed;
+use super::full::parsed;
 
 /// The exit code if a bug was not found, has become harder to find, or did not build, or if the code without bugs
 /// failed.

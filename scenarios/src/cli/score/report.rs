@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim::__private::text_file;
 use sim::command_line::numbers::grouped;
 
-use super::super::VERSION;
+use super::super::full::VERSION;
 use super::bugs::{Bug, Cost};
 use super::trial::{MOST_SHRUNK, Outcome, READABLE_STEPS, Trial};
 use super::{Attempt, Scored};

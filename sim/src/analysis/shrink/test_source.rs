@@ -20,7 +20,7 @@ const EXPORTED_BY: [(&str, &str); 11] = [
 ];
 
 /// The crates on the right export the modules of those on the left.
-const FACADES: [(&str, &str); 2] = [("alloc::", "std::"), ("scenarios_light::", "scenarios::")];
+const FACADES: [(&str, &str); 1] = [("alloc::", "std::")];
 
 /// The crate of the command `raft-sim`. It has no library, so no test can name its types.
 const COMMAND: &str = "raft_sim";
@@ -129,7 +129,6 @@ mod tests {
         assert_eq!(public_path("my::node::Raft"), "my::node::Raft");
         assert_eq!(public_path("my::type::Raft<alloc::string::String>"), "my::r#type::Raft<std::string::String>");
         assert_eq!(public_path("my_alloc::r#gen::Raft<dyn my::Log>"), "my_alloc::r#gen::Raft<dyn my::Log>");
-        assert_eq!(public_path("scenarios_light::subjects::Raft"), "scenarios::subjects::Raft");
     }
 
     #[test]

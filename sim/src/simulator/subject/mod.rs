@@ -110,8 +110,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 ///
 /// Beside these, a subject names five types, and has a [`NAME`](Self::NAME). The [front page](crate#a-first-test) shows
 /// a complete subject. `sim/examples/token_ring.rs` is a small protocol with an invariant, `examples/own-protocol` is a
-/// crate whose protocol shows what it has decided, and `scenarios/light/src/subjects/raft_core_subject` is a whole
-/// Raft.
+/// crate whose protocol shows what it has decided, and `scenarios/src/subjects/raft_core_subject` is a whole Raft.
 ///
 /// With these functions alone, a run fails where a node panics, [stops](Outputs::stop), [refuses a
 /// message](Outputs::refuse) or answers a request that nobody sent, where timers or messages multiply without end, and
@@ -207,7 +206,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | relies on connections (TCP) | Set [`Nemesis::keeps_order`](crate::Nemesis::keeps_order): messages on a link arrive in order, and messages that are cut off leave a gap |
 /// | starts writes that may complete in any order | Set [`Options::writes_may_overtake`](crate::Options::writes_may_overtake) |
 /// | can neither be cloned nor compared | Wrap it in [`Replayed`] for an [exhaustive search](crate::engine::explore) |
-/// | has no disk | Its [`Disk`] holds nothing, and a restarted node is a new server (`scenarios/light/src/subjects/kvstore_go`) |
+/// | has no disk | Its [`Disk`] holds nothing, and a restarted node is a new server (`scenarios/src/subjects/kvstore_go`) |
 pub trait Subject: Sized {
     /// What an operator configures, the same on every node of a run. It is part of the [plan](crate::plan::Plan), so it
     /// must be plain data. Use `()` where there is nothing to configure.

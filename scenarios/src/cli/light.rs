@@ -1,13 +1,8 @@
-//! The command `cargo sim`: `raft-sim` with only the subjects that build quickly.
+//! The command line of `cargo sim`: only the subjects that build quickly.
 
-#![forbid(unsafe_code)]
+use sim::command_line::Program;
 
-use std::process::ExitCode;
-
-use scenarios_light::cli;
-
-#[global_allocator]
-static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);
+use super::{with_kvstore_go, with_raft_core};
 
 /// These take about 7 s of CPU time on an AMD EPYC.
 const SEEDS: u64 = 2_000;
@@ -22,12 +17,13 @@ The installed raft-sim has further subjects, and tests real servers with --clust
 const INSTALLED: &str = "cargo install --locked --path scenarios/raft-sim && raft-sim";
 const WITH_OPENRAFT: &str = "cargo install --locked --path scenarios/raft-sim --features openraft && raft-sim";
 
-fn main() -> ExitCode {
-    cli::with_kvstore_go(cli::with_raft_core())
+/// Describes the command line.
+#[must_use]
+pub fn program() -> Program {
+    with_kvstore_go(with_raft_core())
         .about(ABOUT)
         .alias("cargo sim")
         .default_count(SEEDS)
         .other_build(INSTALLED, &["kvstore", "tikv-raft", "cluster"], &["bench", "check", "debug", "doctor", "score"])
         .other_build(WITH_OPENRAFT, &["openraft"], &[])
-        .run(std::env::args_os())
 }

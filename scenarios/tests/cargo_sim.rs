@@ -1,16 +1,19 @@
-//! What `cargo sim` does differently from `raft-sim`. The tests of `scenarios` cover what they share.
+//! What `cargo sim` does differently from `raft-sim`. The other tests here cover what they share.
+//!
+//! `cargo test` builds the program with other features. So the tests that run it call the alias, and are ignored
+//! because of its build. CI runs them with `cargo test --test main -- --ignored cargo_sim::`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const INSTALLED: &str = "cargo install --locked --path scenarios/raft-sim && raft-sim";
 
-/// Runs the program as cargo does. Returns its exit code, its output and its errors.
+/// Runs `cargo sim`. Returns its exit code, its output and its errors.
 fn cargo_sim(arguments: &[&str]) -> (Option<i32>, String, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim-light"));
-    command.args(arguments).current_dir(ROOT).env("CARGO_MANIFEST_DIR", env!("CARGO_MANIFEST_DIR"));
+    let mut command = Command::new(env!("CARGO"));
+    command.args(["--quiet", "sim"]).args(arguments).current_dir(ROOT);
     let output = command.env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS").output().expect("it starts");
     let text = |bytes| String::from_utf8(bytes).expect("text");
     (output.status.code(), text(output.stdout), text(output.stderr))
@@ -39,6 +42,7 @@ fn first_shard(folder: &Path) -> PathBuf {
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn the_usual_campaign_has_2000_seeds() {
     assert!(cargo_sim(&["fuzz", "--help"]).1.contains("[default: 2000,"));
     let shard = fs::read_to_string(first_shard(&empty_folder("seeds"))).expect("a shard");
@@ -46,6 +50,7 @@ fn the_usual_campaign_has_2000_seeds() {
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn a_budget_of_events_is_not_capped_by_the_usual_seeds() {
     let (_, json, _) = cargo_sim(&["fuzz", "--budget-events", "5600000", "--json"]);
     let runs = json.lines().find_map(|line| line.trim().strip_prefix("\"runs\": ")?.trim_end_matches(',').parse().ok());
@@ -53,6 +58,7 @@ fn a_budget_of_events_is_not_capped_by_the_usual_seeds() {
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn printed_commands_use_the_alias() {
     let (code, text, _) = cargo_sim(&["fuzz", "--subject", "kvstore-go", "--count", "10", "--no-shrink"]);
     assert_eq!(code, Some(1), "{text}");
@@ -62,6 +68,7 @@ fn printed_commands_use_the_alias() {
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn another_subject_gets_the_command_that_has_it() {
     for verb in ["fuzz", "replay 0x2a", "shrink 0x2a", "explain 0x2a", "explore"] {
         for subject in ["kvstore", "tikv-raft"] {
@@ -77,6 +84,7 @@ fn another_subject_gets_the_command_that_has_it() {
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn shards_of_another_subject_get_the_command_that_merges_them() {
     let folder = empty_folder("shards");
     let shard = first_shard(&folder);
@@ -86,17 +94,20 @@ fn shards_of_another_subject_get_the_command_that_merges_them() {
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn bench_and_score_get_the_command_that_has_them() {
     assert_eq!(referral(&["bench"]), format!("{INSTALLED} bench"));
     assert_eq!(referral(&["score", "--bugs-dir", "my bugs"]), format!("{INSTALLED} score --bugs-dir 'my bugs'"));
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn a_cluster_file_gets_the_command_that_runs_it() {
     assert_eq!(referral(&["fuzz", "--cluster", "redis.toml"]), format!("{INSTALLED} fuzz --cluster redis.toml"));
 }
 
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn a_subject_of_no_build_is_unknown() {
     let (code, _, error) = cargo_sim(&["fuzz", "--subject", "paxos"]);
     assert_eq!(code, Some(2));
@@ -106,19 +117,21 @@ fn a_subject_of_no_build_is_unknown() {
 #[test]
 fn the_alias_builds_neither_kvstore_nor_the_raft_crate() {
     let config = fs::read_to_string(format!("{ROOT}/.cargo/config.toml")).expect("the alias");
-    assert!(config.contains(concat!("--package ", env!("CARGO_PKG_NAME"), " ")), "{config}");
+    assert!(config.contains(concat!("--package ", env!("CARGO_PKG_NAME"), " --no-default-features ")), "{config}");
     let mut tree = Command::new(env!("CARGO"));
     tree.args(["tree", "--frozen", "--edges=no-dev", "--prefix=none", "--package", env!("CARGO_PKG_NAME")]);
+    tree.arg("--no-default-features");
     let tree = String::from_utf8(tree.output().expect("cargo starts").stdout).expect("text");
     let packages: Vec<&str> = tree.lines().filter_map(|line| line.split(' ').next()).collect();
     assert!(packages.contains(&"raft-core"), "{tree}");
-    for heavy in ["kvstore", "imbl", "raft", "protobuf", "scenarios"] {
+    for heavy in ["kvstore", "imbl", "raft", "protobuf", "mimalloc", "flate2"] {
         assert!(!packages.contains(&heavy), "{heavy}");
     }
 }
 
 /// `raft-core` has fault points, which this scenario leaves out on purpose.
 #[test]
+#[ignore = "builds `cargo sim`"]
 fn the_scenario_of_the_readme_gives_no_warning() {
     let (code, output, error) = cargo_sim(&["fuzz", "--scenario", "elections", "--count", "5"]);
     assert_eq!(code, Some(0), "{error}");
