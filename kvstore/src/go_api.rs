@@ -26,9 +26,9 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
 
 use self::mailboxes::{Accepted, Mailboxes, serve_outbox};
-use crate::command::{Command, Operation};
-use crate::machine::StateMachine;
+use crate::StateMachine;
 use crate::server::{Applied, Options, Server};
+use crate::{Command, Operation};
 
 /// So many items of [`Raft::committed`] are ready for the receiver. They are few, since each may be a whole map.
 const READY_ITEMS: usize = 8;
@@ -352,13 +352,6 @@ mod tests {
             assert!(Raft::new(1, majority, &peers, &conf).is_err(), "{majority}");
         }
         assert!(Raft::new(9, 3, &peers, &conf).is_err(), "no such server");
-    }
-
-    #[test]
-    fn the_module_still_has_its_former_name() {
-        use crate::seed_api::LogEntry as FormerEntry;
-        let entry = FormerEntry { index: 7, data: "view|".to_owned() };
-        assert!(operation(&entry).is_ok());
     }
 
     #[test]

@@ -7,6 +7,8 @@
 //! - [`storage`] makes the log durable, and [`replica`] puts it all together: one server without clock, network or disk.
 //! - [`cluster_files`] reads the two files that describe a cluster: who its servers are, and their timeouts.
 //!
+//! All of these come from crates of their own. This crate adds the server and the client, behind the feature `server`.
+//!
 //! ```
 //! use kvstore::{Answer, Command, Operation, StateMachine};
 //!
@@ -32,43 +34,18 @@ compile_error!(
 pub mod client;
 #[cfg(feature = "server")]
 pub mod go_api;
-#[doc(hidden)]
-pub mod limits;
-pub mod registry;
-pub mod replica;
 #[cfg(feature = "server")]
 pub mod server;
-pub mod storage;
-pub mod transaction;
 
-/// True if this library has the server and the client: the feature `server`.
-#[doc(hidden)]
-pub const HAS_SERVER: bool = cfg!(feature = "server");
-
-/// The former name of [`go_api`].
-#[cfg(feature = "server")]
-#[doc(hidden)]
-pub use go_api as seed_api;
-
-mod answer;
-mod bytes;
-mod cluster_name;
-mod codec;
-mod command;
-mod limit_kind;
-mod machine;
 #[cfg(feature = "server")]
 mod pem;
-mod raft_codec;
 #[cfg(feature = "server")]
 mod tls;
 
-pub use answer::Answer;
-pub use bytes::Bytes;
-pub use codec::{Malformed, checksum};
-pub use command::{Command, Condition, LONGEST_KEY, LONGEST_VALUE, Operation, Stamp};
 #[doc(inline)]
 pub use kvstore_cluster_files as cluster_files;
-pub use machine::StateMachine;
-pub use machine::level::Level;
-pub use raft_codec::{decode_message, encode_message};
+#[doc(inline)]
+pub use kvstore_core::{
+    Answer, Bytes, Command, Condition, LONGEST_KEY, LONGEST_VALUE, Level, Malformed, Operation, Stamp, StateMachine,
+    checksum, decode_message, encode_message, registry, replica, storage, transaction,
+};

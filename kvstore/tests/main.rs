@@ -4,5 +4,4 @@
 mod codecs;
 #[cfg(feature = "server")]
 mod compatibility;
-mod restarts;
 mod stored;

@@ -124,7 +124,7 @@ fn the_alias_builds_neither_kvstore_nor_the_raft_crate() {
     let tree = String::from_utf8(tree.output().expect("cargo starts").stdout).expect("text");
     let packages: Vec<&str> = tree.lines().filter_map(|line| line.split(' ').next()).collect();
     assert!(packages.contains(&"raft-core"), "{tree}");
-    for heavy in ["kvstore", "imbl", "raft", "protobuf", "mimalloc", "flate2"] {
+    for heavy in ["kvstore-core", "imbl", "raft", "protobuf", "mimalloc", "flate2"] {
         assert!(!packages.contains(&heavy), "{heavy}");
     }
 }

@@ -5,9 +5,9 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::{Delivered, LogEntry};
-use crate::command::{LONGEST_VALUE, Operation};
 use crate::replica::{Outcome, Request};
 use crate::server::Server;
+use crate::{LONGEST_VALUE, Operation};
 
 /// The outbox waits while the commands without an outcome have so many bytes.
 const MOST_OPEN_BYTES: usize = 64 << 20;

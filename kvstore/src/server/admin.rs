@@ -37,10 +37,10 @@ use super::metrics::{self, Metrics};
 use super::node::Event;
 use super::runs::Runs;
 use super::status::{MemberStatus, Status, TO_BE_PROMOTED, role_name};
-use crate::command::Operation;
-use crate::limit_kind::LimitKind;
+use crate::Operation;
 use crate::registry::ClusterId;
 use crate::replica::{Outcome, Query, Request};
+use kvstore_core::limit_kind::LimitKind;
 
 /// A change of members is answered when it is committed; catching up comes after that.
 const LONGEST_ANSWER: Duration = Duration::from_secs(10);

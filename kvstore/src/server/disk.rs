@@ -14,8 +14,8 @@ use super::file_guard::FileGuard;
 use super::metrics::Metrics;
 use super::node::now;
 use super::reserve::{Reserve, is_full};
+use crate::StateMachine;
 use crate::checksum;
-use crate::machine::StateMachine;
 use crate::replica::check_snapshot;
 use crate::storage::{Batch, Directory, DirectoryReader, FileName, Recovered, is_temporary};
 

@@ -8,9 +8,9 @@ use std::fmt;
 
 use raft_core::{Message, NodeId};
 
-use crate::bytes::Bytes;
-use crate::codec::{Malformed, Reader, Write};
-use crate::raft_codec::Coded;
+use crate::Bytes;
+use kvstore_core::codec::{Malformed, Reader, Write};
+use kvstore_core::raft_codec::Coded;
 
 /// The version of frames.
 pub const VERSION: u16 = 1;

@@ -9,8 +9,8 @@
 use std::collections::BTreeMap;
 
 use super::handshake::OLDEST;
-use crate::codec::{Malformed, Reader, Write};
 use crate::registry::{ClusterId, DirectoryId, Identity, Lineage, Objection, RunId, Start};
+use kvstore_core::codec::{Malformed, Reader, Write};
 
 /// What a server says of itself, and what it thinks of the other side.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -12,10 +12,10 @@ use super::lagging::Lagging;
 use super::link::{Links, Outgoing};
 use super::metrics::Metrics;
 use super::node::now;
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::replica::Clock;
 use crate::storage::DirectoryReader;
+use kvstore_core::limit_kind::LimitKind;
 
 type Replica = crate::replica::Replica<DirectoryReader, ChaCha8Rng>;
 

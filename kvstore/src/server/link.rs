@@ -27,8 +27,8 @@ use super::ports::resolve;
 use super::security::Security;
 use super::transport::{Stream, send};
 use super::trials::{Marks, Opener, Trials};
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
+use kvstore_core::limit_kind::LimitKind;
 
 /// The most messages that wait for one peer: more are dropped, as on any bad network.
 const QUEUE: usize = 4_096;

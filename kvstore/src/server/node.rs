@@ -19,8 +19,8 @@ use super::rescue::{self, rescue};
 use super::status::{Status, role_name};
 use super::subscribers::Subscriber;
 use super::upgrading::Upgrading;
-use crate::bytes::Bytes;
-use crate::machine::StateMachine;
+use crate::Bytes;
+use crate::StateMachine;
 use crate::replica::{AppliedEntry, Clock, Completion, Input, Notice, Outcome, Output, Replica, Request, Task};
 use crate::storage::{Backup, DirectoryReader};
 

@@ -28,8 +28,8 @@ use super::ports::Port;
 use super::security::Security;
 use super::transport::Stream;
 use super::trials::Trials;
-use crate::limit_kind::LimitKind;
 use crate::replica::{Outcome, Query, Request};
+use kvstore_core::limit_kind::LimitKind;
 
 /// How long a connection may take for its request, if others wait for its place.
 const GRACE: Duration = Duration::from_millis(100);

@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::metrics::{Counter, Gauge};
 use super::node::since_1970;
-use crate::limit_kind::{LimitKind, NAMES, Tally};
+use kvstore_core::limit_kind::{LimitKind, NAMES, Tally};
 
 /// For each limit: how often it was reached, and the minute of its last warning.
 #[derive(Debug, Default)]

@@ -27,8 +27,8 @@ use super::runs::{OpenRun, Runs};
 use super::security::Security;
 use super::transport::{Stream, send};
 use super::trials::{Opener, Trials};
-use crate::limit_kind::LimitKind;
 use crate::registry::Objection;
+use kvstore_core::limit_kind::LimitKind;
 
 /// How long a connection may take for its handshake, if others wait for its place.
 const GRACE: Duration = Duration::from_millis(100);

@@ -20,7 +20,7 @@ use tracing::warn;
 use super::metrics::Metrics;
 use super::security::Security;
 use super::transport::{LINGER, Stream, close_with};
-use crate::limit_kind::LimitKind;
+use kvstore_core::limit_kind::LimitKind;
 
 /// The pause after a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(100);

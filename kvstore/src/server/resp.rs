@@ -8,9 +8,9 @@ use std::sync::LazyLock;
 use bytes::{Buf, Bytes, BytesMut};
 use redis_protocol::resp2::types::BytesFrame;
 
-use crate::command::LONGEST_VALUE;
-use crate::limit_kind::LimitKind;
+use crate::LONGEST_VALUE;
 use crate::transaction::integer;
+use kvstore_core::limit_kind::LimitKind;
 
 /// The most arguments of one command.
 pub const MOST_ARGUMENTS: usize = 250_000;

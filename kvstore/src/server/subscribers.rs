@@ -6,8 +6,8 @@ use std::sync::{Arc, Weak};
 
 use raft_core::{LogIndex, Payload, Raft};
 
-use crate::bytes::Bytes;
-use crate::machine::StateMachine;
+use crate::Bytes;
+use crate::StateMachine;
 
 /// So many bytes of commands wait in the queue of a subscriber. Further ones wait in the log, until it is compacted.
 const QUEUE_BYTES: usize = 16 << 20;

@@ -11,7 +11,7 @@ use raft_core::NodeId;
 use tracing::{error, info};
 
 use super::handshake::NONCE;
-use crate::codec::{Malformed, Reader, Write};
+use kvstore_core::codec::{Malformed, Reader, Write};
 
 /// A nonce for each secret that a server takes (`peer_secret.rs`). They are new after each reload. Empty if the server
 /// has nothing to reload, or has told nothing.

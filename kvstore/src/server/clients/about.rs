@@ -5,7 +5,7 @@ use tokio::sync::oneshot;
 
 use super::Clients;
 use super::catalogue::LocalCall;
-use crate::bytes::Bytes;
+use crate::Bytes;
 use crate::server::node::Event;
 use crate::transaction::{Reply, matches, option};
 

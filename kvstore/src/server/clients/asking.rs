@@ -9,10 +9,10 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::operations::Said;
 use super::{Clients, LONGEST_ANSWER};
-use crate::limit_kind::LimitKind;
 use crate::replica::{Completion, Outcome, Task};
 use crate::server::node::Event;
 use crate::transaction::{Reply, Transaction};
+use kvstore_core::limit_kind::LimitKind;
 
 /// The time between two attempts.
 const PAUSE: Duration = Duration::from_millis(20);

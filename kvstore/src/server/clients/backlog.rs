@@ -12,8 +12,8 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit};
 
 use super::Closed;
 use super::memory::Memory;
-use crate::limit_kind::LimitKind;
 use crate::server::transport::Stream;
+use kvstore_core::limit_kind::LimitKind;
 
 const PIECE: usize = 64 << 10;
 /// The most bytes that are read ahead for one client.

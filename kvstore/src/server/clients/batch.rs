@@ -10,11 +10,11 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::groups::Member;
-use crate::bytes::Bytes;
-use crate::limit_kind::Tally;
+use crate::Bytes;
 use crate::server::node::now;
 use crate::server::scripts::{Budget, Job, Rerun};
 use crate::transaction::{Draft, Reply};
+use kvstore_core::limit_kind::Tally;
 
 /// A batch begins no further job after this time.
 const LONGEST_BATCH: Duration = Duration::from_millis(30);

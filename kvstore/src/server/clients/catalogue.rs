@@ -1,7 +1,7 @@
 //! The table of the commands that a server answers itself, and `COMMAND`, by which cluster clients find the keys of a command.
 
 use super::scripting::split_keys;
-use crate::bytes::Bytes;
+use crate::Bytes;
 use crate::transaction::table::{self, COMMANDS, Keys};
 use crate::transaction::{Call, Reply, option};
 

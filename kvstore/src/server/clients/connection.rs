@@ -18,13 +18,13 @@ use super::operations::{self, Said};
 use super::profile::Profile;
 use super::replies::Replies;
 use super::{AHEAD, Clients, Closed, Reason};
-use crate::bytes::Bytes;
+use crate::Bytes;
 use crate::client::PROTECTED;
-use crate::limit_kind::LimitKind;
 use crate::replica::Task;
 use crate::server::scripts::{Job, Step};
 use crate::server::transport::Stream;
 use crate::transaction::{Call, Reply, Transaction, Watch, table};
+use kvstore_core::limit_kind::LimitKind;
 
 /// A longer command between two scripts runs on its own, so that no limit of scripts applies to it.
 const SMALL_CALL: usize = 4 << 10;

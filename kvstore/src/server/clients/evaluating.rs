@@ -14,9 +14,9 @@ use super::Clients;
 use super::asking::unknown;
 use super::batch::{Batch, MOST_KEYS, Replies, Sequence, Waiting};
 use super::groups::{Group, Groups, Member};
-use crate::limit_kind::LimitKind;
 use crate::server::scripts::Job;
 use crate::transaction::{Attempts, Draft, Reply, Transaction};
+use kvstore_core::limit_kind::LimitKind;
 
 /// A job that has not taken effect after this time is refused.
 pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(30);

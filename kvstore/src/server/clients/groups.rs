@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::bytes::Bytes;
+use crate::Bytes;
 
 /// What can be in a group.
 pub(super) trait Member {

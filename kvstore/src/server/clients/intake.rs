@@ -14,8 +14,8 @@ use tokio::time::{Instant, timeout_at};
 use super::backlog::SharedBacklog;
 use super::memory::Memory;
 use super::{AHEAD, Closed, SLOWEST};
-use crate::limit_kind::LimitKind;
 use crate::server::resp::{HTTP, LONG_ARGUMENT, LONGEST_COMMAND, Refusal, Splitter};
+use kvstore_core::limit_kind::LimitKind;
 
 /// The buffer that each connection has for itself, in bytes.
 const OWN_BUFFER: usize = 16 << 10;

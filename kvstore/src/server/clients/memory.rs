@@ -7,9 +7,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::SLOWEST;
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::transaction::{Listing, Reply};
+use kvstore_core::limit_kind::LimitKind;
 
 /// The most bytes that large commands of all clients have, from their arrival to their answer.
 const MOST_COMMAND_BYTES: usize = 32 << 20;

@@ -54,8 +54,8 @@ use super::runs::Runs;
 use super::security::Security;
 use super::transport::{Stream, set_keepalive};
 use crate::client::TOO_MANY_CLIENTS;
-use crate::limit_kind::LimitKind;
 use crate::transaction::Reply;
+use kvstore_core::limit_kind::LimitKind;
 
 /// The most commands of one client that are under way at once.
 const AHEAD: usize = 1_024;

@@ -4,10 +4,10 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::catalogue::LocalCall;
 use super::memory::Memory;
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::server::resp::{LONGEST_COMMAND, MOST_ARGUMENTS};
 use crate::transaction::{Call, Reply, Transaction, Watch};
+use kvstore_core::limit_kind::LimitKind;
 
 /// A connection keeps this much for itself. More comes from a pool that all connections share.
 const OWN_BYTES: usize = 16 << 10;

@@ -1,11 +1,11 @@
 //! The `KV.` commands, each of which becomes an [`Operation`].
 
-use crate::answer::Answer;
-use crate::bytes::Bytes;
-use crate::command::{Condition, Operation, Stamp};
-use crate::limit_kind::LimitKind;
+use crate::Answer;
+use crate::Bytes;
 use crate::replica::Task;
 use crate::transaction::{Reply, option};
+use crate::{Condition, Operation, Stamp};
+use kvstore_core::limit_kind::LimitKind;
 
 /// The reply to an operation.
 pub(super) enum Said {

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::Clients;
-use crate::limit_kind::LimitKind;
 use crate::replica::growth_of;
 use crate::transaction::{Call, Reply, Transaction};
+use kvstore_core::limit_kind::LimitKind;
 
 impl Clients {
     /// Returns a reply for each call. The calls are one transaction, unless a full disk refuses that: then the reads and

@@ -8,7 +8,7 @@ use tracing::warn;
 
 use super::about::{REDIS_VERSION, map};
 use super::catalogue::LocalCall;
-use crate::bytes::Bytes;
+use crate::Bytes;
 use crate::server::security::Security;
 use crate::transaction::{Call, Reply, integer, option, table};
 

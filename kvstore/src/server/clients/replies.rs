@@ -12,11 +12,11 @@ use tokio::time::{Instant, sleep, timeout};
 use super::backlog::SharedBacklog;
 use super::memory::Memory;
 use super::{Closed, SLOWEST};
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::server::metrics::Metrics;
 use crate::server::transport::Stream;
 use crate::transaction::Reply;
+use kvstore_core::limit_kind::LimitKind;
 
 /// The most bytes that are written at once, and collected before they are written.
 const PIECE: usize = 64 << 10;

@@ -9,11 +9,11 @@ use super::batch::Sequence;
 use super::catalogue::LocalCall;
 use super::evaluating::{LONGEST_WAIT, Queues, on_thread};
 use super::multi::Block;
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::server::metrics::Metrics;
 use crate::server::scripts::{Cache, Invocation, Job, Script, Step, check_syntax};
 use crate::transaction::{Reply, integer, option};
+use kvstore_core::limit_kind::LimitKind;
 
 /// A longer text may take the compiler so long that it would delay short scripts.
 const SHORT_TEXT: usize = 32 << 10;

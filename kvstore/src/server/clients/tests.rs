@@ -17,13 +17,13 @@ use super::intake::Intake;
 use super::multi::{Multi, Queued};
 use super::replies::Replies;
 use super::*;
+use crate::Bytes;
 use crate::StateMachine;
-use crate::bytes::Bytes;
-use crate::machine::Applied;
 use crate::registry::{DirectoryId, Registry};
 use crate::replica::{Completion, Task};
 use crate::server::scripts::Job;
 use crate::transaction::{Call, Reply, Transaction};
+use kvstore_core::Applied;
 
 const MIB: usize = 1 << 20;
 

@@ -3,9 +3,9 @@
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 
-use crate::limit_kind::{LimitKind, Tally};
 use crate::server::node::now;
 use crate::transaction::{Call, Draft, Halt, Reply};
+use kvstore_core::limit_kind::{LimitKind, Tally};
 
 /// The most bytes in the replies of all scripts of a job.
 const LONGEST_REPLY: usize = 64 << 20;

@@ -27,9 +27,9 @@ pub(super) use self::meter::Budget;
 use self::meter::{Meter, Stop};
 pub(super) use self::sandbox::check_syntax;
 pub(super) use self::script::Script;
-use crate::bytes::Bytes;
-use crate::limit_kind::Tally;
+use crate::Bytes;
 use crate::transaction::{Call, Draft, Halt, Reply, US_PER_MS, Watch};
+use kvstore_core::limit_kind::Tally;
 
 /// A script with its `KEYS` and `ARGV`.
 pub(super) struct Invocation {

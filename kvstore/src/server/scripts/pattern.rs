@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::meter::Meter;
-use crate::limit_kind::LimitKind;
+use kvstore_core::limit_kind::LimitKind;
 
 /// The most repeated items and parentheses in a pattern. Each is a level of recursion.
 const DEEPEST: usize = 200;

@@ -7,11 +7,11 @@ use mlua::{Lua, MultiValue, Scope, Table, Value};
 use super::meter::{Meter, Stop};
 use super::script::sha1;
 use super::{errors, values};
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::server::clients::{REDIS_VERSION, is_local_command};
 use crate::server::resp::LONGEST_COMMAND;
 use crate::transaction::{Call, Draft, Halt, Reply, integer, option, table};
+use kvstore_core::limit_kind::LimitKind;
 
 /// A command costs this many steps, and one more for each 64 bytes of its arguments.
 const COMMAND_STEPS: u64 = 100;

@@ -12,9 +12,9 @@ use super::errors::{self, SANDBOX_NAME, SCRIPT_NAME};
 use super::meter::{Budget, Meter, Stop};
 use super::script::LONGEST_SOURCE;
 use super::{Invocation, Script, json, redis, search, values};
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::transaction::{Draft, Reply};
+use kvstore_core::limit_kind::LimitKind;
 
 /// The limits are checked after this many instructions. They are few, because a single one can take many milliseconds.
 const CHECK_EVERY: u32 = 32;

@@ -1,8 +1,8 @@
 //! The text of a script, and what its first line declares.
 
-use crate::bytes::Bytes;
-use crate::limit_kind::LimitKind;
+use crate::Bytes;
 use crate::transaction::Reply;
+use kvstore_core::limit_kind::LimitKind;
 
 /// The longest text, in bytes. Nothing can interrupt the compiler, whose time grows with the square of some texts' length.
 pub(super) const LONGEST_SOURCE: usize = 256 << 10;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::*;
 use crate::StateMachine;
-use crate::machine::Applied;
-use crate::machine::correction::Correction;
 use crate::transaction::{Attempts, Transaction};
+use kvstore_core::Applied;
+use kvstore_core::Correction;
 
 /// Small, so that the tests are quick. The time never runs out, so each case must end by its count of steps.
 const SMALL: Budget = Budget { steps: 200_000, memory_bytes: 4 << 20, time: Duration::from_secs(3_600) };

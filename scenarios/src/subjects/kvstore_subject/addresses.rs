@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use kvstore::registry::{DirectoryId, Registry};
-use kvstore::{Bytes, StateMachine};
+use kvstore_core::registry::{DirectoryId, Registry};
+use kvstore_core::{Bytes, StateMachine};
 
 /// The registry of a server.
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! The operations and reads that the simulated clients ask for.
 
-use kvstore::{Answer, Bytes, Condition, Operation};
+use kvstore_core::{Answer, Bytes, Condition, Operation};
 use sim::linearizability::{Access, Outcome, Value as InHistory, Verb};
 use sim::{Choice, RequestId};
 

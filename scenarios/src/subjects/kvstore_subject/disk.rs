@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use kvstore::storage::{
+use kvstore_core::storage::{
     Batch, FileName, FileOperation, Files, MemoryFiles, Record, SECTOR, Stored, batch_in, recover, stored,
 };
 use raft_core::{Entries, Entry, LogIndex, LogWrite, Payload, Persist, Sequence};
@@ -316,9 +316,9 @@ fn some_sectors(operations: &[FileOperation], choice: &mut Choice) -> Vec<FileOp
 }
 
 /// What the checkers know an entry by.
-pub(super) fn identify(entry: &Entry<kvstore::Bytes>) -> LogEntry {
+pub(super) fn identify(entry: &Entry<kvstore_core::Bytes>) -> LogEntry {
     let digest = match &entry.payload {
-        Payload::Command(command) => kvstore::Command::digest(command),
+        Payload::Command(command) => kvstore_core::Command::digest(command),
         Payload::Noop | Payload::Membership(_) => LogEntry::NO_COMMAND,
     };
     LogEntry { term: entry.term.0, digest }

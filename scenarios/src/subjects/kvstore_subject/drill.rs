@@ -2,7 +2,7 @@
 //!
 //! A drill removes all keys, sets some, runs a few commands, and reads everything back. So its replies depend on no other request.
 
-use kvstore::transaction::Call;
+use kvstore_core::transaction::Call;
 use sim::Choice;
 
 pub(super) const KEYS: [&str; 3] = ["x", "y", "z"];

@@ -330,7 +330,7 @@ impl Model for Drills {
     fn initial(&self) {}
 
     fn key(&self, drill: &String) -> u64 {
-        kvstore::checksum(drill.as_bytes())
+        kvstore_core::checksum(drill.as_bytes())
     }
 
     fn step(&self, (): &(), drill: &String, answer: Option<&String>) -> Option<()> {

@@ -1,8 +1,8 @@
 //! Drives the replica: passes on the inputs of the simulator, and carries out the outputs of the replica.
 
-use kvstore::replica::{Clock, Input as ReplicaInput, Notice, Outcome, Output, Query, QueryAnswer, Request, Task};
-use kvstore::storage::{Batch, FileName, FileOperation, Files};
-use kvstore::{Answer, Operation as Verb, Stamp, decode_message, encode_message};
+use kvstore_core::replica::{Clock, Input as ReplicaInput, Notice, Outcome, Output, Query, QueryAnswer, Request, Task};
+use kvstore_core::storage::{Batch, FileName, FileOperation, Files};
+use kvstore_core::{Answer, Operation as Verb, Stamp, decode_message, encode_message};
 use raft_core::{LogPosition, SnapshotId};
 use sim::plan::Operation;
 use sim::{Input, NodeId, Outputs, RequestId, Response};
@@ -181,7 +181,7 @@ impl KvstoreServer {
     /// Called in each step. A real server checks on another thread, so the result may come many steps later.
     pub(super) fn check_received_snapshot(&mut self, clock: Clock) {
         if let Some(id) = self.replica.begin_snapshot_check() {
-            self.checked = Some(Box::new(kvstore::replica::check_snapshot(self.replica.files_mut(), id)));
+            self.checked = Some(Box::new(kvstore_core::replica::check_snapshot(self.replica.files_mut(), id)));
         }
         if let Some(state) = self.checked.take_if(|_| !sim::__private::is_snapshot_check_slow()) {
             self.replica.end_snapshot_check(clock, *state, &mut self.outputs);

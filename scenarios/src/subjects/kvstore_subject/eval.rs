@@ -1,7 +1,7 @@
 //! Runs a script as the server runs Lua: on a copy of the keys, whose writes then go into the log with a guard. The
 //! server's own [`Attempts`] decide how it goes on after a conflict.
 
-use kvstore::transaction::{Attempts, Call, Draft, Halt, Reply, Transaction};
+use kvstore_core::transaction::{Attempts, Call, Draft, Halt, Reply, Transaction};
 
 /// A script gets no further copy after so many transactions, and is refused. More would overload slow clusters.
 const MOST_TRANSACTIONS: u64 = 4;

@@ -1,6 +1,6 @@
 //! The free space on a server's disk. At a fault point, another program takes nearly all of it for a moment.
 
-use kvstore::checksum;
+use kvstore_core::checksum;
 
 const AMPLE_BYTES: u64 = 1 << 40;
 /// Too little for a snapshot, for entries, and for writes of clients; enough for a few writes; and enough for all of a run.

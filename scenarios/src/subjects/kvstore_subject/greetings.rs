@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use kvstore::registry::{ClusterId, DirectoryId, Identity, Objection, Registry, RunId};
-use kvstore::storage::{FileName, FileOperation, Recovered};
-use kvstore::{Bytes, StateMachine};
+use kvstore_core::registry::{ClusterId, DirectoryId, Identity, Objection, Registry, RunId};
+use kvstore_core::storage::{FileName, FileOperation, Recovered};
+use kvstore_core::{Bytes, StateMachine};
 use raft_core::{LogIndex, Raft};
 use sim::{Choice, NodeId, NodeSet, Setup};
 
@@ -59,7 +59,7 @@ impl Greetings {
         }
         let (server, has_data) = (core_id(setup.node).0, recovered.has_data());
         // A tape may give each start the same random numbers.
-        let unique = kvstore::checksum([server, setup.now_ns].map(u64::to_le_bytes).as_flattened());
+        let unique = kvstore_core::checksum([server, setup.now_ns].map(u64::to_le_bytes).as_flattened());
         let is_founder = |node: &NodeId| setup.members.contains(*node) && setup.members.contains(setup.node);
         let founders = NodeId::all(setup.nodes).filter(is_founder).map(|node| core_id(node).0).collect();
         let (last_index, addresses) = recovered.addresses();

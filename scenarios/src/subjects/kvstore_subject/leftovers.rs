@@ -1,8 +1,8 @@
 //! Snapshots that earlier crashes may have cut off. A run leaves such files too, but rarely with the name of the snapshot that
 //! the server takes next. So some starts find more of them.
 
-use kvstore::storage::{FileName, FileOperation, MemoryFiles, Recovered};
-use kvstore::{StateMachine, checksum};
+use kvstore_core::storage::{FileName, FileOperation, MemoryFiles, Recovered};
+use kvstore_core::{StateMachine, checksum};
 use raft_core::{LogIndex, LogPosition, Payload};
 
 /// How many of the last entries get such a snapshot.

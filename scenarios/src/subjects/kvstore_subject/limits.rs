@@ -26,7 +26,7 @@ pub(super) const DEFINITIONS: &[(&str, &str)] = &[
 ];
 
 pub(super) fn install() {
-    kvstore::limits::install(sim::knob, |name| sim::sometimes(true, name));
+    kvstore_core::limits::install(sim::knob, |name| sim::sometimes(true, name));
 }
 
 pub(super) fn is_small(name: &'static str) -> bool {

@@ -35,10 +35,10 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use kvstore::registry::ClusterId;
-use kvstore::replica::{Clock, Input as ReplicaInput, Output, Replica, SnapshotPolicy};
-use kvstore::storage::{FileName, FileOperation, MemoryFiles, recover};
-use kvstore::{Answer, Bytes, Operation as Verb, StateMachine, decode_message};
+use kvstore_core::registry::ClusterId;
+use kvstore_core::replica::{Clock, Input as ReplicaInput, Output, Replica, SnapshotPolicy};
+use kvstore_core::storage::{FileName, FileOperation, MemoryFiles, recover};
+use kvstore_core::{Answer, Bytes, Operation as Verb, StateMachine, decode_message};
 use raft_core::{LogIndex, Message, Payload, RoleName, Time};
 use sim::checkers::About;
 use sim::engine::Fingerprint;
@@ -358,7 +358,7 @@ impl Subject for KvstoreServer {
         let (next_expiry_ms, log_time_ms) = (self.machine().next_expiry_ms(), self.machine().now_ms());
         // Before the input, so that clients cannot take all room for uncommitted entries.
         if self.is_upgraded {
-            self.replica.raise_level(clock, kvstore::Level::AbsoluteDeadlines);
+            self.replica.raise_level(clock, kvstore_core::Level::AbsoluteDeadlines);
         }
         if let Some(input) = self.replica_input(clock, input, out) {
             let term = match &input {

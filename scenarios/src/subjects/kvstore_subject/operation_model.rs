@@ -1,6 +1,6 @@
 //! The model of the operations for which the simulator's own model has no verb. They have keys of their own.
 
-use kvstore::{Answer, Bytes, Condition, Operation};
+use kvstore_core::{Answer, Bytes, Condition, Operation};
 use sim::linearizability::{Model, Op, Verdict, check};
 
 /// Begins the names of these keys.
@@ -45,7 +45,7 @@ impl Model for Register {
     }
 
     fn key(&self, input: &String) -> u64 {
-        kvstore::checksum(input.split('|').next().unwrap_or_default().as_bytes())
+        kvstore_core::checksum(input.split('|').next().unwrap_or_default().as_bytes())
     }
 
     fn step(&self, old: &Self::State, input: &String, said: Option<&String>) -> Option<Self::State> {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use kvstore::Operation;
+use kvstore_core::Operation;
 use sim::linearizability::Access;
 use sim::{Choice, RequestId};
 

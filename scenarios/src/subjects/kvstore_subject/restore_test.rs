@@ -1,9 +1,9 @@
 //! A test that some servers run when they start: a backup of their disk must restore to a new cluster with the same
 //! data.
 
-use kvstore::registry::ClusterId;
-use kvstore::storage::{Backup, FileOperation, MemoryFiles, StorageError, owner, recover};
-use kvstore::{Bytes, StateMachine};
+use kvstore_core::registry::ClusterId;
+use kvstore_core::storage::{Backup, FileOperation, MemoryFiles, StorageError, owner, recover};
+use kvstore_core::{Bytes, StateMachine};
 
 use super::SEGMENT_BYTES;
 use super::leftovers::replay;

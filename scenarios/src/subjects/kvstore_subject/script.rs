@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use kvstore::replica::Task;
-use kvstore::transaction::{Call, Reply, Transaction, Watch};
+use kvstore_core::replica::Task;
+use kvstore_core::transaction::{Call, Reply, Transaction, Watch};
 use sim::{Choice, RequestId};
 
 use super::eval::{Eval, SOON, Step};

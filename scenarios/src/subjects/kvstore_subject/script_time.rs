@@ -1,7 +1,7 @@
 //! Scripts that ask for the time. Each sees a later time than one that ended before it began, on any server, unless a
 //! leader has corrected the log's time in between.
 
-use kvstore::Bytes;
+use kvstore_core::Bytes;
 use raft_core::{Payload, Raft};
 use sim::Choice;
 use sim::linearizability::{Model, Op, Verdict, check};

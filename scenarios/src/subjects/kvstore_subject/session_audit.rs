@@ -8,8 +8,8 @@
 
 use std::collections::BTreeMap;
 
-use kvstore::transaction::Transaction;
-use kvstore::{Answer, Bytes, Command, Level, Operation, Stamp, StateMachine};
+use kvstore_core::transaction::Transaction;
+use kvstore_core::{Answer, Bytes, Command, Level, Operation, Stamp, StateMachine};
 use raft_core::Payload;
 
 use super::limits::is_small;

@@ -1,7 +1,7 @@
 //! Tries on copies of the state machine what simulated clients never do: requests that overtake each other, more open
 //! requests than a session remembers, and sessions with large numbers.
 
-use kvstore::{Answer, Bytes, Command, Operation, Stamp, StateMachine};
+use kvstore_core::{Answer, Bytes, Command, Operation, Stamp, StateMachine};
 
 /// More requests than a session remembers answers for.
 const CROWD: u64 = 1_030;

@@ -6,7 +6,7 @@ use std::borrow::Borrow;
 use std::cell::Cell;
 use std::io;
 
-use kvstore::storage::{FileName, Files, MemoryFiles};
+use kvstore_core::storage::{FileName, Files, MemoryFiles};
 
 /// Files whose reads are interrupted, or return at least one byte. What happens depends only on the offset, the length
 /// and the number of earlier reads. It uses no random choices, so that it does not change those of the run.
@@ -53,7 +53,7 @@ fn mixed(number: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kvstore::storage::FileOperation;
+    use kvstore_core::storage::FileOperation;
 
     #[test]
     fn reads_are_short_or_interrupted_and_come_to_an_end() {

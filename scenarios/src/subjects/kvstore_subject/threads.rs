@@ -7,9 +7,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use kvstore::replica::Input;
-use kvstore::storage::{Batch, FileName, FileOperation};
-use kvstore::{StateMachine, checksum};
+use kvstore_core::replica::Input;
+use kvstore_core::storage::{Batch, FileName, FileOperation};
+use kvstore_core::{StateMachine, checksum};
 use raft_core::LogPosition;
 
 use super::disk::{Write, whole_file};

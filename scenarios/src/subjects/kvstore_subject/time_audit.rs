@@ -3,8 +3,8 @@
 //!
 //! Clients cannot check this: their histories have no wall clock.
 
-use kvstore::transaction::{Call, Transaction};
-use kvstore::{Bytes, StateMachine};
+use kvstore_core::transaction::{Call, Transaction};
+use kvstore_core::{Bytes, StateMachine};
 use raft_core::{Raft, RoleName};
 use sim::{Choice, NodeId, NodeSet};
 

@@ -3,9 +3,9 @@
 use mlua::{Error, Lua, Table, Value};
 
 use super::settings::{Setting, Settings};
-use crate::limit_kind::LimitKind;
 use crate::server::scripts::errors;
 use crate::server::scripts::meter::Meter;
+use kvstore_core::limit_kind::LimitKind;
 
 pub(super) fn decode(lua: &Lua, meter: &Meter, settings: &Settings, text: &[u8]) -> mlua::Result<Value> {
     meter.charge(text.len() as u64)?;

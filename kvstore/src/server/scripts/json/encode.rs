@@ -4,9 +4,9 @@ use mlua::{Function, Lua, LuaString, Table, Value};
 
 use super::decode::ESCAPES;
 use super::settings::{Setting, Settings};
-use crate::limit_kind::LimitKind;
 use crate::server::scripts::meter::{Meter, Stop};
 use crate::server::scripts::{errors, values};
+use kvstore_core::limit_kind::LimitKind;
 
 pub(super) fn encode(lua: &Lua, meter: &Meter, settings: &Settings, value: Value) -> mlua::Result<LuaString> {
     let mut encoder = Encoder { lua, meter, settings, next: lua.globals().raw_get("next")?, text: Vec::new() };
