@@ -40,6 +40,6 @@ impl Explorable for KvstoreGo {
 }
 
 /// The settings of the cluster that `explore` searches. The program has neither PreVote nor CheckQuorum.
-pub fn explored_settings(_: bool) -> Settings {
+pub(crate) fn explored_settings(_: bool) -> Settings {
     Settings { election_timeout_ms: (100, 200), heartbeat_ms: 50, majority: None, keys: 1 }
 }

@@ -24,8 +24,7 @@ use sim::linearizability::{Access, Outcome};
 use sim::subject::{AppliedDigest, Observation, Role, TermAndVote};
 use sim::{Choice, Disk, Input, LogEntry, NodeId, Outputs, RequestId, Response, Setup, Subject};
 
-#[doc(hidden)]
-pub use self::explored::explored_settings;
+pub(crate) use self::explored::explored_settings;
 pub use self::message::{Entry, Message};
 pub use self::settings::Settings;
 use crate::kv::{Answer, Command, Map, Value, Verb};

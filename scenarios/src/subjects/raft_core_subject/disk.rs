@@ -244,6 +244,6 @@ pub(super) fn identify(entry: &Entry<Command>) -> LogEntry {
 }
 
 /// The term and vote of the core, as the simulator knows them.
-pub fn term_and_vote(term: Term, voted_for: Option<raft_core::NodeId>) -> TermAndVote {
+pub(crate) fn term_and_vote(term: Term, voted_for: Option<raft_core::NodeId>) -> TermAndVote {
     TermAndVote { term: term.0, voted_for: voted_for.map(sim_id) }
 }

@@ -8,7 +8,7 @@ use sim::engine::{Explorable, Fingerprint};
 use super::{RaftCore, Settings};
 
 /// The settings of the cluster that `explore` searches.
-pub fn explored_settings(has_pre_vote_and_check_quorum: bool) -> Settings {
+pub(crate) fn explored_settings(has_pre_vote_and_check_quorum: bool) -> Settings {
     let nodes =
         if has_pre_vote_and_check_quorum { NodeSet::all(sim::subject::MAX_NODES as u8) } else { NodeSet::default() };
     Settings { pre_vote: nodes, check_quorum: nodes, keys: 1, ..Settings::default() }

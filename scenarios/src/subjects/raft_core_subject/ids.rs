@@ -5,17 +5,17 @@ use sim::subject::Role;
 use sim::{NodeId, RequestId};
 
 /// The simulator counts nodes from 0, and the core from 1.
-pub fn core_id(node: NodeId) -> raft_core::NodeId {
+pub(crate) fn core_id(node: NodeId) -> raft_core::NodeId {
     raft_core::NodeId(u64::from(node.0) + 1)
 }
 
 /// The inverse of [`core_id`].
-pub fn sim_id(node: raft_core::NodeId) -> NodeId {
+pub(crate) fn sim_id(node: raft_core::NodeId) -> NodeId {
     NodeId((node.0 - 1) as u8)
 }
 
 /// A role of the core, as the simulator knows it.
-pub fn sim_role(role: RoleName) -> Role {
+pub(crate) fn sim_role(role: RoleName) -> Role {
     match role {
         RoleName::Follower => Role::Follower,
         RoleName::PreCandidate => Role::PreCandidate,

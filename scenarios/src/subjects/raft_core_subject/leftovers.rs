@@ -3,7 +3,7 @@
 use raft_core::{Command, Entry, FlowStatus, LogIndex, Raft, Snapshot};
 
 /// The names of the sizes that [`work_in_progress`] returns.
-pub const WORK_IN_PROGRESS: [&str; 5] = [
+pub(crate) const WORK_IN_PROGRESS: [&str; 5] = [
     "leadership transfers",
     "uncommitted bytes",
     "appends or bytes in flight to followers that have all",
@@ -34,7 +34,7 @@ pub(super) fn needless_snapshots<P, R>(raft: &Raft<P, R>) -> u64 {
 }
 
 /// `trailing_entries` may stay in the log behind a snapshot.
-pub fn work_in_progress<P: Command, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(&'static str, u64)> {
+pub(crate) fn work_in_progress<P: Command, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(&'static str, u64)> {
     let status = raft.status();
     let (mut in_flight, mut snapshots) = (0, 0);
     // Other followers may be down.

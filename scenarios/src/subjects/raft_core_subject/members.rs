@@ -8,7 +8,7 @@ use super::ids::{core_id, sim_id};
 
 /// The changes that turn the membership `now` into one with exactly these voters and learners. With `promotes`, new
 /// voters join or stay as learners, and are promoted once they have caught up.
-pub fn changes_between(
+pub(crate) fn changes_between(
     now: &raft_core::Membership,
     voters: NodeSet,
     learners: NodeSet,
@@ -35,7 +35,7 @@ pub fn changes_between(
 }
 
 /// The core's membership in the simulator's type.
-pub fn membership(members: &raft_core::Membership) -> Membership {
+pub(crate) fn membership(members: &raft_core::Membership) -> Membership {
     let set =
         |ids: &mut dyn Iterator<Item = raft_core::NodeId>| ids.fold(NodeSet::default(), |set, id| set.with(sim_id(id)));
     Membership {

@@ -5,7 +5,7 @@ use sim::NodeId;
 use sim::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
 /// What the sender of `message` is bound to from now on, even after a crash.
-pub fn claim_in<P>(from: NodeId, to: NodeId, message: &Message<P>) -> Option<Claim> {
+pub(crate) fn claim_in<P>(from: NodeId, to: NodeId, message: &Message<P>) -> Option<Claim> {
     let promise = match message {
         Message::RequestVote(request) => Promise::Vote { term: request.term.0, candidate: from },
         Message::RequestVoteReply(reply) if reply.granted => Promise::Vote { term: reply.term.0, candidate: to },
@@ -23,7 +23,7 @@ pub fn claim_in<P>(from: NodeId, to: NodeId, message: &Message<P>) -> Option<Cla
 }
 
 /// The text of a message in a timeline.
-pub fn describe_message<P>(message: &Message<P>) -> String {
+pub(crate) fn describe_message<P>(message: &Message<P>) -> String {
     match message {
         Message::PreVote(request) => format!("PreVote t{} last {}", request.term, position(request.last)),
         Message::PreVoteReply(reply) => {
@@ -81,7 +81,7 @@ fn position(position: LogPosition) -> String {
 }
 
 /// What `message` tells its receiver about the current leader or a candidate.
-pub fn says_of_leader<P>(message: &Message<P>) -> Option<LeadershipMessage> {
+pub(crate) fn says_of_leader<P>(message: &Message<P>) -> Option<LeadershipMessage> {
     match message {
         Message::AppendEntries(append) => Some(LeadershipMessage::Leads(append.term.0)),
         Message::InstallSnapshot(part) => Some(LeadershipMessage::Leads(part.term.0)),
@@ -96,7 +96,7 @@ pub fn says_of_leader<P>(message: &Message<P>) -> Option<LeadershipMessage> {
 
 /// The term that the receiver of `message` must adopt, if it is later than its own. A receiver with CheckQuorum `is_sticky`.
 #[inline]
-pub fn binding_term<P>(message: &Message<P>, is_sticky: bool) -> Option<u64> {
+pub(crate) fn binding_term<P>(message: &Message<P>, is_sticky: bool) -> Option<u64> {
     match message {
         Message::PreVote(_) => None,
         Message::PreVoteReply(reply) if reply.granted => None,
@@ -117,7 +117,7 @@ pub(crate) fn follows_leader_of<P>(message: &Message<P>) -> Option<u64> {
 }
 
 /// The bytes of the entries or of the part of a snapshot in `message`.
-pub fn message_bytes<P: raft_core::Command>(message: &Message<P>) -> u64 {
+pub(crate) fn message_bytes<P: raft_core::Command>(message: &Message<P>) -> u64 {
     match message {
         Message::AppendEntries(append) => append.entries.iter().map(raft_core::Entry::size_bytes).sum(),
         Message::InstallSnapshot(part) => part.data.len() as u64,

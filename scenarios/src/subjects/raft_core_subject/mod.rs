@@ -47,16 +47,15 @@ use self::messages::{follows_leader_of, over_limit};
 pub use self::settings::Settings;
 use self::snapshot::{SnapshotStore, TakenSnapshot, restore};
 use self::snapshot_faults::checks_snapshots;
-// The crate `scenarios` needs these for `explore` and for the subject `kvstore`.
-#[doc(hidden)]
-pub use self::{
-    disk::term_and_vote,
+// The subject `kvstore` and the command line use these too.
+#[cfg(feature = "full")]
+pub(crate) use self::{disk::term_and_vote, plans::snapshot_catch_up_ns};
+pub(crate) use self::{
     explored::explored_settings,
     ids::{core_id, sim_id, sim_role},
     leftovers::{WORK_IN_PROGRESS, work_in_progress},
     members::{changes_between, membership},
     messages::{binding_term, claim_in, describe_message, message_bytes, says_of_leader},
-    plans::snapshot_catch_up_ns,
 };
 use crate::kv::{Answer, Command, Map, ReadPath, Value, Verb};
 
@@ -495,8 +494,7 @@ fn in_session(mut command: Command, choice: &mut Choice) -> Command {
 }
 
 /// The core's name for a client's way to read.
-#[doc(hidden)]
-pub fn read_mode(path: ReadPath) -> ReadMode {
+pub(crate) fn read_mode(path: ReadPath) -> ReadMode {
     match path {
         ReadPath::ReadIndex => ReadMode::ReadIndex,
         ReadPath::Lease => ReadMode::Lease,

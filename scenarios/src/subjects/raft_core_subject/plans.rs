@@ -220,7 +220,7 @@ fn favour_features(settings: &mut Settings, choice: &mut Choice) {
 /// A snapshot is sent in chunks, each after the previous one was acknowledged. The settings limit how many bytes are
 /// sent between two heartbeats. The time is doubled: the log may be compacted further in the meantime, and then the
 /// node needs another snapshot.
-pub fn snapshot_catch_up_ns(plan: &Plan<Settings>, size: u64) -> u64 {
+pub(crate) fn snapshot_catch_up_ns(plan: &Plan<Settings>, size: u64) -> u64 {
     let elections_ns = rival_elections_ns(plan);
     let Settings { snapshots: Some(_), heartbeat_ms, snapshot_bytes: (part, _, rate), .. } = plan.settings else {
         return elections_ns;

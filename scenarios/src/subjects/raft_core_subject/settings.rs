@@ -152,8 +152,7 @@ impl Settings {
 
     /// These settings after an upgrade of `node`. It changes what servers need not agree on: sizes, and the features of
     /// elections and reads. CheckQuorum stays if there are leases, since these need it on every follower.
-    #[doc(hidden)]
-    pub fn upgraded(&self, node: NodeId, choice: &mut Choice) -> Self {
+    pub(crate) fn upgraded(&self, node: NodeId, choice: &mut Choice) -> Self {
         let other = Self::draw(choice);
         let mut toggled = |nodes: NodeSet| if choice.chance_ppm(500_000) { flipped(nodes, node) } else { nodes };
         let pre_vote = toggled(self.pre_vote);
@@ -173,8 +172,7 @@ impl Settings {
 
     /// The longest time that `node` stays leader without hearing from a quorum, in ns. That is the longest election
     /// timeout, and a heartbeat more, since it checks once per heartbeat. `None` without CheckQuorum.
-    #[doc(hidden)]
-    pub fn check_quorum_timeout_ns(&self, node: NodeId) -> Option<u64> {
+    pub(crate) fn check_quorum_timeout_ns(&self, node: NodeId) -> Option<u64> {
         let checks = self.check_quorum.contains(node);
         checks.then_some((self.election_timeout_ms.1 + self.heartbeat_ms) * 1_000_000)
     }
@@ -203,14 +201,12 @@ impl Settings {
     }
 
     /// After how many entries `node` takes a snapshot. `None`: never.
-    #[doc(hidden)]
-    pub fn snapshot_every(&self, node: NodeId) -> Option<u64> {
+    pub(crate) fn snapshot_every(&self, node: NodeId) -> Option<u64> {
         self.snapshots.map(|(every, _)| every + difference(node))
     }
 
     /// The core's configuration for one node.
-    #[doc(hidden)]
-    pub fn config(&self, setup: &Setup<'_, Self>) -> Config {
+    pub(crate) fn config(&self, setup: &Setup<'_, Self>) -> Config {
         let timeout = Duration::from_millis;
         let is_initial = setup.members.contains(setup.node);
         let voters: Vec<_> =
