@@ -6,7 +6,7 @@ pub use kvstore_cluster_files::{ClusterFiles, Timeouts};
 
 /// The largest number of heartbeats in the longest election timeout. Delays are drawn relative to that timeout, so with
 /// more, so many messages are under way that the checker `runaway` would blame the protocol.
-const MOST_HEARTBEATS: u64 = 500;
+const MAX_HEARTBEATS: u64 = 500;
 
 /// Reads the file with the timeouts (`conf`) and the file with the servers (`peers`). Either may be left out.
 ///
@@ -16,10 +16,10 @@ const MOST_HEARTBEATS: u64 = 500;
 pub fn read(conf: Option<&Path>, peers: Option<&Path>) -> Result<ClusterFiles, String> {
     let files = ClusterFiles::read(conf, peers)?;
     if let (Some(path), Some(Timeouts { election_ms: (_, longest_ms), heartbeat_ms })) = (conf, files.timeouts())
-        && longest_ms > MOST_HEARTBEATS * heartbeat_ms
+        && longest_ms > MAX_HEARTBEATS * heartbeat_ms
     {
         let (path, count) = (path.display(), longest_ms / heartbeat_ms);
-        return Err(format!("{path}: HTout: {count} heartbeats in EToutEnd; the simulator supports {MOST_HEARTBEATS}"));
+        return Err(format!("{path}: HTout: {count} heartbeats in EToutEnd; the simulator supports {MAX_HEARTBEATS}"));
     }
     match (peers, files.peers()) {
         (Some(path), Some(servers)) if servers.len() > sim::subject::MAX_NODES => {

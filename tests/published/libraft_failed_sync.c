@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 // A new segment has 8 MiB, and is synced too. libraft cuts it to its used length right before it closes it.
-#define MOST_USED_BYTES (1024 * 1024)
+#define MAX_USED_BYTES (1024 * 1024)
 
 // Returns the name of the file if it is a segment that is being closed, and otherwise NULL. `path` is its buffer.
 static const char *closing_segment(int file, char path[PATH_MAX]) {
@@ -19,7 +19,7 @@ static const char *closing_segment(int file, char path[PATH_MAX]) {
     snprintf(link, sizeof link, "/proc/self/fd/%d", file);
     ssize_t length = readlink(link, path, PATH_MAX - 1);
     struct stat status;
-    if (length < 0 || fstat(file, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > MOST_USED_BYTES) {
+    if (length < 0 || fstat(file, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > MAX_USED_BYTES) {
         return NULL;
     }
     path[length] = '\0';

@@ -47,7 +47,7 @@ macro_rules! deserialize_like_go {
 }
 
 /// The most servers of one cluster.
-pub const MOST_SERVERS: usize = 64;
+pub const MAX_SERVERS: usize = 64;
 
 /// A cluster as its operator describes it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -168,14 +168,14 @@ impl TryFrom<String> for Host {
     }
 }
 
-/// 1 to [`MOST_SERVERS`] servers, each with an id and an address of its own.
+/// 1 to [`MAX_SERVERS`] servers, each with an id and an address of its own.
 struct Servers(Vec<Peer>);
 
 impl<'de> Deserialize<'de> for Servers {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let peers = Vec::<Peer>::deserialize(deserializer)?;
-        if peers.is_empty() || peers.len() > MOST_SERVERS {
-            return Err(de::Error::custom(format_args!("{} servers, not 1 to {}", peers.len(), MOST_SERVERS)));
+        if peers.is_empty() || peers.len() > MAX_SERVERS {
+            return Err(de::Error::custom(format_args!("{} servers, not 1 to {}", peers.len(), MAX_SERVERS)));
         }
         let (mut ids, mut hosts) = (BTreeSet::new(), BTreeSet::new());
         for peer in &peers {
@@ -227,14 +227,14 @@ impl ClusterFiles {
 }
 
 /// The size of the largest file that is read.
-const MOST_BYTES: usize = 16 << 20;
+const MAX_BYTES: usize = 16 << 20;
 
 fn read_json<'de, T: Deserialize<'de>>(path: &Path) -> Result<T, String> {
     let shown = path.display();
     let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(MOST_BYTES as u64 + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| format!("{shown}: {error}"))? > MOST_BYTES {
-        return Err(format!("{shown}: the file is too large; the limit is {} MiB", MOST_BYTES >> 20));
+    let read = File::open(path).and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| format!("{shown}: {error}"))? > MAX_BYTES {
+        return Err(format!("{shown}: the file is too large; the limit is {} MiB", MAX_BYTES >> 20));
     }
     parse_json(&decode(&bytes)).map_err(|problem| format!("{shown}:{problem}"))
 }

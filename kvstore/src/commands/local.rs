@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use kvstore::cluster_files::MOST_SERVERS;
+use kvstore::cluster_files::MAX_SERVERS;
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
@@ -29,7 +29,7 @@ const DOWNTIME: Duration = Duration::from_secs(10);
 #[derive(clap::Args, Debug)]
 pub(super) struct Args {
     /// The number of servers
-    #[arg(default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=MOST_SERVERS as i64))]
+    #[arg(default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=MAX_SERVERS as i64))]
     servers: u16,
     /// The first server's port for clients; the others follow. Peers use ports 1000 lower, operators 1000 higher
     #[arg(long, default_value_t = 6_379, value_parser = clap::value_parser!(u16).range(2_024..=64_000))]

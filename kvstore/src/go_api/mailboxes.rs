@@ -10,9 +10,9 @@ use crate::server::Server;
 use crate::{LONGEST_VALUE, Operation};
 
 /// The outbox waits while the commands without an outcome have so many bytes.
-const MOST_OPEN_BYTES: usize = 64 << 20;
+const MAX_OPEN_BYTES: usize = 64 << 20;
 /// The outbox may refuse a command if the unread outcomes have more bytes.
-const MOST_UNREAD_BYTES: usize = 64 << 20;
+const MAX_UNREAD_BYTES: usize = 64 << 20;
 /// The inbox is measured once it may have so many bytes. The distance to its limit keeps that rare.
 const MEASURE_AT_BYTES: usize = 80 << 20;
 /// About what the queues need for an open command, besides its text.
@@ -62,11 +62,11 @@ impl Mailboxes {
 
     /// Waits for the server to make room. A full inbox is an error instead, since only the caller can empty it.
     pub(super) fn accept(&self, entry: LogEntry, operation: &Operation) -> Result<Accepted, String> {
-        let state = self.shared.has_room.wait_while(self.shared.lock(), |state| state.open_bytes >= MOST_OPEN_BYTES);
+        let state = self.shared.has_room.wait_while(self.shared.lock(), |state| state.open_bytes >= MAX_OPEN_BYTES);
         let mut state = state.unwrap_or_else(PoisonError::into_inner);
         if state.unread_bytes >= MEASURE_AT_BYTES {
             let unread = self.measure_inbox(&state);
-            if unread > MOST_UNREAD_BYTES {
+            if unread > MAX_UNREAD_BYTES {
                 return Err(format!("the inbox has {} MiB of unread outcomes: read them first", unread >> 20));
             }
             state.unread_bytes = unread;
@@ -112,7 +112,7 @@ impl Accepted {
         };
         let mut state = shared.lock();
         state.unread_bytes += state.deliver(outcome);
-        if state.open_bytes >= MOST_OPEN_BYTES {
+        if state.open_bytes >= MAX_OPEN_BYTES {
             shared.has_room.notify_one();
         }
         state.open_bytes -= bytes;
@@ -175,7 +175,7 @@ mod tests {
         for (data, room) in [(one_mib(), 32), ("view|".to_owned(), 16)] {
             let boxes = Mailboxes::new();
             let mut open: Vec<_> = (0..room).map(|index| accept(&boxes, index, &data).unwrap()).collect();
-            assert!(boxes.shared.lock().open_bytes >= MOST_OPEN_BYTES);
+            assert!(boxes.shared.lock().open_bytes >= MAX_OPEN_BYTES);
             let server = thread::Builder::new().spawn(move || open.remove(0).end(None)).unwrap();
             assert!(accept(&boxes, room, &data).is_ok() && boxes.inbox.try_recv().is_ok());
             server.join().unwrap();

@@ -4,7 +4,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;
 
 /// The most connections of clients.
-const MOST_CLIENTS: u64 = 10_000;
+const MAX_CLIENTS: u64 = 10_000;
 /// So many open files are left for all else.
 const RESERVED: u64 = 400;
 /// Clients get some places under any limit.
@@ -25,7 +25,7 @@ impl Shares {
         let raised = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
         // `None` is no limit.
         let shares = Self::of(if raised.is_ok() { maximum } else { current }.unwrap_or(u64::MAX));
-        if (shares.clients as u64) < MOST_CLIENTS {
+        if (shares.clients as u64) < MAX_CLIENTS {
             let clients = shares.clients;
             warn!(clients, "fewer clients can connect, because the limit for open files (ulimit -n) is low");
         }
@@ -34,7 +34,7 @@ impl Shares {
 
     /// More than half of what clients do not get is left for files, and for the connections that this server makes.
     fn of(files: u64) -> Self {
-        let clients = files.saturating_sub(RESERVED).clamp(FEWEST_CLIENTS, MOST_CLIENTS);
+        let clients = files.saturating_sub(RESERVED).clamp(FEWEST_CLIENTS, MAX_CLIENTS);
         let rest = files.saturating_sub(clients).min(RESERVED) as usize;
         Self { peers: (rest / 4).max(4), clients: clients as usize, operators: (rest / 6).clamp(2, 64) }
     }
@@ -55,6 +55,6 @@ mod tests {
             let Shares { peers, clients, operators } = Shares::of(files);
             assert!(peers + clients + operators + 28 <= files as usize, "{files}");
         }
-        assert!(Shares::of(1_024).peers > crate::cluster_files::MOST_SERVERS);
+        assert!(Shares::of(1_024).peers > crate::cluster_files::MAX_SERVERS);
     }
 }

@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The shortest wait for a place. A client may have closed another connection a moment ago.
 const SHORTEST_WAIT: Duration = Duration::from_millis(2);
 /// How many connections of a port make a TLS handshake at once, only to be told that there is no place.
-const MOST_REFUSALS: usize = 3;
+const MAX_REFUSALS: usize = 3;
 /// A further one waits this long for the oldest of them, and then ends it.
 const REFUSAL_WAIT: Duration = Duration::from_millis(30);
 
@@ -110,7 +110,7 @@ impl Places {
             let _ = socket.into_std().and_then(|mut socket| socket.write(&words));
             return;
         }
-        if self.refusals.len() == MOST_REFUSALS
+        if self.refusals.len() == MAX_REFUSALS
             && let Some(mut oldest) = self.refusals.pop_front()
             && timeout(REFUSAL_WAIT, &mut oldest).await.is_err()
         {

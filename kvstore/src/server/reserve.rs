@@ -13,7 +13,7 @@ use crate::storage::private;
 
 const FILE: &str = "reserve";
 /// The size of the reserve, or a sixteenth of a small disk.
-const MOST_BYTES: u64 = 4 << 20;
+const MAX_BYTES: u64 = 4 << 20;
 /// The reserve is deleted if less than this is free.
 const LOW_BYTES: u64 = 1 << 20;
 
@@ -61,7 +61,7 @@ impl Reserve {
     /// Makes the reserve if it is missing, and the disk has room for it.
     pub(super) fn replenish(&self) {
         let (path, Some((free, total))) = (self.directory.join(FILE), self.measure()) else { return };
-        let size = MOST_BYTES.min(total / 16);
+        let size = MAX_BYTES.min(total / 16);
         if free < 2 * (size + LOW_BYTES) || path.metadata().is_ok_and(|file| file.len() >= size) {
             return;
         }

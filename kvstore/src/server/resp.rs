@@ -13,7 +13,7 @@ use crate::transaction::integer;
 use kvstore_core::limit_kind::LimitKind;
 
 /// The most arguments of one command.
-pub const MOST_ARGUMENTS: usize = 250_000;
+pub const MAX_ARGUMENTS: usize = 250_000;
 /// The longest argument, in bytes.
 pub const LONGEST_ARGUMENT: usize = LONGEST_VALUE;
 /// The most bytes of one command.
@@ -126,7 +126,7 @@ impl Splitter {
             Some(missing) => missing,
             None => {
                 let Some((count, end)) =
-                    number(buffer, 0, MOST_ARGUMENTS, "the command has more than 250000 arguments")?
+                    number(buffer, 0, MAX_ARGUMENTS, "the command has more than 250000 arguments")?
                 else {
                     return Ok(None);
                 };

@@ -5,17 +5,17 @@ use std::cell::{Cell, RefCell};
 use crate::machine::with_inlined;
 
 /// The room for the paths of one step. Further ones are not noted.
-const MOST_BYTES: usize = 2048;
+const MAX_BYTES: usize = 2048;
 
 /// Each path ends with a zero byte.
 struct Paths {
-    bytes: [u8; MOST_BYTES],
+    bytes: [u8; MAX_BYTES],
     length: usize,
 }
 
 // An allocator may open files. So this allocates nothing, and has no destructor.
 thread_local! {
-    static USED: RefCell<Paths> = const { RefCell::new(Paths { bytes: [0; MOST_BYTES], length: 0 }) };
+    static USED: RefCell<Paths> = const { RefCell::new(Paths { bytes: [0; MAX_BYTES], length: 0 }) };
     /// True if [`USED`] is not empty. The simulator asks that several times in each event.
     static HAS_PATHS: Cell<bool> = const { Cell::new(false) };
 }

@@ -10,7 +10,7 @@ use crate::limits::Limit;
 /// The deadline of a key that does not expire.
 pub(crate) const NEVER: u64 = u64::MAX;
 /// One log entry removes at most this many expired keys, so that no entry takes long. The others are invisible meanwhile.
-const MOST_SWEPT: Limit = Limit::new("limit_of_swept_keys", 1_000, 1);
+const MAX_SWEPT: Limit = Limit::new("limit_of_swept_keys", 1_000, 1);
 
 /// When a key expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -84,7 +84,7 @@ impl Keyspace {
         self.now_ms = self.now_ms.max(time_ms);
         for swept in 0.. {
             let due = self.deadlines.get_min().filter(|(deadline, _)| *deadline <= self.now_ms);
-            let Some((_, key)) = due.filter(|_| !MOST_SWEPT.is_reached_by(swept)).cloned() else { return };
+            let Some((_, key)) = due.filter(|_| !MAX_SWEPT.is_reached_by(swept)).cloned() else { return };
             self.remove(&key);
         }
     }

@@ -13,9 +13,9 @@ use crate::command::Stamp;
 use crate::limits::Limit;
 
 /// The most sessions there are: opening another ends the one that would expire first.
-const MOST_SESSIONS: Limit = Limit::new("limit_of_sessions", 100_000, 12);
+const MAX_SESSIONS: Limit = Limit::new("limit_of_sessions", 100_000, 12);
 /// The most answers that are kept for one session.
-const MOST_ANSWERS: usize = 1_024;
+const MAX_ANSWERS: usize = 1_024;
 
 /// All that are open.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -78,7 +78,7 @@ impl Sessions {
     /// Returns whether another session had to make room.
     pub(super) fn open(&mut self, id: u64, client: u64, expires_after_ms: u64, now_ms: u64) -> bool {
         let before = self.open.len();
-        if MOST_SESSIONS.is_reached_by(self.open.len() as u64)
+        if MAX_SESSIONS.is_reached_by(self.open.len() as u64)
             && let Some(&(_, silent)) = self.expiries.get_min()
         {
             self.close(silent);
@@ -117,7 +117,7 @@ impl Sessions {
             Known::Answer(Answer::AnsweredBefore)
         } else if let Some(answer) = session.answers.get(&stamp.sequence) {
             Known::Answer(answer.clone())
-        } else if session.answers.len() >= MOST_ANSWERS {
+        } else if session.answers.len() >= MAX_ANSWERS {
             Known::Answer(Answer::TooManyUnanswered)
         } else {
             Known::New

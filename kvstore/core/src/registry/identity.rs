@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// How many earlier runs a directory remembers.
-pub const MOST_RUNS: usize = 256;
+pub const MAX_RUNS: usize = 256;
 
 macro_rules! random_numbers {
     ($($(#[$about:meta])* $name:ident)*) => {$(
@@ -63,7 +63,7 @@ pub struct Start {
 pub struct Lineage {
     /// The latest start that is known, with the count that its run has reached since.
     pub start: Start,
-    /// The runs before that one, the latest last: [`MOST_RUNS`] at most.
+    /// The runs before that one, the latest last: [`MAX_RUNS`] at most.
     pub earlier_runs: Vec<RunId>,
     /// The counts that the earlier runs had reached at their ends, as far as they are known.
     pub last_counts: BTreeMap<RunId, u64>,

@@ -20,9 +20,9 @@ use serde::{Deserialize, Serialize};
 use crate::Level;
 use crate::limits::Limit;
 
-pub use identity::{ClusterId, DirectoryId, Identity, Lineage, MOST_RUNS, Objection, RunId, Start};
+pub use identity::{ClusterId, DirectoryId, Identity, Lineage, MAX_RUNS, Objection, RunId, Start};
 
-const REMEMBERED_RUNS: Limit = Limit::new("limit_of_runs", MOST_RUNS as u64, 2);
+const REMEMBERED_RUNS: Limit = Limit::new("limit_of_runs", MAX_RUNS as u64, 2);
 /// The formats of the data directory, one for each level of its log. Directories of format 1 have no registry. An older
 /// version must not open a later format: it would skip entries.
 const FORMATS: [(Level, u64); 4] =

@@ -66,7 +66,7 @@ impl Registry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::registry::{ClusterId, DirectoryId, MOST_RUNS, RunId};
+    use crate::registry::{ClusterId, DirectoryId, MAX_RUNS, RunId};
 
     fn started(mut registry: Registry, run: u64) -> Registry {
         registry.begin(RunId(run), BTreeMap::new());
@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn a_later_count_or_run_is_proof_even_after_starts_that_found_no_leader() {
         let copy = first(1);
-        let many_runs = (100..).take(MOST_RUNS + 20).fold(first(1), started);
+        let many_runs = (100..).take(MAX_RUNS + 20).fold(first(1), started);
         for original in [working(first(1)), started(first(1), 10), many_runs] {
             let mut idle = started(copy.clone(), 20);
             assert!(is_outdated(&idle, &original));
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn an_earlier_state_is_no_proof() {
         let (old, later) = (first(1), working(started(working(first(1)), 10)));
-        let crash_loop = (100..).take(MOST_RUNS + 20).fold(later.clone(), started);
+        let crash_loop = (100..).take(MAX_RUNS + 20).fold(later.clone(), started);
         for own in [started(later.clone(), 11), crash_loop] {
             assert!(!is_outdated(&own, &old) && !is_outdated(&own, &later) && !is_outdated(&own, &own));
         }

@@ -13,7 +13,7 @@ use crate::machine::{Applied, StateMachine};
 use crate::storage::Files;
 
 /// If the entries that wait have more bytes, they are applied at once. So a slow server slows its leader down.
-const MOST_WAITING_BYTES: u64 = 64 << 20;
+const MAX_WAITING_BYTES: u64 = 64 << 20;
 
 /// What the core has asked for, and needs the state machine.
 #[derive(Clone, Debug)]
@@ -108,7 +108,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             let entry = self.raft.log().slice(index..=index)[0].clone();
             self.take_step(Step::Apply(index, entry), outputs);
         }
-        if self.applying.waiting_bytes > MOST_WAITING_BYTES {
+        if self.applying.waiting_bytes > MAX_WAITING_BYTES {
             self.apply_all_now(outputs);
         }
         self.take_snapshot_if_due(outputs);

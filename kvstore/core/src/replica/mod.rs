@@ -161,9 +161,9 @@ enum Writing {
 }
 
 /// Commands that wait for the disk are proposed all the same once they have so many bytes.
-const MOST_HELD_BYTES: Limit = Limit::new("limit_of_held_bytes", 1 << 20, 60);
+const MAX_HELD_BYTES: Limit = Limit::new("limit_of_held_bytes", 1 << 20, 60);
 /// A batch ends with the write that reaches this many bytes. The log makes a larger segment for a larger batch.
-const MOST_BATCH_BYTES: Limit = Limit::new("limit_of_batch_bytes", 2 << 20, 1);
+const MAX_BATCH_BYTES: Limit = Limit::new("limit_of_batch_bytes", 2 << 20, 1);
 /// Membership changes are proposals too, and have no answer of the state machine.
 const CHANGE: u64 = 1 << 63;
 /// The proposal of the cluster's identity: nobody waits for its outcome.
@@ -291,7 +291,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.set_clock(clock);
         self.tick_if_due(clock);
         self.resume_unclaimed(outputs);
-        let is_full = MOST_HELD_BYTES.is_reached_by(self.proposed_bytes as u64);
+        let is_full = MAX_HELD_BYTES.is_reached_by(self.proposed_bytes as u64);
         // No command is applied before the current batch is durable, so holding it costs no time. A follower refuses at once.
         // Commands wait only for a write of the core, which hands over its leadership if that write hangs.
         let is_core_writing = matches!(self.writing, Some(Writing::UpTo(_)));
@@ -308,7 +308,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         if self.writing.is_some() {
             return;
         }
-        let count = count_up_to(&MOST_BATCH_BYTES, self.waiting.iter().map(storing::data_bytes));
+        let count = count_up_to(&MAX_BATCH_BYTES, self.waiting.iter().map(storing::data_bytes));
         let Some(last) = self.waiting[..count].last() else { return self.remove_unused_snapshots(outputs) };
         self.writing = Some(Writing::UpTo(last.sequence));
         let sent = self.sent_snapshots();
@@ -331,7 +331,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.proposed_bytes = 0;
         // Many large commands become several writes, which need not go into one batch.
         while !self.is_stopped && !self.proposals.is_empty() {
-            let count = count_up_to(&MOST_HELD_BYTES, self.proposals.iter().map(|(_, command)| command.len()));
+            let count = count_up_to(&MAX_HELD_BYTES, self.proposals.iter().map(|(_, command)| command.len()));
             let rest = self.proposals.split_off(count);
             let proposals = std::mem::replace(&mut self.proposals, rest);
             self.results.note_proposed(self.raft.term(), proposals.len());

@@ -17,7 +17,7 @@ use crate::storage::Files;
 use crate::transaction::Transaction;
 
 /// The most bytes of values in the answers that all sessions remember.
-const MOST_ANSWER_BYTES: Limit = Limit::new("limit_of_answer_bytes", 64 << 20, 3 << 9);
+const MAX_ANSWER_BYTES: Limit = Limit::new("limit_of_answer_bytes", 64 << 20, 3 << 9);
 /// Writes of shorter values are not tracked. Instead, every answer under way counts with at least this many bytes.
 const SMALL_VALUE: u64 = 1 << 10;
 
@@ -123,7 +123,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 let later = self.under_way.written.get(key).copied().unwrap_or(0);
                 let most = (now.max(SMALL_VALUE) + later).min(LONGEST_VALUE as u64);
                 let remembered = self.machine.answer_bytes_after(stamp) + self.under_way.answer_bytes;
-                if MOST_ANSWER_BYTES.is_exceeded_by(remembered + most) {
+                if MAX_ANSWER_BYTES.is_exceeded_by(remembered + most) {
                     return Err(self.too_many_answers());
                 }
                 most
@@ -138,7 +138,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         if self.raft.role() != raft_core::RoleName::Leader {
             return Outcome::NotLeader { leader: self.raft.leader() };
         }
-        let limit_mib = MOST_ANSWER_BYTES.get() >> 20;
+        let limit_mib = MAX_ANSWER_BYTES.get() >> 20;
         let advice = "confirm those that have arrived, or read without a session";
         self.put_off(
             LimitKind::SessionMemory,

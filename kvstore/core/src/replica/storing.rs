@@ -32,7 +32,7 @@ pub(super) const LEAST_TRAILING_BYTES: Limit = Limit::new("limit_of_trailing_byt
 const TRAILING_FRACTION: u64 = 4;
 /// While a follower catches up, this many bytes of entries may stay in the log for it. With less, steady large writes would
 /// compact the next entry that it needs before it has installed a snapshot, and it would get one snapshot after the other.
-const MOST_CATCHING_UP_BYTES: Limit = Limit::new("limit_of_catch_up_bytes", 16 << 20, 200);
+const MAX_CATCHING_UP_BYTES: Limit = Limit::new("limit_of_catch_up_bytes", 16 << 20, 200);
 
 /// How many bytes of commands, or of a snapshot, a write puts on the disk.
 pub(super) fn data_bytes(write: &Persist<Bytes>) -> usize {
@@ -174,7 +174,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
     /// limit, and more than the new snapshot has, does not count: it gets that snapshot.
     fn catching_up_bytes(&self, last: LogIndex, snapshot_size: u64) -> u64 {
         let log = self.raft.log();
-        let fits = |bytes: &u64| !MOST_CATCHING_UP_BYTES.is_exceeded_by(*bytes) || *bytes <= snapshot_size;
+        let fits = |bytes: &u64| !MAX_CATCHING_UP_BYTES.is_exceeded_by(*bytes) || *bytes <= snapshot_size;
         let bytes_after = |position: LogIndex| {
             let mut sizes = log.slice(position.next()..=last).iter().map(Entry::size_bytes);
             sizes.try_fold(0, |sum, size| Some(sum + size).filter(fits))

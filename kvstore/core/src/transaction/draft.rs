@@ -17,7 +17,7 @@ use crate::machine::keyspace::{Keyspace, NEVER};
 const LARGEST: (Limit, Limit) =
     (Limit::new("limit_of_script_bytes", 8 << 20, 60), Limit::new("limit_of_script_words", 250_000, 14));
 /// The most bytes by which the writes may grow the data.
-const MOST_GROWTH: Limit = Limit::new("limit_of_script_data", 64 << 20, 30);
+const MAX_GROWTH: Limit = Limit::new("limit_of_script_data", 64 << 20, 30);
 
 /// A transaction in the making.
 #[derive(Clone, Debug)]
@@ -264,7 +264,7 @@ impl Draft {
         let size = (self.size.0 + bytes, self.size.1 + words);
         if LARGEST.0.is_exceeded_by(size.0 as u64)
             || LARGEST.1.is_exceeded_by(size.1 as u64)
-            || MOST_GROWTH.is_exceeded_by(self.keys.size_bytes().saturating_sub(self.original.size_bytes()))
+            || MAX_GROWTH.is_exceeded_by(self.keys.size_bytes().saturating_sub(self.original.size_bytes()))
         {
             return Err(Halt::TooLarge);
         }

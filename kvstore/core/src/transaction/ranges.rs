@@ -8,9 +8,9 @@ use crate::limit_kind::LimitKind;
 use crate::limits::Limit;
 
 /// A write copies its value, and the log waits meanwhile. This limit for one transaction is enough for any pipeline.
-const MOST_COPIED: Limit = Limit::new("limit_of_copied_bytes", 4 << 30, 30);
+const MAX_COPIED: Limit = Limit::new("limit_of_copied_bytes", 4 << 30, 30);
 /// The most zeros that one transaction puts into gaps. A command of a few bytes can ask for megabytes of them.
-const MOST_PADDED: Limit = Limit::new("limit_of_padded_bytes", 64 << 20, 4);
+const MAX_PADDED: Limit = Limit::new("limit_of_padded_bytes", 64 << 20, 4);
 
 /// `GETRANGE key first last`. Negative offsets count from the end.
 pub(super) fn get(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
@@ -50,10 +50,10 @@ fn write_at(on: &mut Context<'_>, key: &Bytes, offset: usize, part: &[u8]) -> Re
     if length > LONGEST_VALUE {
         return Err(Reply::over(LimitKind::ValueSize, "ERR the value would be longer than 4 MiB"));
     }
-    if MOST_COPIED.is_exceeded_by(on.totals.copied_bytes + length as u64) {
+    if MAX_COPIED.is_exceeded_by(on.totals.copied_bytes + length as u64) {
         return Err(Reply::over(LimitKind::TransactionWork, "ERR the transaction appends too often to large values"));
     }
-    if MOST_PADDED.is_exceeded_by((on.totals.padded_bytes + gap) as u64) {
+    if MAX_PADDED.is_exceeded_by((on.totals.padded_bytes + gap) as u64) {
         return Err(Reply::over(
             LimitKind::TransactionWork,
             "ERR the transaction fills gaps of more than 64 MiB with zeros",

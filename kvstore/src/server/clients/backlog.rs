@@ -17,7 +17,7 @@ use kvstore_core::limit_kind::LimitKind;
 
 const PIECE: usize = 64 << 10;
 /// The most bytes that are read ahead for one client.
-const MOST_BYTES: usize = 128 << 20;
+const MAX_BYTES: usize = 128 << 20;
 
 /// The receiving and the sending side of a connection use the backlog in turn.
 pub(super) type SharedBacklog = Arc<Mutex<Backlog>>;
@@ -62,14 +62,14 @@ impl Backlog {
         if let Some(dropped) = &mut self.dropped {
             let count = self.stream.read(&mut vec![0; PIECE]).await.unwrap_or(0);
             *dropped += count;
-            return count > 0 && *dropped < super::intake::MOST_DISCARDED;
+            return count > 0 && *dropped < super::intake::MAX_DISCARDED;
         }
         self.is_full = false;
         if self.pieces.back().is_none_or(|(piece, _)| piece.len() == piece.capacity()) {
             if !matches!(self.stream.fill_buf().await, Ok([_, ..])) {
                 return false;
             }
-            let share = memory.take_for_backlog(PIECE).filter(|_| self.pieces.len() * PIECE < MOST_BYTES);
+            let share = memory.take_for_backlog(PIECE).filter(|_| self.pieces.len() * PIECE < MAX_BYTES);
             self.is_full = share.is_none();
             self.pieces.extend(share.map(|share| (BytesMut::with_capacity(PIECE), share)));
         }

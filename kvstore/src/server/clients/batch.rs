@@ -19,7 +19,7 @@ use kvstore_core::limit_kind::Tally;
 /// A batch begins no further job after this time.
 const LONGEST_BATCH: Duration = Duration::from_millis(30);
 /// Jobs find their group by at most so many of the keys that they name, and of those that they have used.
-pub(super) const MOST_KEYS: usize = 100;
+pub(super) const MAX_KEYS: usize = 100;
 
 /// A reply for each step of a job, or `None` if a watched key has changed.
 pub(super) type Replies = Option<Vec<Reply>>;
@@ -143,8 +143,8 @@ impl Batch {
                         }
                     }
                     if is_first {
-                        member.keys.truncate(MOST_KEYS);
-                        member.keys.extend(self.draft.used_keys().take(MOST_KEYS).cloned());
+                        member.keys.truncate(MAX_KEYS);
+                        member.keys.extend(self.draft.used_keys().take(MAX_KEYS).cloned());
                     }
                     self.has_run = true;
                     self.uncommitted.push((place, replies));

@@ -23,7 +23,7 @@ const LOCAL: &[(&str, i8)] = &[
     ("config|help", 2), ("client|help", 2), ("cluster|help", 2), ("command|help", 2),
 ];
 /// No command here but a script needs more arguments, and each may add to the reply.
-const MOST_ARGUMENTS: usize = 4_096;
+const MAX_ARGUMENTS: usize = 4_096;
 
 /// A command of the table, with the right number of arguments.
 pub(super) struct LocalCall {
@@ -66,7 +66,7 @@ impl LocalCall {
             })?;
         }
         table::check_arity(name, arity, count)?;
-        if count > MOST_ARGUMENTS && !runs_script(name) {
+        if count > MAX_ARGUMENTS && !runs_script(name) {
             Err(Reply::wrong_count(name))
         } else {
             Ok(Self { name, arguments })

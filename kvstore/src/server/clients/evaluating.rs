@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Clients;
 use super::asking::unknown;
-use super::batch::{Batch, MOST_KEYS, Replies, Sequence, Waiting};
+use super::batch::{Batch, MAX_KEYS, Replies, Sequence, Waiting};
 use super::groups::{Group, Groups, Member};
 use crate::server::scripts::Job;
 use crate::transaction::{Attempts, Draft, Reply, Transaction};
@@ -73,7 +73,7 @@ impl Clients {
         let (count, is_read) = (sequence.jobs.len(), sequence.jobs.iter().all(Job::is_read));
         let (answer, pending) = oneshot::channel();
         self.enqueue(Waiting {
-            keys: sequence.jobs.iter().flat_map(|job| job.keys(!is_read)).take(MOST_KEYS).collect(),
+            keys: sequence.jobs.iter().flat_map(|job| job.keys(!is_read)).take(MAX_KEYS).collect(),
             sequence: std::mem::replace(sequence, Sequence::new(Vec::new())),
             is_read,
             is_long: false,

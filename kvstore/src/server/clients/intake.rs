@@ -20,13 +20,13 @@ use kvstore_core::limit_kind::LimitKind;
 /// The buffer that each connection has for itself, in bytes.
 const OWN_BUFFER: usize = 16 << 10;
 /// Commands that have arrived are carried out together, up to about so many bytes.
-const MOST_GATHERED: usize = 1 << 20;
+const MAX_GATHERED: usize = 1 << 20;
 /// A client that sends nothing for so long in the middle of a large command loses its connection if others wait for the memory.
 const IDLE: Duration = Duration::from_secs(2);
 /// A client must complete a command within this time. While others wait for its memory, it has only [`SLOWEST`].
 const LONGEST_UPLOAD: Duration = Duration::from_secs(600);
 /// The most bytes that a client may still send after the error for which its connection closes: as many as Redis takes in one value.
-pub(super) const MOST_DISCARDED: usize = 512 << 20;
+pub(super) const MAX_DISCARDED: usize = 512 << 20;
 
 /// A command that has come whole, or the reason why it is not carried out.
 pub(super) type Received = Result<Vec<Wire>, Refusal>;
@@ -67,7 +67,7 @@ impl Intake {
                 self.gathered.push(share);
                 self.release_buffer();
             }
-            let is_small = bytes + self.splitter.argument_end().0.max(self.buffer.len()) <= MOST_GATHERED;
+            let is_small = bytes + self.splitter.argument_end().0.max(self.buffer.len()) <= MAX_GATHERED;
             if !is_small || !self.read_arrived().await {
                 break;
             }
@@ -196,7 +196,7 @@ impl Intake {
         (self.taken, self.gathered) = Default::default();
         let end = Instant::now() + SLOWEST;
         let mut discarded = 0;
-        while discarded < MOST_DISCARDED {
+        while discarded < MAX_DISCARDED {
             self.buffer.clear();
             match timeout_at(end, self.backlog.lock().await.stream.read_buf(&mut self.buffer)).await {
                 Ok(Ok(count @ 1..)) => discarded += count,

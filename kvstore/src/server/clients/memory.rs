@@ -12,15 +12,15 @@ use crate::transaction::{Listing, Reply};
 use kvstore_core::limit_kind::LimitKind;
 
 /// The most bytes that large commands of all clients have, from their arrival to their answer.
-const MOST_COMMAND_BYTES: usize = 32 << 20;
+const MAX_COMMAND_BYTES: usize = 32 << 20;
 /// Memory is scarce while the values on their way to all clients have more bytes than this.
-const MOST_REPLY_BYTES: usize = 128 << 20;
+const MAX_REPLY_BYTES: usize = 128 << 20;
 /// The most bytes that large transactions of all clients have, from `WATCH` or `MULTI` to the answer.
-const MOST_TRANSACTION_BYTES: usize = 128 << 20;
+const MAX_TRANSACTION_BYTES: usize = 128 << 20;
 /// The most bytes that are read ahead for all clients.
-const MOST_BACKLOG_BYTES: usize = 256 << 20;
+const MAX_BACKLOG_BYTES: usize = 256 << 20;
 /// How many threads search keys for `KEYS` and `SCAN` at once.
-const MOST_SEARCHES: usize = 2;
+const MAX_SEARCHES: usize = 2;
 /// Blocks of this size come from the system, or nearly so.
 const LARGE_BLOCK: usize = 4 << 20;
 /// Memory for commands is counted in units of this many bytes.
@@ -47,12 +47,12 @@ pub(super) struct Memory {
 
 impl Default for Memory {
     fn default() -> Self {
-        let for_commands = Arc::new(Semaphore::new(MOST_COMMAND_BYTES / UNIT));
+        let for_commands = Arc::new(Semaphore::new(MAX_COMMAND_BYTES / UNIT));
         Self {
             for_commands,
-            for_transactions: Arc::new(Semaphore::new(MOST_TRANSACTION_BYTES / UNIT)),
-            for_backlogs: Arc::new(Semaphore::new(MOST_BACKLOG_BYTES / UNIT)),
-            searches: Semaphore::new(MOST_SEARCHES),
+            for_transactions: Arc::new(Semaphore::new(MAX_TRANSACTION_BYTES / UNIT)),
+            for_backlogs: Arc::new(Semaphore::new(MAX_BACKLOG_BYTES / UNIT)),
+            searches: Semaphore::new(MAX_SEARCHES),
             waiting: AtomicUsize::new(0),
             reply_bytes: AtomicUsize::new(0),
         }
@@ -121,7 +121,7 @@ impl Memory {
         let reply = tokio::task::spawn_blocking(move || listing.compute()).await;
         let Ok(Reply::Array(keys)) = reply else { return (Reply::error("ERR the server stops"), None) };
         let bytes = size_of_val(keys.as_slice());
-        if bytes > UNIT && self.reply_bytes.load(Ordering::Relaxed) > MOST_REPLY_BYTES {
+        if bytes > UNIT && self.reply_bytes.load(Ordering::Relaxed) > MAX_REPLY_BYTES {
             let error = "TRYAGAIN the replies to other clients take all the memory for long ones";
             return (Reply::over(LimitKind::ReplyMemory, error), None);
         }
@@ -130,6 +130,6 @@ impl Memory {
 
     /// Whether connections that make no progress must give back what they have.
     pub(super) fn is_scarce(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) > 0 || self.reply_bytes.load(Ordering::Relaxed) > MOST_REPLY_BYTES
+        self.waiting.load(Ordering::Relaxed) > 0 || self.reply_bytes.load(Ordering::Relaxed) > MAX_REPLY_BYTES
     }
 }

@@ -5,7 +5,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::catalogue::LocalCall;
 use super::memory::Memory;
 use crate::Bytes;
-use crate::server::resp::{LONGEST_COMMAND, MOST_ARGUMENTS};
+use crate::server::resp::{LONGEST_COMMAND, MAX_ARGUMENTS};
 use crate::transaction::{Call, Reply, Transaction, Watch};
 use kvstore_core::limit_kind::LimitKind;
 
@@ -14,7 +14,7 @@ const OWN_BYTES: usize = 16 << 10;
 /// The memory that a word takes beside its bytes.
 const WORD_BYTES: usize = 48;
 /// The most commands without keys in a block. Their replies, such as that of `INFO`, are much longer than they are.
-const MOST_LOCAL: usize = 1_024;
+const MAX_LOCAL: usize = 1_024;
 
 pub(super) enum Queued {
     Call(Call),
@@ -104,9 +104,9 @@ impl Multi {
         let queued = match command {
             _ if self.has_failed => Ok(()),
             Queued::Call(call) => self.make_room(call.arguments(), memory).map(|()| self.calls.push(call)),
-            Queued::Local(_) if self.local.len() == MOST_LOCAL => Err(Reply::over(
+            Queued::Local(_) if self.local.len() == MAX_LOCAL => Err(Reply::over(
                 LimitKind::TransactionSize,
-                format!("ERR the transaction has more than {MOST_LOCAL} commands without keys"),
+                format!("ERR the transaction has more than {MAX_LOCAL} commands without keys"),
             )),
             Queued::Local(call) => self.make_room(&call.arguments, memory).map(|()| self.local.push((position, call))),
         };
@@ -117,11 +117,11 @@ impl Multi {
     fn make_room(&mut self, arguments: &[Bytes], memory: &Memory) -> Result<(), Reply> {
         let words = self.words + 1 + arguments.len();
         let bytes = self.bytes + arguments.iter().map(|argument| argument.len()).sum::<usize>();
-        if words > MOST_ARGUMENTS || bytes > LONGEST_COMMAND {
+        if words > MAX_ARGUMENTS || bytes > LONGEST_COMMAND {
             let mib = LONGEST_COMMAND >> 20;
             return Err(Reply::over(
                 LimitKind::TransactionSize,
-                format!("ERR the transaction has more than {mib} MiB or {MOST_ARGUMENTS} arguments"),
+                format!("ERR the transaction has more than {mib} MiB or {MAX_ARGUMENTS} arguments"),
             ));
         }
         if !memory.grow_for_transaction(&mut self.taken, (bytes + words * WORD_BYTES).saturating_sub(OWN_BYTES)) {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::Script;
 
-const MOST_SCRIPTS: usize = 10_000;
-const MOST_BYTES: usize = 16 << 20;
+const MAX_SCRIPTS: usize = 10_000;
+const MAX_BYTES: usize = 16 << 20;
 
 #[derive(Default)]
 pub(in crate::server) struct Cache {
@@ -41,7 +41,7 @@ impl Cache {
         self.bytes += script.text.len();
         self.last_uses.insert(script.sha.clone(), self.uses);
         self.scripts.insert(self.uses, script);
-        while (self.scripts.len() > MOST_SCRIPTS || self.bytes > MOST_BYTES)
+        while (self.scripts.len() > MAX_SCRIPTS || self.bytes > MAX_BYTES)
             && let Some((_, oldest)) = self.scripts.pop_first()
         {
             self.bytes -= oldest.text.len();

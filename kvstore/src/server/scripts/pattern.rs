@@ -9,7 +9,7 @@ use kvstore_core::limit_kind::LimitKind;
 
 /// The most repeated items and parentheses in a pattern. Each is a level of recursion.
 const DEEPEST: usize = 200;
-const MOST_CAPTURES: usize = 32;
+const MAX_CAPTURES: usize = 32;
 /// Steps are reported to the meter in batches of this size.
 const BATCH: usize = 256;
 
@@ -114,7 +114,7 @@ impl<'a> Matcher<'a> {
     }
 
     fn open(&mut self, capture: Capture, at: usize, rest: &[u8], depth: usize) -> Ended {
-        if self.captures.len() == MOST_CAPTURES {
+        if self.captures.len() == MAX_CAPTURES {
             return Err(Failure::Pattern("too many captures"));
         }
         self.captures.push(capture);

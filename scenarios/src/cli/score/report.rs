@@ -9,7 +9,7 @@ use sim::command_line::numbers::grouped;
 
 use super::super::full::VERSION;
 use super::bugs::{Bug, Cost};
-use super::trial::{MOST_SHRUNK, Outcome, READABLE_STEPS, Trial};
+use super::trial::{MAX_SHRUNK, Outcome, READABLE_STEPS, Trial};
 use super::{Attempt, Scored};
 
 /// A bug is found often if at least this many seeds in 100,000 show it: one in twenty.
@@ -295,7 +295,7 @@ pub(super) fn markdown(document: &Document) -> String {
            Half of all searches, and 95 % of them, take at most this many events.\n\
          - *checker*: the one that reported the most failures. *own*: only the subject's own checks found the bug.\n\
          - *steps*: deliveries, timeouts, faults and client requests of the shortest failing run, once shrunk. If\n  \
-           these are more than {READABLE_STEPS}, the {MOST_SHRUNK} shortest runs are shrunk, and the best counts.\n  \
+           these are more than {READABLE_STEPS}, the {MAX_SHRUNK} shortest runs are shrunk, and the best counts.\n  \
            *d*: the steps of the shortest run that a breadth-first model checker found.\n\
          - *shrinking*: the time to shrink one run.\n\
          - *seconds*: the time to build, find and shrink.\n\n{}.\n\n{}\n",

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The most steps that a shrunk run may have to be easy to read. If it has more, other failing runs are shrunk too.
 pub(super) const READABLE_STEPS: u64 = 20;
 /// The most failing runs that are shrunk for a bug, beginning with the shortest.
-pub(super) const MOST_SHRUNK: usize = 4;
+pub(super) const MAX_SHRUNK: usize = 4;
 
 /// What to run each program with.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -109,7 +109,7 @@ impl Trial {
         let mut by_length: Vec<&Detection> = failures.iter().collect();
         by_length.sort_by_key(|detection| detection.event);
         let mut best: Option<Shrunk> = None;
-        for (number, detection) in by_length.into_iter().take(MOST_SHRUNK).enumerate() {
+        for (number, detection) in by_length.into_iter().take(MAX_SHRUNK).enumerate() {
             if best.is_some_and(|best| best.steps <= READABLE_STEPS) {
                 break;
             }

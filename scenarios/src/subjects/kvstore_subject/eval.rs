@@ -4,7 +4,7 @@
 use kvstore_core::transaction::{Attempts, Call, Draft, Halt, Reply, Transaction};
 
 /// A script gets no further copy after so many transactions, and is refused. More would overload slow clusters.
-const MOST_TRANSACTIONS: u64 = 4;
+const MAX_TRANSACTIONS: u64 = 4;
 /// Stands for a time 2 ms after that of the script, so it has usually passed at the commit.
 pub(super) const SOON: &str = "soon";
 /// As in a real server, a claim is short beside an election timeout. Otherwise requests would wait beyond the end of a run.
@@ -101,7 +101,7 @@ impl Eval {
     }
 
     fn copy(&mut self) -> Step {
-        if self.transactions >= MOST_TRANSACTIONS {
+        if self.transactions >= MAX_TRANSACTIONS {
             return self.end(None);
         }
         let copy = self.attempts.copy(1, CLAIM_MS);

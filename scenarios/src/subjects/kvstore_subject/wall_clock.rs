@@ -10,7 +10,7 @@ const DAY_MS: i64 = 86_400_000;
 /// In how many of a million starts a server's wall clock is a little ahead.
 const AHEAD_PPM: u32 = 200_000;
 /// The most that it is ahead. Short sessions and short-lived keys expire in less time.
-const MOST_AHEAD_MS: u64 = 3_000;
+const MAX_AHEAD_MS: u64 = 3_000;
 /// In how many of a million starts the clock is far off at some time.
 const WRONG_PPM: u32 = 400_000;
 /// By how much. The last one is a clock that begins in 1970.
@@ -38,7 +38,7 @@ pub(super) struct WallClock {
 impl WallClock {
     /// A server that hears no other clocks cannot notice one that is wrong from the start, so it gets none.
     pub(super) fn draw(jitter: &mut Choice, hears_clocks: bool, wrong: WrongClocks) -> Self {
-        let ahead_ms = if jitter.chance_ppm(AHEAD_PPM) { jitter.below(MOST_AHEAD_MS) } else { 0 };
+        let ahead_ms = if jitter.chance_ppm(AHEAD_PPM) { jitter.below(MAX_AHEAD_MS) } else { 0 };
         // A copy, so that the election timeouts of stored runs stay as they are.
         let mut choice = jitter.clone();
         let from_ms = if hears_clocks && choice.chance_ppm(500_000) { 0 } else { choice.within((1, LATEST_MS)) };

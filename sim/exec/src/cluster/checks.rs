@@ -12,9 +12,9 @@ use crate::kernel::{WRITABLE, is_below};
 
 const MS: u64 = 1_000_000;
 pub(super) const HOUR: u64 = 3_600_000 * MS;
-const MOST_SERVERS: u64 = 32;
-const MOST_CLIENT_MACHINES: u64 = 8;
-const MOST_ROLES: u64 = 32;
+const MAX_SERVERS: u64 = 32;
+const MAX_CLIENT_MACHINES: u64 = 8;
+const MAX_ROLES: u64 = 32;
 
 pub(super) fn within(key: &str, value: impl Into<u64>, range: RangeInclusive<u64>) -> Result<(), String> {
     let value = value.into();
@@ -86,7 +86,7 @@ pub(super) fn check_names<'a>(key: &str, names: impl Iterator<Item = &'a String>
 
 impl Description {
     pub(crate) fn check(&self) -> Result<(), String> {
-        within("nodes", self.nodes, 1..=MOST_SERVERS)?;
+        within("nodes", self.nodes, 1..=MAX_SERVERS)?;
         self.storm_after.map_or(Ok(()), |count| within("storm_after", count, 100..=1_000_000_000))?;
         super::goals::check(&self.goal)?;
         if let Some(raft) = &self.raft {
@@ -128,7 +128,7 @@ impl Description {
 
     /// Checks the keys at the top of the file that belong together.
     fn check_top(&self) -> Result<(), String> {
-        within("role", self.role.len() as u64, 0..=MOST_ROLES)?;
+        within("role", self.role.len() as u64, 0..=MAX_ROLES)?;
         check_names("role.name", self.role.iter().map(|role| &role.name))?;
         let own = [
             ("command", self.command.is_some()),
@@ -219,7 +219,7 @@ impl Workload {
     fn check(&self) -> Result<(), String> {
         use Protocol::{Http, Program, Redis};
         within("workload.clients", self.clients(), 1..=100)?;
-        within("workload.machines", self.machines, 0..=MOST_CLIENT_MACHINES.min(self.clients().into()))?;
+        within("workload.machines", self.machines, 0..=MAX_CLIENT_MACHINES.min(self.clients().into()))?;
         within("workload.keys", self.keys, 1..=10_000)?;
         self.hot_keys.map_or(Ok(()), |hot| within("workload.hot_keys", hot, 1..=self.keys.into()))?;
         within("workload.value_bytes", self.value_bytes, 0..=1 << 20)?;

@@ -10,8 +10,8 @@ use sim::Choice;
 use super::checks::within;
 use super::{Cluster, Description, Machine, Operation, fill};
 
-const MOST_CHOICES: u64 = 64;
-const MOST_ALTERNATIVES: u64 = 64;
+const MAX_CHOICES: u64 = 64;
+const MAX_ALTERNATIVES: u64 = 64;
 
 /// By the name of their placeholder. The first alternative is the usual one.
 pub(super) type Alternatives = BTreeMap<String, Vec<Alternative>>;
@@ -72,7 +72,7 @@ impl Description {
     }
 
     pub(super) fn check_choices(&self) -> Result<(), String> {
-        within("choices", self.choices.len() as u64, 0..=MOST_CHOICES)?;
+        within("choices", self.choices.len() as u64, 0..=MAX_CHOICES)?;
         for (name, all) in &self.choices {
             if !mentions(&format!("{{{name}}}"), name) {
                 return Err(format!("choices: the name {name:?} may have only letters and _"));
@@ -80,8 +80,8 @@ impl Description {
             if Machine::NAMES.contains(&name.as_str()) || name == "server" {
                 return Err(format!("choices: the placeholder {{{name}}} is taken"));
             }
-            if all.is_empty() || all.len() as u64 > MOST_ALTERNATIVES {
-                return Err(format!("choices.{name}: it needs 1 to {MOST_ALTERNATIVES} alternatives"));
+            if all.is_empty() || all.len() as u64 > MAX_ALTERNATIVES {
+                return Err(format!("choices.{name}: it needs 1 to {MAX_ALTERNATIVES} alternatives"));
             }
             let is_inside = |other: &&String| all.iter().any(|value| mentions(&value.to_string(), other));
             if let Some(other) = self.choices.keys().find(is_inside) {

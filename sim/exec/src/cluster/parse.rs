@@ -22,7 +22,7 @@ const CHOICES: [&str; 9] = [
 pub(super) const DERIVED: [&str; 10] =
     ["chosen", "timer_slack", "read_time", "begins_after", "dir", "origin", "programs", "path", "model", "start"];
 
-const MOST_WORKLOADS: usize = 32;
+const MAX_WORKLOADS: usize = 32;
 
 /// Returns a description for each workload. An error is one line. It begins with the number of the line or with the
 /// key, if there is one.
@@ -47,8 +47,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Description>, String> {
     let advice = misplaced.first().map(|key| format!("line {}: {}", line_at(key.offset), key.advice));
     let mut tables = vec![table.clone()];
     if let Some(workloads) = table.get_ref().get("workload").and_then(|value| value.get_ref().as_array()) {
-        if !(1..=MOST_WORKLOADS).contains(&workloads.len()) {
-            return Err(format!("workload: there are {}, and a file has 1 to {MOST_WORKLOADS}", workloads.len()));
+        if !(1..=MAX_WORKLOADS).contains(&workloads.len()) {
+            return Err(format!("workload: there are {}, and a file has 1 to {MAX_WORKLOADS}", workloads.len()));
         }
         tables.resize(workloads.len(), table.clone());
         for (table, workload) in tables.iter_mut().zip(workloads) {

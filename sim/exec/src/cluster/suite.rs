@@ -12,7 +12,7 @@ use super::stored::MODEL;
 use super::{Cluster, Description, parse};
 
 /// A larger file is refused.
-const MOST_BYTES: u64 = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 
 /// The settings with each workload. There is at least one.
 pub(crate) struct Suite(pub(crate) Vec<Cluster>);
@@ -21,8 +21,8 @@ impl Suite {
     /// Reads and checks a cluster file. An error is one line, without the name of the file.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
         let metadata = std::fs::metadata(path).map_err(|error| error.to_string())?;
-        if !metadata.is_file() || metadata.len() > MOST_BYTES {
-            return Err(format!("a cluster file is a regular file of at most {} MiB", MOST_BYTES >> 20));
+        if !metadata.is_file() || metadata.len() > MAX_BYTES {
+            return Err(format!("a cluster file is a regular file of at most {} MiB", MAX_BYTES >> 20));
         }
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
         let mut all = parse::parse(&text)?;

@@ -44,7 +44,7 @@ mod trapping;
 pub(crate) use self::instructions::emulate_instruction;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::regions::Region;
-pub(crate) use self::sandbox::{MOST_STACK_BYTES, STACK_BYTES, Sandbox};
+pub(crate) use self::sandbox::{MAX_STACK_BYTES, STACK_BYTES, Sandbox};
 use self::shared::SHARED_FD;
 pub(crate) use self::shared::SharedPages;
 pub(crate) use self::spin::run;

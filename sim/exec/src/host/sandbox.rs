@@ -27,7 +27,7 @@ use super::{Caller, Limit, Registers, SHARED_FD, SharedPages, Stop, Tracee, filt
 /// The soft limit of the stack at a start.
 pub(crate) const STACK_BYTES: u64 = 8 << 20;
 /// A larger stack would reach the shared pages, and would change the layout of memory.
-pub(crate) const MOST_STACK_BYTES: u64 = 96 << 20;
+pub(crate) const MAX_STACK_BYTES: u64 = 96 << 20;
 /// The stack on which the first process prepares itself.
 const FIRST_STACK_BYTES: usize = 64 << 10;
 
@@ -201,7 +201,7 @@ extern "C" fn be_first_process(given: *mut c_void) -> c_int {
             );
         }
         _ = syscall!(getrlimit, libc::RLIMIT_STACK, stack_limit.as_mut_ptr());
-        stack_limit = [STACK_BYTES, stack_limit[1].min(MOST_STACK_BYTES)];
+        stack_limit = [STACK_BYTES, stack_limit[1].min(MAX_STACK_BYTES)];
         _ = syscall!(setrlimit, libc::RLIMIT_STACK, stack_limit.as_ptr());
         _ = syscall!(setrlimit, libc::RLIMIT_CORE, no_core.as_ptr());
         if syscall!(personality, libc::ADDR_NO_RANDOMIZE).is_err() {

@@ -17,7 +17,7 @@ const FIRST_LOOK_NS: u64 = 3_000_000;
 const FIRST_LOOK_WITHOUT_SPINS_NS: u64 = 24_000_000;
 /// A look may take `FEWEST_STEPS`, and one more for each `NS_PER_STEP` that the thread has run. It needs two rounds.
 const FEWEST_STEPS: u64 = 200;
-const MOST_STEPS: u64 = 100_000;
+const MAX_STEPS: u64 = 100_000;
 const NS_PER_STEP: u64 = 32_000;
 
 /// A thread that has run for this long is worth a note.
@@ -62,7 +62,7 @@ pub(crate) fn run(
         }
         if used_ns >= look_ns {
             look_ns *= 4;
-            match look(tracee, (FEWEST_STEPS + used_ns / NS_PER_STEP).min(MOST_STEPS) as usize)? {
+            match look(tracee, (FEWEST_STEPS + used_ns / NS_PER_STEP).min(MAX_STEPS) as usize)? {
                 Look::Spins => return Ok(None),
                 Look::Stopped(stop) => return Ok(Some(stop)),
                 Look::Works if used_ns >= LONG_NS => is_slow(),

@@ -23,7 +23,7 @@ use super::{Id, Kernel, Limit, Waiter};
 use crate::host::Memory;
 
 /// `aio-max-nr`.
-pub(super) const MOST_EVENTS: u64 = 65_536;
+pub(super) const MAX_EVENTS: u64 = 65_536;
 const PAGE: u64 = 4_096;
 /// The size of a `struct io_event`, and of the head of a ring.
 const EVENT_BYTES: u64 = 32;
@@ -125,7 +125,7 @@ impl Kernel {
         if call.memory.words(id_at)? != [0] || asked == 0 || 2 * asked * EVENT_BYTES > 0x1000_0000 {
             return Err(Errno::EINVAL.into());
         }
-        if self.asked_events() + asked > MOST_EVENTS {
+        if self.asked_events() + asked > MAX_EVENTS {
             return Err(Errno::EAGAIN.into());
         }
         // As in Linux, the ring has more than twice the slots that were asked for, and fills whole pages.

@@ -26,7 +26,7 @@ const MEMORY_FACTOR: u64 = 8;
 /// The longest memory.
 const MEMORY_IN_STEPS: u64 = 100;
 /// After a stall, a thread may make this many polls without a rest. It may have been working between them.
-const MOST_UNSKIPPED: u32 = 100_000;
+const MAX_UNSKIPPED: u32 = 100_000;
 
 #[derive(Default)]
 pub(super) struct Polls {
@@ -37,7 +37,7 @@ pub(super) struct Polls {
     is_busy: bool,
     /// Until then, [`FEW_POLLS`] are enough. 0 if it was never busy.
     remembered_until_ns: u64,
-    /// Those of its [`MOST_UNSKIPPED`] that it has made.
+    /// Those of its [`MAX_UNSKIPPED`] that it has made.
     unskipped: u32,
     /// The polls of its current round.
     round: BTreeSet<[u64; 4]>,
@@ -118,7 +118,7 @@ impl Kernel {
         }
         let may_rest = polls.is_busy || polls.count >= FEW_POLLS && now_ns < polls.remembered_until_ns;
         if may_rest && (!polls.round.insert(place) || polls.round.len() > PATIENCE as usize) {
-            if polls.unskipped < MOST_UNSKIPPED && !sim::__private::may_skip_busy_wait() {
+            if polls.unskipped < MAX_UNSKIPPED && !sim::__private::may_skip_busy_wait() {
                 polls.unskipped += 1;
                 return;
             }

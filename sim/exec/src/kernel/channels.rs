@@ -12,7 +12,7 @@ use super::{Id, Kernel, Notice, Sink};
 pub(super) const CAPACITY: usize = 64 << 10;
 /// The limits of a channel that keeps messages apart.
 const LONGEST_MESSAGE: usize = 208 << 10;
-const MOST_MESSAGES: usize = 256;
+const MAX_MESSAGES: usize = 256;
 /// A longer line of output is cut into several.
 const LONGEST_LINE: usize = 64 << 20;
 
@@ -61,7 +61,7 @@ pub(super) struct Attached {
 impl Channel {
     /// True if a write of `PIPE_BUF` bytes would not block.
     pub(super) fn has_room(&self) -> bool {
-        self.bytes.len() + libc::PIPE_BUF <= CAPACITY && !(self.keeps_messages && self.parts.len() >= MOST_MESSAGES)
+        self.bytes.len() + libc::PIPE_BUF <= CAPACITY && !(self.keeps_messages && self.parts.len() >= MAX_MESSAGES)
     }
 
     /// False if it has bytes, or a message without any.

@@ -9,7 +9,7 @@ use super::Kernel;
 use super::calls::{Answer, Call, Error, OK};
 use super::descriptors::{FileId, Object};
 use super::polling::{READABLE, WRITABLE};
-use super::transfers::{MOST_BYTES, MOST_STREAM_BYTES, Transfer};
+use super::transfers::{MAX_BYTES, MAX_STREAM_BYTES, Transfer};
 
 impl Kernel {
     fn is_pipe(&self, file: FileId) -> bool {
@@ -59,7 +59,7 @@ impl Kernel {
         // With a position, a read leaves a file as it is.
         let position = from.position.unwrap_or(self.files[&from.file].position);
         (from.position, from.flags) = (Some(position), libc::MSG_PEEK);
-        let limit = if self.length_of(to.file).is_some() { MOST_BYTES } else { MOST_STREAM_BYTES };
+        let limit = if self.length_of(to.file).is_some() { MAX_BYTES } else { MAX_STREAM_BYTES };
         let bytes = match self.take_bytes(&from, (most as usize).min(limit)) {
             Err(Error::Code(Errno::EAGAIN)) => return wait(self, from.file, READABLE),
             Ok((bytes, _)) if bytes.is_empty() => return OK,

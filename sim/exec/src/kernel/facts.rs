@@ -7,13 +7,13 @@ use super::calls::{Answer, Call, OK, Outcome};
 use super::signals::SIGNALS;
 use super::time::SECOND;
 use super::{Id, Kernel};
-use crate::host::{MOST_STACK_BYTES, STACK_BYTES};
+use crate::host::{MAX_STACK_BYTES, STACK_BYTES};
 
 /// The ids of `nobody`, which the real processes have in their user namespace.
 pub(super) const USER: u64 = 65_534;
 pub(super) const MEMORY_BYTES: u64 = 8 << 30;
 pub(super) const RELEASE: &str = "6.1.0";
-pub(super) const MOST_DESCRIPTORS: u64 = 16_384;
+pub(super) const MAX_DESCRIPTORS: u64 = 16_384;
 
 impl Kernel {
     /// Answers the calls that ask for the machine's name, memory, processors, capabilities or entropy.
@@ -80,7 +80,7 @@ impl Kernel {
     /// The soft and the hard limit.
     pub(super) fn limits(&self, process: Id, resource: u32) -> [u64; 2] {
         self.processes[&process].limits.get(&resource).copied().unwrap_or(match resource {
-            libc::RLIMIT_NOFILE => [MOST_DESCRIPTORS; 2],
+            libc::RLIMIT_NOFILE => [MAX_DESCRIPTORS; 2],
             libc::RLIMIT_STACK => [STACK_BYTES, libc::RLIM_INFINITY],
             libc::RLIMIT_CORE => [0; 2],
             _ => [libc::RLIM_INFINITY; 2],
@@ -103,7 +103,7 @@ impl Kernel {
                 return Err(if soft > hard { Errno::EINVAL } else { Errno::EPERM }.into());
             }
             if resource == libc::RLIMIT_STACK && process == call.process {
-                let at = self.sandbox.pages.lend_words(&[soft.min(MOST_STACK_BYTES), MOST_STACK_BYTES])?;
+                let at = self.sandbox.pages.lend_words(&[soft.min(MAX_STACK_BYTES), MAX_STACK_BYTES])?;
                 // It fails if the user's own limit is lower. The stack then stays as it is.
                 let _ = self.call_for_real(call, Sysno::prlimit64, [0, resource.into(), at, 0, 0, 0]);
             }

@@ -19,7 +19,7 @@ pub(crate) const SDK_OUTPUT: &str = "/var/tmp/antithesis/sdk.jsonl";
 /// Nothing real is visible below these, since it would differ from run to run.
 const MADE_UP: [&str; 3] = ["/proc", "/sys", "/dev"];
 /// A path may lead through this many symbolic links.
-const MOST_LINKS: u8 = 40;
+const MAX_LINKS: u8 = 40;
 const LONGEST_NAME: usize = 255;
 
 /// The descriptor of a directory and the address of a path, as calls such as `openat` take them. If the address is 0, the
@@ -169,7 +169,7 @@ impl Kernel {
                 _ => continue,
             };
             links += 1;
-            if links > MOST_LINKS {
+            if links > MAX_LINKS {
                 return Err(Errno::ELOOP.into());
             }
             at.truncate(if target.starts_with('/') { 0 } else { parent });

@@ -5,11 +5,11 @@ use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use super::aio::MOST_EVENTS;
+use super::aio::MAX_EVENTS;
 use super::calls::Call;
 use super::channels::CAPACITY;
 use super::descriptors::{FileId, Object};
-use super::facts::{MEMORY_BYTES, MOST_DESCRIPTORS, RELEASE, USER};
+use super::facts::{MAX_DESCRIPTORS, MEMORY_BYTES, RELEASE, USER};
 use super::names::Listing;
 use super::paths::{Device, Place, VOLATILE, WRITABLE};
 use super::sockets::LONGEST_BACKLOG;
@@ -168,10 +168,10 @@ impl Kernel {
             "cmdline" | "diskstats" => return Some(String::new()),
             "swaps" => "Filename\tType\tSize\tUsed\tPriority".to_owned(),
             "vmstat" => return Some(zeros("pgpgin pgpgout pswpin pswpout pgfault pgmajfault", "")),
-            "sys/fs/aio-max-nr" => MOST_EVENTS.to_string(),
+            "sys/fs/aio-max-nr" => MAX_EVENTS.to_string(),
             "sys/fs/aio-nr" => self.asked_events().to_string(),
             "sys/fs/file-nr" => format!("{}\t0\t{}", self.files.len(), 1 << 20),
-            "sys/fs/nr_open" => MOST_DESCRIPTORS.to_string(),
+            "sys/fs/nr_open" => MAX_DESCRIPTORS.to_string(),
             "sys/fs/pipe-max-size" => CAPACITY.to_string(),
             "sys/kernel/ngroups_max" | "sys/kernel/threads-max" => (1 << 16).to_string(),
             "sys/kernel/ostype" => "Linux".to_owned(),

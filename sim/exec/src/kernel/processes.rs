@@ -23,7 +23,7 @@ use crate::host::{Caller, Registers, SharedPages};
 /// The parent of jobs and of orphans.
 const INIT: Id = 1;
 /// A machine has at most this many threads, so that a program cannot use up those of the real one.
-const MOST_THREADS: usize = 2_000;
+const MAX_THREADS: usize = 2_000;
 
 /// A job that ends within so many calls after a refused one has done nothing since but report that.
 const CALLS_TO_GIVE_UP: u64 = 10;
@@ -269,8 +269,8 @@ impl Kernel {
         if has(CLONE_FILES) != has(CLONE_THREAD) {
             return Err(unsupported("a process that shares its descriptors, or a thread that does not,"));
         }
-        if self.threads.len() >= MOST_THREADS {
-            return Err(Limit(format!("a machine has more than {MOST_THREADS} threads")).into());
+        if self.threads.len() >= MAX_THREADS {
+            return Err(Limit(format!("a machine has more than {MAX_THREADS} threads")).into());
         }
         if !has(CLONE_THREAD) {
             arguments[0] = (flags & !CLONE_VFORK | CLONE_PARENT) as u32 as u64;

@@ -13,9 +13,9 @@ pub(super) const NOBODY: Id = 0;
 pub(super) const CONTROL_AT: u64 = 32;
 /// The size of a `cmsghdr`: the length of the message, its level, and its type.
 pub(super) const HEADER_BYTES: usize = 16;
-const MOST_CONTROL_BYTES: u64 = 20 << 10;
+const MAX_CONTROL_BYTES: u64 = 20 << 10;
 /// `SCM_MAX_FD`.
-const MOST_FILES: usize = 253;
+const MAX_FILES: usize = 253;
 
 /// The second word of a `cmsghdr`.
 const RIGHTS: u64 = libc::SOL_SOCKET as u64 | (libc::SCM_RIGHTS as u64) << 32;
@@ -24,7 +24,7 @@ impl Kernel {
     /// The files that the `msghdr` at `header` passes. Other control messages have no effect.
     pub(super) fn files_to_send(&self, call: &Call, header: u64) -> Result<Vec<FileId>, Errno> {
         let [at, length] = call.memory.words(header + CONTROL_AT)?;
-        if length > MOST_CONTROL_BYTES {
+        if length > MAX_CONTROL_BYTES {
             return Err(Errno::ENOBUFS);
         }
         let (bytes, mut files) = (call.memory.read(at, length as usize)?, Vec::new());
@@ -36,7 +36,7 @@ impl Kernel {
             }
             rest = rest.get((length as usize).next_multiple_of(8)..).unwrap_or_default();
         }
-        if files.len() > MOST_FILES { Err(Errno::EINVAL) } else { Ok(files) }
+        if files.len() > MAX_FILES { Err(Errno::EINVAL) } else { Ok(files) }
     }
 
     /// Gives the caller descriptors for as many of `files` as its `msghdr` has room for, and closes the others. `flags` are those of

@@ -6,7 +6,7 @@ use super::{Ending, Id};
 /// The first signal of which several can be pending.
 const FIRST_REAL_TIME: i32 = 32;
 /// Further real-time signals are dropped.
-const MOST_PENDING: usize = 4_096;
+const MAX_PENDING: usize = 4_096;
 
 pub(super) const fn bit(signal: i32) -> u64 {
     1 << (signal - 1)
@@ -64,7 +64,7 @@ pub(super) struct Pending(Vec<(i32, Sender)>);
 
 impl Pending {
     pub(super) fn add(&mut self, signal: i32, sender: Sender) {
-        let is_queued = signal >= FIRST_REAL_TIME && self.0.len() < MOST_PENDING;
+        let is_queued = signal >= FIRST_REAL_TIME && self.0.len() < MAX_PENDING;
         if is_queued || self.set() & bit(signal) == 0 {
             self.0.push((signal, sender));
         }

@@ -14,11 +14,11 @@ use super::descriptors::{FileId, Object};
 use super::facts::USER;
 use super::option_table::{Key, Support, look_up};
 use super::time::SECOND;
-use super::transfers::MOST_STREAM_BYTES;
+use super::transfers::MAX_STREAM_BYTES;
 
 const LONGEST_VALUE: usize = 256;
 /// `rmem_max` and `wmem_max`.
-const MOST_BUFFER_BYTES: u32 = 212_992;
+const MAX_BUFFER_BYTES: u32 = 212_992;
 
 /// The int at `place` of a value.
 fn int_in(value: &[u8], place: usize) -> Result<i32, Errno> {
@@ -37,7 +37,7 @@ fn adjusted(key: Key, value: Vec<u8>) -> Result<Vec<u8>, Errno> {
         (SOL_SOCKET, libc::SO_RCVBUF) => 2_304,
         _ => return Ok(value),
     };
-    Ok(ints(&[(2 * (int_in(&value, 0)? as u32).min(MOST_BUFFER_BYTES)).max(least) as i32]))
+    Ok(ints(&[(2 * (int_in(&value, 0)? as u32).min(MAX_BUFFER_BYTES)).max(least) as i32]))
 }
 
 impl Kernel {
@@ -104,7 +104,7 @@ impl Kernel {
             (SOL_SOCKET, libc::SO_REUSEADDR) => options.reuses_address = int(0)? != 0,
             (SOL_SOCKET, libc::SO_BROADCAST) => options.may_broadcast = int(0)? != 0,
             // A short write must leave the buffer full, or an edge-triggered epoll would never report the socket again.
-            (SOL_SOCKET, libc::SO_SNDBUF) => options.send_buffer_bytes = (int(0)? as usize).min(MOST_STREAM_BYTES),
+            (SOL_SOCKET, libc::SO_SNDBUF) => options.send_buffer_bytes = (int(0)? as usize).min(MAX_STREAM_BYTES),
             (SOL_SOCKET, libc::SO_RCVBUF) => options.receive_buffer_bytes = int(0)? as usize,
             (IPPROTO_TCP, libc::TCP_KEEPIDLE) => options.keepalive_idle_ns = positive()? * SECOND,
             (IPPROTO_TCP, libc::TCP_KEEPINTVL) => options.keepalive_interval_ns = positive()? * SECOND,

@@ -12,9 +12,9 @@ pub(super) const SECOND: u64 = 1_000_000_000;
 /// As in Linux, timeouts may come this much later than asked for. They do, so that loops with short sleeps need fewer calls.
 const SLACK_NS: u64 = 50_000;
 /// A shorter sleep is a nap. A thread that naps again and again, and neither reads nor writes, polls its memory. Each of its naps
-/// lasts twice as long as the one before, up to `MOST_DOUBLINGS` times. That saves many calls of a Go program.
+/// lasts twice as long as the one before, up to `MAX_DOUBLINGS` times. That saves many calls of a Go program.
 pub(super) const NAP_NS: u64 = 1_000_000;
-const MOST_DOUBLINGS: u8 = 9;
+const MAX_DOUBLINGS: u8 = 9;
 
 /// The words of a `timespec`.
 pub(super) fn timespec(ns: u64) -> [u64; 2] {
@@ -192,13 +192,13 @@ impl Kernel {
 
     /// `adjtimex`, with a `struct timex` at `at`. The clock claims to be synchronised, also while a fault has set it.
     pub(super) fn describe_clock(&self, call: &Call, at: u64) -> Answer {
-        const MOST_ERROR_US: u64 = 1_000;
+        const MAX_ERROR_US: u64 = 1_000;
         const TICK_US: u64 = 10_000;
         if ![0, libc::ADJ_OFFSET_SS_READ].contains(&(call.memory.int(at)? as u32)) {
             return Err(Errno::EPERM.into());
         }
         // The mode, offset, frequency, two errors, status, time constant, precision, tolerance, time and tick.
-        let head = [0, 0, 0, MOST_ERROR_US, MOST_ERROR_US, libc::STA_PLL as u64, 2, 1, 500 << 16];
+        let head = [0, 0, 0, MAX_ERROR_US, MAX_ERROR_US, libc::STA_PLL as u64, 2, 1, 500 << 16];
         call.memory.write_words(at, &[&head[..], &timeval(self.wall_ns()), &[TICK_US], &[0; 14]].concat())?;
         OK
     }
@@ -210,7 +210,7 @@ impl Kernel {
             false => match read_time(call, at, 1)?.max(1) {
                 ns @ ..NAP_NS => {
                     let naps = &mut self.thread(call.thread).naps;
-                    *naps = MOST_DOUBLINGS.min(*naps + 1);
+                    *naps = MAX_DOUBLINGS.min(*naps + 1);
                     deadline_in(call, ns.max((SLACK_NS / 4) << *naps))
                 }
                 ns => deadline_in(call, ns),

@@ -20,12 +20,12 @@ use super::time::Wall;
 use super::{Kernel, Limit};
 
 /// One read of a device returns at most this many bytes, and one write of a file takes at most this many.
-pub(super) const MOST_BYTES: usize = 256 << 20;
+pub(super) const MAX_BYTES: usize = 256 << 20;
 /// The limit for what a machine writes to files between two boots, and the same for what it sends.
-const MOST_WRITTEN: u64 = 4 << 30;
+const MAX_WRITTEN: u64 = 4 << 30;
 /// One try of a write to a socket or a pipe looks at this many bytes, which is more than fit.
-pub(super) const MOST_STREAM_BYTES: usize = 256 << 10;
-const MOST_BUFFERS: u64 = 1_024;
+pub(super) const MAX_STREAM_BYTES: usize = 256 << 10;
+const MAX_BUFFERS: u64 = 1_024;
 /// The size of a `msghdr`. In a `mmsghdr`, the number of bytes follows.
 const HEADER_BYTES: u64 = 56;
 /// With `O_DIRECT`, positions, addresses and lengths must be multiples of this.
@@ -87,7 +87,7 @@ impl Kernel {
         let [number, b, c, d, e, f] = call.arguments;
         let file = self.file_of(call, number)?;
         let list = |at: u64, count: u64| -> Result<Vec<(u64, usize)>, Errno> {
-            if count > MOST_BUFFERS {
+            if count > MAX_BUFFERS {
                 return Err(Errno::EINVAL);
             }
             let words = call.memory.read(at, 16 * count as usize)?;
@@ -143,7 +143,7 @@ impl Kernel {
             let flags = flags | if done > 0 && waits_once { libc::MSG_DONTWAIT as u64 } else { 0 };
             let one = Call { arguments: [number, at + done * (HEADER_BYTES + 8), 1, flags, 0, 0], ..*call };
             let answer = match is_read {
-                _ if done == u64::from(count as u32).min(MOST_BUFFERS) => return Ok(Outcome::Done(done as i64)),
+                _ if done == u64::from(count as u32).min(MAX_BUFFERS) => return Ok(Outcome::Done(done as i64)),
                 true => self.read(&one),
                 false => self.write(&one),
             };
@@ -171,7 +171,7 @@ impl Kernel {
         }
         let most = transfer.length() - progress;
         let (had_changed, messages) = (self.has_changed, self.packet_info(transfer.file));
-        let (bytes, Attached { sender, files }) = match self.take_bytes(transfer, most.min(MOST_BYTES)) {
+        let (bytes, Attached { sender, files }) = match self.take_bytes(transfer, most.min(MAX_BYTES)) {
             Err(Error::Code(Errno::EAGAIN)) => {
                 self.has_changed = had_changed;
                 return self.wait_for(call, transfer.file, READABLE, transfer.flags);
@@ -284,7 +284,7 @@ impl Kernel {
         );
         let progress = self.thread(call.thread).progress;
         let mut bytes =
-            vec![0; (transfer.length() - progress).min(if is_stream { MOST_STREAM_BYTES } else { MOST_BYTES })];
+            vec![0; (transfer.length() - progress).min(if is_stream { MAX_STREAM_BYTES } else { MAX_BYTES })];
         let (count, mut rest) = (bytes.len(), &mut bytes[..]);
         for (at, count) in transfer.parts(progress, count) {
             call.memory.read_into(at, rest.split_off_mut(..count).unwrap_or_default())?;
@@ -366,7 +366,7 @@ impl Kernel {
                 let count = self.network.send(id, bytes, to).map_err(error_of_send)?;
                 // Such a run would take hours, since its virtual time hardly advances.
                 self.sent_bytes += count as u64;
-                if self.sent_bytes > MOST_WRITTEN {
+                if self.sent_bytes > MAX_WRITTEN {
                     let text =
                         "a machine has sent more than 4 GiB; look for servers that answer each other without an end";
                     return Err(Limit(text.to_owned()).into());
@@ -391,7 +391,7 @@ impl Kernel {
                     self.note_transfer(call.thread, inode);
                 }
                 self.written_bytes += count as u64;
-                if self.written_bytes > MOST_WRITTEN {
+                if self.written_bytes > MAX_WRITTEN {
                     return Err(
                         Limit("a machine has written more than 4 GiB, and its disk is in memory".to_owned()).into()
                     );

@@ -11,7 +11,7 @@ const UPTIME_NS: (u64, u64) = (100_000_000_000, 60_000_000_000);
 const LONGEST_DELAY_NS: u64 = 10_000_000;
 const PARTS_OF_TIMEOUT: u64 = 16;
 /// Each id that is skipped costs a real process.
-const MOST_SKIPPED_IDS: u64 = 64;
+const MAX_SKIPPED_IDS: u64 = 64;
 
 #[derive(Clone, Copy)]
 pub(super) struct Boot {
@@ -32,7 +32,7 @@ impl Boot {
         Self {
             uptime_ns: UPTIME_NS.0 + choice.below(UPTIME_NS.1),
             delay_ns: choice.within((0, LONGEST_DELAY_NS.min(cluster.timeout.0 / PARTS_OF_TIMEOUT))),
-            skipped_ids: (choice.below(MOST_SKIPPED_IDS.div_ceil(machines)) * machines) as u32 + u32::from(node.0),
+            skipped_ids: (choice.below(MAX_SKIPPED_IDS.div_ceil(machines)) * machines) as u32 + u32::from(node.0),
         }
     }
 

@@ -16,7 +16,7 @@ use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Re
 /// A request is given up after this many timeouts. The simulator's clients wait for at most four.
 const PATIENCE_IN_TIMEOUTS: u64 = 8;
 /// After the faults, each server must answer a read of each key, up to this number.
-const MOST_PROBED_KEYS: u16 = 32;
+const MAX_PROBED_KEYS: u16 = 32;
 
 /// Reads that find out whether the server of this machine works. They are in no history.
 pub(super) struct Probe {
@@ -243,7 +243,7 @@ impl Clients {
         let Some(probe) = &mut self.probe else { return };
         let workload = &machine.cluster.workload;
         let reads_more = self.is_healed && workload.served_by != ServedBy::Leader && workload.kind() == "register";
-        if has_served && reads_more && probe.key + 1 < workload.keys.min(MOST_PROBED_KEYS) {
+        if has_served && reads_more && probe.key + 1 < workload.keys.min(MAX_PROBED_KEYS) {
             (probe.key, probe.next_at_ns) = (probe.key + 1, Some(now_ns));
             return;
         }

@@ -5,7 +5,7 @@ use super::causes::kind_of;
 use super::output::{quoted, whole};
 
 /// So many kinds of each level are kept. A cluster that is stalled repeats warnings, which must not displace an error.
-const MOST_OF_LEVEL: usize = 3;
+const MAX_OF_LEVEL: usize = 3;
 
 /// The words by which loggers name levels.
 const ERRORS: [&str; 9] = ["error", "err", "eror", "erro", "fatal", "panic", "crit", "critical", "severe"];
@@ -50,7 +50,7 @@ impl LastErrors {
         let line = whole(line);
         let kind = kind_of(&line);
         self.0.retain(|entry| entry.kind != kind);
-        if self.0.iter().filter(|entry| entry.level == level).count() == MOST_OF_LEVEL
+        if self.0.iter().filter(|entry| entry.level == level).count() == MAX_OF_LEVEL
             && let Some(oldest) = self.0.iter().position(|entry| entry.level == level)
         {
             self.0.remove(oldest);

@@ -8,7 +8,7 @@ use crate::kernel::Sink;
 
 /// Not every report has a line that ends it. It also ends after this time, or with so many lines.
 const LONGEST_REPORT_NS: u64 = 1_000_000_000;
-const MOST_LINES: usize = 1_000;
+const MAX_LINES: usize = 1_000;
 /// Some sanitizers end the process after their report. The run goes on for so long, so that its failure can say that.
 pub(super) const TIME_AFTER_REPORT_NS: u64 = 1_000_000;
 /// Of a line without a newline, the last bytes are kept.
@@ -97,7 +97,7 @@ impl Stream {
         } else if !self.lines.is_empty() && !line.is_empty() {
             self.lines.push(shown(&line));
         }
-        if !causes::ends_report(&line) && self.lines.len() < MOST_LINES {
+        if !causes::ends_report(&line) && self.lines.len() < MAX_LINES {
             return None;
         }
         std::mem::take(self).report(now_ns)

@@ -14,7 +14,7 @@ use crate::cluster::{Cluster, Start};
 /// Wall clocks show this much more at the start of a seed than at the end of the set-up.
 const PAUSE_NS: u64 = 60_000_000_000;
 /// Each combination of choices has its own set-up. So many are kept: more than there are runs that start at once.
-const MOST_KEPT: usize = 256;
+const MAX_KEPT: usize = 256;
 
 /// What each server has kept, and then what a client machine starts with.
 type Disks = Arc<[Kept]>;
@@ -41,7 +41,7 @@ fn saved_disks(cluster: &Cluster) -> Result<Disks, Failure> {
     let place = known.iter().position(|(other, _)| *other == settings);
     let cell = place.map(|place| known.remove(place).1).unwrap_or_default();
     known.push((settings, Arc::clone(&cell)));
-    if known.len() > MOST_KEPT {
+    if known.len() > MAX_KEPT {
         known.remove(0);
     }
     drop(known);

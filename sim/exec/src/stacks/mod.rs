@@ -73,7 +73,7 @@ pub(crate) fn describe(threads: &[&Snapshot]) -> String {
     for (members, frames) in &groups {
         let lines = lines(frames, &modules);
         has_goroutines |= lines.last().is_some_and(Line::is_last_in_go);
-        let lines = folded(&lines, frames.len() == unwinding::MOST_FRAMES);
+        let lines = folded(&lines, frames.len() == unwinding::MAX_FRAMES);
         match entries.iter_mut().find(|(first, _, known)| first.is_like(members[0]) && *known == lines) {
             Some((_, count, _)) => *count += members.len(),
             None => entries.push((members[0], members.len(), lines)),

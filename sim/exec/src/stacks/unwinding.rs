@@ -11,7 +11,7 @@ use super::module::{Module, Modules, Reader};
 use super::{Snapshot, file_name};
 use crate::host::{Region, Registers};
 
-pub(super) const MOST_FRAMES: usize = 100;
+pub(super) const MAX_FRAMES: usize = 100;
 
 /// Numbers of registers in DWARF.
 const RBP: usize = 6;
@@ -50,7 +50,7 @@ pub(super) fn frames<'a>(thread: &'a Snapshot, modules: &mut Modules) -> Vec<Fra
         thread.registers;
     let registers = [rax, rdx, rcx, rbx, rsi, rdi, rbp, rsp, r8, r9, r10, r11, r12, r13, r14, r15, rip];
     let (mut next, mut frames) = (Some(Cursor { thread, registers, is_in_call: false }), Vec::new());
-    while let Some(cursor) = next.filter(|_| frames.len() < MOST_FRAMES) {
+    while let Some(cursor) = next.filter(|_| frames.len() < MAX_FRAMES) {
         let address = cursor.registers[RIP].wrapping_sub(cursor.is_in_call.into());
         let stack_at_fault =
             Some(cursor.registers[RSP]).filter(|at| !cursor.is_in_call && thread.stacks_at_faults.contains(at));

@@ -11,9 +11,9 @@ use crate::cluster::{Machine, Protocol, Workload};
 /// A longer reply is given up.
 pub(super) const LONGEST_REPLY: usize = 16 << 20;
 /// A machine keeps at most so many unused connections to a server.
-const MOST_IDLE: usize = 12;
+const MAX_IDLE: usize = 12;
 /// A request follows at most so many redirects.
-const MOST_REDIRECTS: u8 = 5;
+const MAX_REDIRECTS: u8 = 5;
 /// One in so many requests of a client has a pause between its head and its body, as when a library writes them separately.
 const PAUSE_ONE_IN: u64 = 4;
 const PAUSE_NS: u64 = 1_000_000;
@@ -109,25 +109,23 @@ impl Connections {
             };
             let Exchange { request, server, socket, redirects: (last, count), .. } = self.busy.remove(place);
             // After a pause, many late replies come at once.
-            if is_reusable && self.idle.iter().filter(|(to, _)| *to == server).count() < MOST_IDLE {
+            if is_reusable && self.idle.iter().filter(|(to, _)| *to == server).count() < MAX_IDLE {
                 self.idle.push((server, socket));
             } else {
                 network.close(socket);
             }
             match step {
                 Step::Ends(reply) => ended.push((request, last.qualify(reply))),
-                Step::Redirect(redirect) => {
-                    match redirect.address(machine, server).filter(|_| count < MOST_REDIRECTS) {
-                        Some(server) => {
-                            log::info!(target: "client", "{:?}: follows {}", request.command(), redirect.text);
-                            self.send((request, server), (redirect, count + 1), machine, network, now_ns);
-                        }
-                        None => {
-                            let reply = Reply::Error { text: redirect.text.clone(), is_definite: true };
-                            ended.push((request, redirect.qualify(reply)));
-                        }
+                Step::Redirect(redirect) => match redirect.address(machine, server).filter(|_| count < MAX_REDIRECTS) {
+                    Some(server) => {
+                        log::info!(target: "client", "{:?}: follows {}", request.command(), redirect.text);
+                        self.send((request, server), (redirect, count + 1), machine, network, now_ns);
                     }
-                }
+                    None => {
+                        let reply = Reply::Error { text: redirect.text.clone(), is_definite: true };
+                        ended.push((request, redirect.qualify(reply)));
+                    }
+                },
             }
         }
     }

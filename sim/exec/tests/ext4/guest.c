@@ -18,16 +18,16 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CELL = 2048, MOST_BYTES = 16 * CELL, MOST_NAMES = 128 };
+enum { CELL = 2048, MAX_BYTES = 16 * CELL, MAX_NAMES = 128 };
 
-static char line[256], bytes[MOST_BYTES] __attribute__((aligned(4096)));
+static char line[256], bytes[MAX_BYTES] __attribute__((aligned(4096)));
 // Where the file system of this run is on the disk, in sectors.
 static long first_sector, sectors;
 // By the letter of its name. A file stays open until the run ends, since a close can start a write-back.
 static struct file {
     int buffered, direct;
     char *mapped;
-} files[MOST_NAMES];
+} files[MAX_NAMES];
 
 static void power_off(void) {
     fflush(stdout);
@@ -89,8 +89,8 @@ static void await_tick(void) {
 }
 
 static void end_run(void) {
-    for (struct file *file = files; file < files + MOST_NAMES; file++) {
-        if (file->mapped) munmap(file->mapped, MOST_BYTES);
+    for (struct file *file = files; file < files + MAX_NAMES; file++) {
+        if (file->mapped) munmap(file->mapped, MAX_BYTES);
     }
     memset(files, 0, sizeof files);
     MUST(close_range(100, ~0U, 0));
@@ -110,14 +110,14 @@ static int open_for_run(const char *name, int flags) {
 // `last` is a number of cells, a letter for each cell, or a name.
 static void carry_out(const char *verb, const char *name, long at, const char *last) {
 #define IS(word) (strcmp(verb, word) == 0)
-    struct file *file = &files[*name % MOST_NAMES];
+    struct file *file = &files[*name % MAX_NAMES];
     long count = *last <= '9' ? atol(last) * CELL : (long)strlen(last) * CELL;
     struct iovec buffer = {memset(bytes, *last, count), count};
     if (IS("write") || IS("direct") || IS("dsync") || IS("store")) await_tick();
 
     if (IS("create")) {
         *file = (struct file){open_for_run(name, O_RDWR | O_CREAT | O_EXCL), open_for_run(name, O_RDWR | O_DIRECT), 0};
-        file->mapped = (char *)MUST(mmap(NULL, MOST_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file->buffered, 0));
+        file->mapped = (char *)MUST(mmap(NULL, MAX_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file->buffered, 0));
     } else if (IS("write")) MUST(pwrite(file->buffered, bytes, count, at));
     else if (IS("direct")) MUST(pwrite(file->direct, bytes, count, at));
     else if (IS("dsync")) MUST(pwritev2(file->buffered, &buffer, 1, at, RWF_DSYNC));
@@ -130,7 +130,7 @@ static void carry_out(const char *verb, const char *name, long at, const char *l
     else if (IS("remove") || IS("rename")) {
         MUST(IS("remove") ? unlink(name) : rename(name, last));
         // The file that has lost its name stays mapped, in the place of no name.
-        struct file *unnamed = files + 1, *loser = IS("remove") ? file : &files[*last % MOST_NAMES];
+        struct file *unnamed = files + 1, *loser = IS("remove") ? file : &files[*last % MAX_NAMES];
         while (unnamed->mapped) unnamed++;
         *unnamed = *loser, *loser = *file, *file = (struct file){0};
     } else if (IS("fsync")) MUST(fsync(*name == '.' ? open_for_run(".", O_RDONLY) : file->buffered));

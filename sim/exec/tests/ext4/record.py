@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from sequences import MOST_CELLS, Sequence
+from sequences import MAX_CELLS, Sequence
 
 SECTOR, CELL, BLOCK = 512, 2048, 4096
 IMAGE_BYTES = 8 << 20
@@ -195,7 +195,7 @@ def script(sequence: Sequence, percent: int) -> list[str]:
         lines.append(operation)
         # A sync fails only if it has something to write.
         if not any(later.startswith("fail") for later in sequence.operations[place + 1 : place + 2]):
-            ends = {name: MOST_CELLS if percent == 100 else choice.choice([2, 4, 6]) for name in sorted(names)}
+            ends = {name: MAX_CELLS if percent == 100 else choice.choice([2, 4, 6]) for name in sorted(names)}
             lines += [f"write-back {name} {end}" for name, end in ends.items() if choice.randrange(100) < percent]
         lines.append("mark")
     return lines

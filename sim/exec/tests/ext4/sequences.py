@@ -4,7 +4,7 @@ import random
 from collections.abc import Iterator
 
 # Positions and lengths count cells, of which a page has two.
-MOST_CELLS = 6
+MAX_CELLS = 6
 # One sequence in so many ends with the wait for the write-back of old pages.
 LONG_WAIT_ONE_IN = 25
 
@@ -51,7 +51,7 @@ class Sequence:
         self.lengths[new] = self.lengths.pop(old)
         self.operations.append(f"rename {old} {new}")
 
-    def part(self, end: int = MOST_CELLS, at: int | None = None) -> tuple[int, int]:
+    def part(self, end: int = MAX_CELLS, at: int | None = None) -> tuple[int, int]:
         """A position and a length that reach at most to `end`."""
         at = self.random.randrange(end) if at is None or at >= end else at
         return at, self.random.randint(1, min(4, end - at))
@@ -59,7 +59,7 @@ class Sequence:
     def any_part(self, name: str) -> tuple[int, int]:
         """An append, an overwrite, or any part."""
         length = self.lengths[name]
-        return self.random.choice([self.part(at=length), self.part(length or MOST_CELLS), self.part()])
+        return self.random.choice([self.part(at=length), self.part(length or MAX_CELLS), self.part()])
 
     def change(self, name: str) -> None:
         length, unused = self.lengths[name], [other for other in "fgh" if other not in self.lengths]
@@ -74,7 +74,7 @@ class Sequence:
                 if self.chance(60):
                     self.operations.append(f"msync {name} {self.random.randrange(0, length, 2)} 2")
             case "truncate":
-                self.truncate(name, self.random.randint(0, MOST_CELLS))
+                self.truncate(name, self.random.randint(0, MAX_CELLS))
             case "rewrite":
                 self.truncate(name, 0)
                 self.write("write", name, *self.part(at=0))

@@ -23,7 +23,7 @@ const UPTIME_NS: u64 = 3_600 * NS_PER_S;
 const FREE_READS: u32 = 100_000;
 const READ_NS: u64 = 1_000;
 /// Code that tries to sleep this often in one step will never stop.
-const MOST_SLEEPS: u32 = 100_000;
+const MAX_SLEEPS: u32 = 100_000;
 /// The number of processors of a machine.
 const PROCESSORS: u32 = 4;
 /// The base of `timespec_get` that C demands.
@@ -281,7 +281,7 @@ pub(super) fn skip_sleep_ns(duration_ns: u64) -> Option<()> {
         machine.sleeps = machine.sleeps.saturating_add(1);
         machine.sleeps
     })?;
-    if sleeps == MOST_SLEEPS {
+    if sleeps == MAX_SLEEPS {
         notice(Ending::SleepsForEver);
     }
     Some(())

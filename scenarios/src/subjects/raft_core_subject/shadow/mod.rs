@@ -24,7 +24,7 @@ const CLOCK_LIMITS_NS: [u64; 7] =
     [1_000_000 << 16, 1_000_000 << 31, 1_000_000 << 32, 1_000 << 32, 1_000_000_000 << 31, 1 << 53, 1 << 63];
 
 /// Most limits are passed within so many steps.
-const MOST_STEPS: u32 = 200;
+const MAX_STEPS: u32 = 200;
 
 /// A second core that follows a server with large numbers.
 #[derive(Clone, Debug)]
@@ -88,7 +88,7 @@ impl Shadow {
 
     /// True once further steps are unlikely to show anything.
     pub(super) fn is_done(&self) -> bool {
-        self.steps >= MOST_STEPS
+        self.steps >= MAX_STEPS
     }
 
     /// True once the entry at the limit of indexes is applied, or if the shadow cannot get there.

@@ -13,7 +13,7 @@ use crate::stacks::file_name;
 use crate::tools::{milliseconds, tell};
 
 /// The processor has four debug registers. A search needs one for the path to its position.
-const MOST_WATCHES: usize = 3;
+const MAX_WATCHES: usize = 3;
 const SHOWN_EVENTS: usize = 10;
 
 const HELP: &str = "\
@@ -93,7 +93,7 @@ impl Session {
         let mut all = [watches(&self.traps), new.clone()].concat();
         all.sort_unstable();
         all.dedup();
-        let fits = all.len() <= MOST_WATCHES
+        let fits = all.len() <= MAX_WATCHES
             && self.with_process(move |tracee| tracee.set_watches(&all).and(tracee.set_watches(&[])).ok()).is_some();
         self.traps.extend(new.into_iter().filter(|_| fits));
         fits

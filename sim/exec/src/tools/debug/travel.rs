@@ -15,7 +15,7 @@ use crate::kernel::Id;
 use crate::kernel::inspection::ServerProcess;
 
 /// A search takes a turn for a spin if it halts so often with the same registers. A spin has no last hit.
-const MOST_REPEATS: u32 = 100;
+const MAX_REPEATS: u32 = 100;
 
 const DIFFERS: &str = "a replay has differed from the one before: has a program changed, or is it nondeterministic?";
 
@@ -150,7 +150,7 @@ impl Travel {
             }
             let thread = self.halt.scene.thread;
             let registers = self.replayer.look(move |kernel| Some(register_words(&kernel.registers_of(thread).ok()?)));
-            spins = *seen.entry(registers).and_modify(|count| *count += 1).or_insert(1) >= MOST_REPEATS;
+            spins = *seen.entry(registers).and_modify(|count| *count += 1).or_insert(1) >= MAX_REPEATS;
         }
         Ok(())
     }
