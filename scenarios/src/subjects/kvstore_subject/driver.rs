@@ -211,7 +211,6 @@ impl KvstoreServer {
                         let next = self.scripts.go_on(id, replies);
                         self.pursue_script(clock, id, next, out);
                     }
-                    unknown => out.stop(format!("the subject does not carry out {unknown:?}")),
                 }
             }
         }

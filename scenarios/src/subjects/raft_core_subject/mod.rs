@@ -48,15 +48,16 @@ pub use self::settings::Settings;
 use self::snapshot::{SnapshotStore, TakenSnapshot, restore};
 use self::snapshot_faults::checks_snapshots;
 // The subject `kvstore` and the command line use these too.
-#[cfg(feature = "full")]
-pub(crate) use self::{disk::term_and_vote, plans::snapshot_catch_up_ns};
 pub(crate) use self::{
+    disk::term_and_vote,
     explored::explored_settings,
     ids::{core_id, sim_id, sim_role},
-    leftovers::{WORK_IN_PROGRESS, work_in_progress},
-    members::{changes_between, membership},
+    leftovers::work_in_progress,
+    members::membership,
     messages::{binding_term, claim_in, describe_message, message_bytes, says_of_leader},
 };
+#[cfg(feature = "full")]
+pub(crate) use self::{leftovers::WORK_IN_PROGRESS, members::changes_between, plans::snapshot_catch_up_ns};
 use crate::kv::{Answer, Command, Map, ReadPath, Value, Verb};
 
 /// The bytes that a server keeps behind its snapshot if its settings allow any number of entries.
