@@ -32,7 +32,7 @@ impl<S: Subject> Drop for World<S> {
 
 impl<S: Subject> World<S> {
     /// Wraps the type-erased run `any`, which must not have begun, and creates the adapter for its nodes.
-    #[cfg(feature = "command-line")]
+    #[cfg(all(feature = "command-line", feature = "os"))]
     pub(crate) fn of(any: AnyWorld) -> Self {
         let plan = any.plan().clone().typed();
         Self::of_plan(any, plan)
