@@ -85,7 +85,7 @@ fn the_report_of_a_sanitizer_fails_even_a_server_that_may_exit() {
         ("-fsanitize=thread", "race", "the server reports ThreadSanitizer: data race, in serve\n"),
     ] {
         let program = CProgram { keys: "may_exit = true", ..CProgram::compile_with("simulated/crashing.c", &[option]) };
-        assert_in_order(&program.simulate_once(mistake, "", 0).failure, &["crash/stops: ", cause, "#0 "]);
+        assert_in_order(&program.simulate_once(mistake, "", 0).failure, &["crash: ", cause, "#0 "]);
         assert_eq!(program.simulate_once("correct", "", 0).failure, "");
     }
 }
@@ -102,7 +102,7 @@ fn a_report_fails_the_run_from_a_file_without_a_summary_and_across_a_fault() {
     let fault = |class| format!("{{ class = '{class}', at = '500ms', for = '10ms' }}");
     for planned in [String::new(), fault("crash"), fault("process_crash")] {
         let failure = program.simulate_once("use-after-free", &planned, 0).failure;
-        assert_in_order(&failure, &["crash/stops: ", "reports AddressSanitizer: heap-use-after-free, in compact\n"]);
+        assert_in_order(&failure, &["crash: ", "reports AddressSanitizer: heap-use-after-free, in compact\n"]);
     }
 }
 
@@ -142,7 +142,7 @@ fn the_report_of_a_command_fails_the_run_although_the_command_succeeds() {
     let keys = "setup = ['echo a.c:1:2: runtime error: division by zero']";
     let failure =
         CProgram { keys, ..CProgram::compile("simulated/crashing.c") }.simulate_once("correct", "", 0).failure;
-    assert_in_order(&failure, &["crash/stops: ", "a command reports UndefinedBehaviorSanitizer: division by zero"]);
+    assert_in_order(&failure, &["crash: ", "a command reports UndefinedBehaviorSanitizer: division by zero"]);
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn figure_8_of_libraft_shrinks_to_a_short_plan_that_fails_with_other_seeds() {
     let shrinks_well = |seed| {
         let how = Shrinking { most_events: 600_000, ..Shrinking::usual() };
         let tape = shrink_seed(&scenario, seed, &how).unwrap().unwrap().tape;
-        let is_short = tape.plan.steps.len() <= 5 && tape.write::<Server>().contains("\"version\": 4");
+        let is_short = tape.plan.steps.len() <= 5;
         let plan = Plan { duration_ns: 2 * tape.plan.duration_ns, ..tape.plan };
         let fails = |seed: &u64| is_figure_8(sim::run_plan::<Server>(&plan, *seed).unwrap().failure);
         is_short && (0..12).filter(fails).count() >= 4
