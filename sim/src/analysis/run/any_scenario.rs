@@ -517,7 +517,8 @@ impl RunSource {
 
     /// Returns the plan of a long run: the best of `plan` and a few further draws, made longer. Bounded settings rank
     /// first, then the cluster size closest to three servers, since more cost time. If no candidate has bounded
-    /// settings, the plan keeps its length.
+    /// settings, the plan keeps its length. Settings are bounded if the subject promises that its memory and disk level
+    /// off under them, as with compaction. A long run checks that.
     fn long_plan(&self, mut plan: AnyPlan, choice: &mut Choice) -> AnyPlan {
         let rank = |plan: &AnyPlan| (!plan.settings.is_bounded(), plan.nodes.abs_diff(3 + self.subject.client_hosts));
         for _ in 1..LONG_CANDIDATES {

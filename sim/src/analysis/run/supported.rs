@@ -19,7 +19,8 @@ pub(crate) fn add_supported_faults(nemesis: &mut Nemesis, settings: &AnySettings
     nemesis.faults.extend(missing.into_iter().flatten());
 }
 
-/// Starts a trial node with these `settings`. True if its `Subject::sizes` returns at least one size.
+/// Starts a trial node with these `settings`. True if its `Subject::sizes` returns at least one size, such as
+/// the length of its log. The scenario then gets long runs, which check that the sizes level off.
 pub(super) fn names_sizes(settings: &AnySettings) -> bool {
     let (node, jitter) = (NodeId(0), Choices::new(0).jitter(NodeId(0), 0, None));
     let setup = Setup { node, nodes: 3, members: NodeSet::all(3), now_ns: 0, settings: &(), jitter };

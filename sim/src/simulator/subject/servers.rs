@@ -43,7 +43,8 @@ pub fn note_foreign_value(value: Value, text: String) {
     RunContext::with(|context| context.foreign_values.push((value, text)));
 }
 
-/// Like [`sometimes_named`](super::sometimes_named), but it counts at most once in a run.
+/// Records the coverage goal `name`, and whether it is met now. A campaign expects some run to meet it. Unlike
+/// [`sometimes_named`](super::sometimes_named), this counts at most once in a run.
 pub fn note_goal(is_met: bool, name: &str) {
     let was_met = RunContext::with(|context| context.assertions.goals.0.iter().any(|it| it.0 == name && it.1 > 0));
     RunContext::with(|context| context.assertions.goals.add(name, (is_met && !was_met).into()));
@@ -71,7 +72,8 @@ pub fn note_system_calls(count: u64) {
     RunContext::with(|context| context.system_calls += count);
 }
 
-/// Tells shrinking that a power failure has lost a write whose sync had failed.
+/// Tells shrinking that a power failure has lost a write whose sync had failed. The shrinker then looks for a single
+/// failed sync and a single power failure that give the same result.
 pub fn note_lost_failed_sync() {
     RunContext::with(|context| context.has_lost_failed_sync = true);
 }

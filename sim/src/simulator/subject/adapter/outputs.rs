@@ -39,6 +39,8 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
         self.driver.write(self.adapter, self.node, write);
     }
 
+    /// Lets the checkers see the state of the node in the middle of its step. What its messages so far have promised is
+    /// checked first, and a failure there ends the run.
     fn show(&mut self, subject: &mut S) {
         let _aside = Aside::new();
         if !self.driver.check_claims(self.adapter, self.node, subject) {
