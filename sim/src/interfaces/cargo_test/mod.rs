@@ -122,15 +122,15 @@ mod tests {
         );
         assert!(env::current_exe().unwrap().starts_with(folder.ancestors().nth(2).unwrap()));
         let chosen = Environment { artifacts: Some("out".into()), ..Environment::default() };
-        let name =
-            "ring-swarm-0x2a-cargo_test-tests-the_files_of_a_test_are_in_the_target_folder_wherever_the_test_runs";
+        let name = "ring-swarm-0x2a-interfaces-cargo_test-tests-\
+                    the_files_of_a_test_are_in_the_target_folder_wherever_the_test_runs";
         assert_eq!(run_folder(&chosen, "ring", "swarm", 42), Path::new("out").join(name));
     }
 
     #[test]
     fn the_command_names_the_test_that_runs() {
         let test = name();
-        assert_eq!(test.as_deref(), Some("cargo_test::tests::the_command_names_the_test_that_runs"));
+        assert_eq!(test.as_deref(), Some("interfaces::cargo_test::tests::the_command_names_the_test_that_runs"));
         let command = |name, value, test| command(name, value, test).replacen(&own_profile(), "", 1);
         assert_eq!(command("RAFT_SIM_SEED", "0x2a", Some("swarm")), "RAFT_SIM_SEED=0x2a cargo test swarm");
         assert_eq!(command("RAFT_SIM_TAPE", "my runs/case.json", None), "RAFT_SIM_TAPE='my runs/case.json' cargo test");
