@@ -30,6 +30,18 @@ fn write_fixed(file: &Path, variations: Value) {
 }
 
 #[test]
+fn clean_variations_show_no_fix_if_the_tape_expects_an_unknown_checker() {
+    let here = folder("regress-unknown-checker");
+    let file = here.join("tape.json");
+    write_fixed(&file, json!({ "tried": 20, "failed": 20 }));
+    run(&here, "raft-sim regress tape.json", 0);
+    let mut tape = read(&file);
+    tape["expects"] = "election-safety/two_leaders".into();
+    fs::write(&file, tape.to_string()).expect("the folder is writable");
+    assert!(run(&here, "raft-sim regress tape.json", 6).contains("a failure of no known checker"));
+}
+
+#[test]
 fn a_bug_that_has_moved_fails_in_the_same_variation_on_any_number_of_threads() {
     let here = folder("regress-moved");
     assert!(

@@ -160,6 +160,7 @@ impl Doubts {
     fn weakness(&self, tape: &AnyTape) -> Option<String> {
         let reason = match self.recorded.map(Variations::needed) {
             _ if !tape.expects_failure() => return None,
+            _ if !expects_known_checker(tape) => "the tape expects a failure of no known checker".to_owned(),
             _ if self.has_similar_failure(tape) => {
                 "other variations fail the same checker with another signature, which may be the same bug".to_owned()
             }
@@ -201,6 +202,12 @@ impl Doubts {
             tape.decisions.values.len(),
         ))
     }
+}
+
+/// False if no run can fail with the checker that `tape` expects, as after a typo.
+fn expects_known_checker(tape: &AnyTape) -> bool {
+    let mut names = all_of(tape.subject()).map(|about| about.name).chain(Code::all().map(Code::checker));
+    names.any(|name| name == checker_in(&tape.expects))
 }
 
 impl Nearby {
