@@ -240,6 +240,7 @@ fn a_log_that_was_not_read_makes_the_check_incomplete() {
         (r"printf '\xfd7zXZ\0\0\x04' >logs/c.xz", 6, "not read: logs/c.xz (it is compressed or binary"),
         ("tar czf logs/c.tgz logs/a", 6, "not read: logs/c.tgz (it is compressed or binary"),
         (r"printf '\x04\x22\x4d\x18' >logs/c.lz4", 6, "not read: logs/c.lz4 (it is compressed or binary"),
+        ("(seq 200; iconv -t UTF-16LE logs/a) >logs/c", 6, "not read: logs/c (a part of it is UTF-16"),
         ("ln -s gone logs/c", 6, "logs/c (it is a link to nothing)"),
         ("mkdir other && ln -s ../other logs/c", 6, "logs/c (it is a link to a folder"),
         ("mkdir logs/old && ln -s old logs/latest", 0, "Nothing was violated"),

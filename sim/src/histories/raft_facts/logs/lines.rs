@@ -15,6 +15,10 @@ use crate::histories::workload::TextStream;
 /// The limit for the lines that are kept.
 pub(super) const MAX_FACTS: usize = 10_000_000;
 
+/// A log is not text if it has this many single bytes in a row with zeros between them. That is how a line of UTF-16
+/// looks in a file of UTF-8, and its facts would be missed.
+const WIDE_CHARACTERS: usize = 16;
+
 #[derive(PartialEq)]
 pub(super) enum Content {
     /// With the part of the line that reports quote.
@@ -110,7 +114,13 @@ impl Lines {
         most: usize,
     ) -> io::Result<()> {
         let TextStream { start, mut all } = TextStream::of(input)?;
+        let mut single_bytes = 0;
         records::read(&start, &mut all, &mut |record| {
+            single_bytes = if record.is_cut && record.text.len() == 1 { single_bytes + 1 } else { 0 };
+            if single_bytes == WIDE_CHARACTERS {
+                let problem = "a part of it is UTF-16 or binary; convert it to text in one encoding";
+                return Err(io::Error::new(io::ErrorKind::Unsupported, problem));
+            }
             if record.text.starts_with(b"\x1f\x8b\x08") {
                 let problem = "a part of it is compressed; name the rotated files, or join them with `zcat -f`";
                 return Err(io::Error::new(io::ErrorKind::Unsupported, problem));
