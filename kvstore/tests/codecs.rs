@@ -1,7 +1,7 @@
 //! What comes from disks, peers and clients is decoded without a panic whatever it is, and what was encoded comes back.
 
-#[expect(unreachable_pub, reason = "a library of the fuzz targets as well")]
-#[path = "../fuzz/src/lib.rs"]
+#[expect(unreachable_pub, reason = "the library of the fuzz targets exports it")]
+#[path = "any_bytes.rs"]
 mod any_bytes;
 #[path = "../../sim/src/base/property.rs"]
 mod property;

@@ -178,7 +178,7 @@ fn clocks_are_set_and_stopped_only_where_nobody_trusts_them() {
         let mut plan = plan(fault);
         assert_eq!(count(&plan, class), 1);
         plan.settings.lease_clock_drift_ppm = Some(0);
-        assert_eq!(run_plan::<RaftCore>(&plan, 1).expect_err("leases").field, "faults");
+        assert_eq!(run_plan::<RaftCore>(&plan, 1).expect_err("leases").field, "steps");
     }
 }
 

@@ -141,9 +141,11 @@ impl Text {
 
     /// The first characters, for the fields of a span. They must leave room for the message.
     pub(super) fn beginning(&self) -> String {
-        const MOST: usize = 200;
+        const MAX_CHARACTERS: usize = 200;
         let text = self.kept.trim_start();
-        text.char_indices().nth(MOST).map_or_else(|| text.to_owned(), |(end, _)| format!("{}...", &text[..end]))
+        text.char_indices()
+            .nth(MAX_CHARACTERS)
+            .map_or_else(|| text.to_owned(), |(end, _)| format!("{}...", &text[..end]))
     }
 
     pub(super) fn is_empty(&self) -> bool {

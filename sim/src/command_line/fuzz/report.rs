@@ -184,7 +184,7 @@ impl<'a> Reporter<'a> {
     /// Says which checkers were active. `checkers` are those of this program, and another version may have had fewer.
     pub(super) fn checkers_in_words(&self, checkers: &ActiveCheckers, has_names: bool) -> String {
         match self.has_other_plans {
-            true => "the shards do not record which checkers were active.".to_owned(),
+            true => "all results are those of the shards, which do not list their checkers.".to_owned(),
             false => checkers.summary(has_names),
         }
     }

@@ -168,7 +168,7 @@ macro_rules! checkers {
                 })*
             }
 
-            fn fingerprint_parts(&self, parts: Parts, into: &mut [u64; Parts::MOST]) {
+            fn fingerprint_parts(&self, parts: Parts, into: &mut [u64; Parts::MAX]) {
                 $(if parts.contains(Bit::$checker as u8) {
                     into[Bit::$checker as usize] = Fingerprint::of((Bit::$checker as u8, &self.$checker));
                 })*

@@ -26,8 +26,8 @@ impl Named {
     /// Like [`add`](Self::add), for names that servers print. To bound the memory of a long campaign, new names count
     /// as "other causes" once there are 200 names.
     pub(crate) fn add_cause(&mut self, cause: &str, count: u64) {
-        const MOST: usize = 200;
-        let has_room = self.0.len() < MOST || self.0.iter().any(|(known, _)| known == cause);
+        const MAX_NAMES: usize = 200;
+        let has_room = self.0.len() < MAX_NAMES || self.0.iter().any(|(known, _)| known == cause);
         self.add(if has_room { cause } else { "other causes" }, count);
     }
 

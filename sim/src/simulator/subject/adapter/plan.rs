@@ -38,7 +38,7 @@ impl AnyPlan {
     pub(crate) fn check_against_subject(&self) -> Result<(), PlanError> {
         if self.settings.trusts_clocks() && self.has(Effect::breaks_clocks) {
             let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
-            return Err(PlanError { field: "faults", problem });
+            return Err(PlanError { field: "steps", problem });
         }
         if !self.subject().platform.has_other_orders && self.engine != Engine::Time {
             let who = if self.subject().has_scripts {
@@ -77,10 +77,7 @@ impl AnyPlan {
             let known: Vec<String> =
                 roles.iter().enumerate().map(|(role, (name, _))| format!("{role} ({name})")).collect();
             let known = if known.is_empty() { "has no roles".to_owned() } else { format!("has {}", known.join(", ")) };
-            return Err(PlanError {
-                field: "faults",
-                problem: format!("there is no role {role}; the cluster {known}"),
-            });
+            return Err(PlanError { field: "steps", problem: format!("there is no role {role}; the cluster {known}") });
         }
         if self.disk.overtakes && !self.subject().options.writes_may_overtake {
             let problem = format!("writes that overtake each other, which {} does not allow", self.subject().name);

@@ -53,7 +53,7 @@ pub(crate) struct Position<'a, O> {
 struct Fingerprints {
     /// Each node, with its disk and what it has shown.
     nodes: [u64; MAX_NODES],
-    checkers: [u64; Parts::MOST],
+    checkers: [u64; Parts::MAX],
     /// The view, without its nodes.
     view: u64,
 }
@@ -137,7 +137,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
             new_from: 0,
             times_ns: [0; MAX_NODES],
             used: Used::default(),
-            fingerprints: Fingerprints { nodes: [0; MAX_NODES], checkers: [0; Parts::MOST], view: 0 },
+            fingerprints: Fingerprints { nodes: [0; MAX_NODES], checkers: [0; Parts::MAX], view: 0 },
             shows_roles,
             undos: Vec::new(),
             removed: Vec::new(),

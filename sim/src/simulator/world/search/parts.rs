@@ -9,7 +9,7 @@ pub(crate) trait SearchedObserver: Observer + Clone + Default {
     /// Overwrites `parts` with those of `from`.
     fn copy_parts(&mut self, parts: Parts, from: &Self);
     /// Stores the fingerprint of each of `parts` at its number. The fingerprint covers that number too.
-    fn fingerprint_parts(&self, parts: Parts, into: &mut [u64; Parts::MOST]);
+    fn fingerprint_parts(&self, parts: Parts, into: &mut [u64; Parts::MAX]);
 }
 
 /// A set of parts. Bit `n` is set if the part with the number `n` is in it.
@@ -18,7 +18,7 @@ pub(crate) struct Parts(u64);
 
 impl Parts {
     /// An observer has at most this many parts.
-    pub(crate) const MOST: usize = 48;
+    pub(crate) const MAX: usize = 48;
     pub(crate) const NONE: Self = Self(0);
     pub(super) const ALL: Self = Self(u64::MAX);
 
