@@ -1,7 +1,6 @@
 //! What comes from disks, peers and clients is decoded without a panic whatever it is, and what was encoded comes back.
 
 #[expect(unreachable_pub, reason = "the library of the fuzz targets exports it")]
-#[path = "any_bytes.rs"]
 mod any_bytes;
 #[path = "../../sim/src/base/property.rs"]
 mod property;
