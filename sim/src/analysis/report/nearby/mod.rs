@@ -160,7 +160,9 @@ impl Doubts {
     fn weakness(&self, tape: &AnyTape) -> Option<String> {
         let reason = match self.recorded.map(Variations::needed) {
             _ if !tape.expects_failure() => return None,
-            _ if !expects_known_checker(tape) => "the tape expects a failure of no known checker".to_owned(),
+            _ if checker_names(tape).all(|name| name != checker_in(&tape.expects)) => {
+                "the tape expects a failure of no known checker".to_owned()
+            }
             _ if self.has_similar_failure(tape) => {
                 "other variations fail the same checker with another signature, which may be the same bug".to_owned()
             }
@@ -181,12 +183,13 @@ impl Doubts {
         if let Some(similar) = similar.filter(|_| self.results.nearby.is_none()) {
             return Some(format!("{head}. A nearby run fails with almost the same: \"{}\"", one_line(similar)));
         }
-        let names = || all_of(tape.subject()).map(|about| about.name).chain(["crash", "replay", CLEAN]);
+        let names = || checker_names(tape).chain([CLEAN]);
         if !tape.expects_failure() || checker != expects && names().any(|name| name == checker) {
             return None;
         }
         Some(format!(
-            "{head}. Write `clean`, or a signature such as \"election_safety/two_leaders\". The nearest known name is `{}`",
+            "{head}. Write `clean`, or a signature such as \"election_safety/two_leaders\". \
+             The nearest known name is `{}`",
             nearest(checker, &mut names())?
         ))
     }
@@ -204,10 +207,10 @@ impl Doubts {
     }
 }
 
-/// False if no run can fail with the checker that `tape` expects, as after a typo.
-fn expects_known_checker(tape: &AnyTape) -> bool {
-    let mut names = all_of(tape.subject()).map(|about| about.name).chain(Code::all().map(Code::checker));
-    names.any(|name| name == checker_in(&tape.expects))
+/// The checkers with which a run of `tape` can fail.
+fn checker_names(tape: &AnyTape) -> impl Iterator<Item = &'static str> {
+    let of_findings = Code::all().map(Code::checker).filter(|name| !name.is_empty());
+    all_of(tape.subject()).map(|about| about.name).chain(of_findings)
 }
 
 impl Nearby {
