@@ -143,7 +143,12 @@ fn a_campaign_goes_on_from_the_failures_in_a_stored_folder() {
         };
         assert!(!list(&stored["ways"]).is_empty());
         for way in list(&stored["ways"]) {
-            let now = list(&found["ways"]).iter().find(|now| now["checker"] == way["checker"]);
+            // If a run has failed in this way again, a warning gives today's signature for the stored one.
+            let stored = way["signature"].as_str().expect("a signature");
+            let renamed = format!("\"{stored}\" is an old signature. The failure now has \"");
+            let mut warnings = list(&found["warnings"]).iter().filter_map(Value::as_str);
+            let signature = warnings.find_map(|text| text.strip_prefix(&renamed)?.strip_suffix('"')).unwrap_or(stored);
+            let now = list(&found["ways"]).iter().find(|now| now["signature"] == signature);
             // It is inconclusive if a stricter checker ends the run of its tape earlier.
             let is_open = now.is_some_and(|now| now["state"] == "ongoing" || now["state"] == "inconclusive");
             assert!(is_open, "{}: {way}\n{found}", here.display());
