@@ -1,5 +1,5 @@
-//! Each folder of `sim/src` is a group, and most groups have folders of their own. These are the layers. A layer imports
-//! only those that are declared before it.
+//! Each folder of `sim/src` is a group, and most groups have folders of their own. These are the layers. A layer
+//! imports only those that are declared before it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -38,8 +38,8 @@ fn layers() -> Vec<String> {
     layers
 }
 
-/// The paths in `code` that do not lead into one of the `allowed` layers. `depth` is the number of modules between the parent
-/// of the layer and the code. Comments and the module `tests` do not count.
+/// The paths in `code` that do not lead into one of the `allowed` layers. `depth` is the number of modules between the
+/// parent of the layer and the code. Comments and the module `tests` do not count.
 ///
 /// A path such as `crate::Plan` or `crate::{..}` names no layer, and so is never allowed.
 fn forbidden_paths(code: &str, depth: usize, allowed: &[String]) -> Vec<String> {

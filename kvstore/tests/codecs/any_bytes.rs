@@ -1,5 +1,5 @@
-//! What must hold of any bytes that strangers send, and disks give back: a body for each fuzz target. `kvstore/tests/codecs.rs` runs
-//! them on bytes of proptest's.
+//! The bodies of the fuzz targets. Each checks what must hold for any bytes from a peer, a client or a disk.
+//! `kvstore/tests/codecs.rs` runs them on bytes that proptest draws.
 //!
 //! `cargo +nightly fuzz run peers --fuzz-dir kvstore/fuzz` from the project's folder; or `clients`, or `disk`.
 

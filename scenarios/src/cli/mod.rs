@@ -1,4 +1,5 @@
-//! The command line. `light.rs` has that of `cargo sim`, and `full.rs` that of `raft-sim`. This file has what they share.
+//! The command line. `light.rs` has that of `cargo sim`, and `full.rs` that of `raft-sim`. This file has what they
+//! share.
 
 #[cfg(feature = "full")]
 mod bench;

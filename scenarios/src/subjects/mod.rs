@@ -81,8 +81,8 @@ pub trait CatalogueSubject: Subject + 'static {
     /// [`MARKS`](Subject::MARKS). By default none: a campaign that misses them is not reported.
     const REACHES: &'static [Mark] = &[];
 
-    /// One in so many runs of the swarm is [long](sim::Scenario::with_long_runs), or none if this is 0. Such a run has about as
-    /// many events as ten others.
+    /// One in so many runs of the swarm is [long](sim::Scenario::with_long_runs), or none if this is 0. Such a run has
+    /// about as many events as ten others.
     const LONG_ONE_IN: u64 = 0;
 
     /// Whether the subject has [fault points](sim::buggify). Only the swarm enables them.

@@ -1,5 +1,5 @@
-//! Checkers of recorded histories: of clients' calls, and of Raft's log lines. They know nothing of runs, so the command
-//! `check` uses them on files too.
+//! Checkers of recorded histories: of clients' calls, and of Raft's log lines. They know nothing of runs, so the
+//! command `check` uses them on files too.
 
 pub mod linearizability;
 

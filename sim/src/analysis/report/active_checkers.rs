@@ -119,7 +119,8 @@ pub(crate) struct ActiveCheckers {
     pub(crate) unanswered: Option<String>,
     /// True if there is nothing else to check: neither the state of a Raft nor an invariant.
     pub(crate) needs_replies: bool,
-    /// [Mistakes of the subject](crate::analysis::report::adapter_hints) that mislead the checkers, and doubts about its progress.
+    /// [Mistakes of the subject](crate::analysis::report::adapter_hints) that mislead the checkers, and doubts about
+    /// its progress.
     pub(crate) hints: Vec<String>,
     /// Set if [two runs of a seed](second_run) differ.
     pub(crate) unrepeatable: Option<String>,

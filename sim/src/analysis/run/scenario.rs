@@ -87,7 +87,8 @@ impl<S: Subject> Scenario<S> {
     ///    of their keys. [`NoEffect`](crate::Response::NoEffect) counts as that, except for plain reads and writes. But at
     ///    least one command must take effect.
     /// 2. Every node that has responded to clients before must respond again. A refusal counts. This is not demanded of
-    ///    protocols in which only the leader ever responds, unless they set [`Options::ends_requests`](crate::Options::ends_requests).
+    ///    protocols in which only the leader ever responds, unless they set
+    ///    [`Options::ends_requests`](crate::Options::ends_requests).
     /// 3. The subject's [`EVENTUALLY`](Subject::EVENTUALLY) must become true, and stay true for a quarter of the bound. One
     ///    run in eight lasts for the whole bound before that time begins. At last, [`AT_END`](Subject::AT_END) must be true.
     /// 4. Requests must stop failing, unless the test [opts out](Self::without) of `rounds`. A refusal, an error and
@@ -97,8 +98,9 @@ impl<S: Subject> Scenario<S> {
     /// faults. If you draw the plans yourself, a tenth of that length counts as the longest timeout.
     /// [`with_liveness_within`](Self::with_liveness_within) sets another bound.
     ///
-    /// A subject that shows the state of a Raft gets the stricter [recovery phase of a Raft](crate::plan::RecoveryPhase) instead
-    /// of the first two steps. Runs under random priorities are not checked for liveness.
+    /// A subject that shows the state of a Raft gets the stricter [recovery phase of a
+    /// Raft](crate::plan::RecoveryPhase) instead of the first two steps. Runs under random priorities are not checked
+    /// for liveness.
     #[must_use]
     pub fn with_liveness(mut self) -> Self {
         self.source.liveness.0 = true;

@@ -16,7 +16,8 @@ use crate::simulator::world::{Cause, Recording, Undelivered};
 pub(super) enum Effects {
     /// They are removed too.
     Removed,
-    /// They stay, and deliver what the nodes send instead: see [`Timetable`](crate::simulator::world::playback::timetable::Timetable).
+    /// They stay, and deliver what the nodes send instead: see
+    /// [`Timetable`](crate::simulator::world::playback::timetable::Timetable).
     Kept(Undelivered),
 }
 

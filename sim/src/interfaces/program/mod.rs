@@ -219,8 +219,9 @@
 //!
 //! On a runtime with several workers, a task can fall behind at any time. So in a program on tokio, the seed stops tasks at
 //! operations that would not have waited, such as taking a free lock. The task is then held for up to a quarter of the scenario's
-//! shortest timeout, while the others go on and further inputs arrive. The [fault](crate::faults::Effect::HoldTasks) is part of the plans
-//! of scenarios that are [standard](crate::Scenario::standard) or [have fault points](crate::Scenario::with_buggify).
+//! shortest timeout, while the others go on and further inputs arrive. The [fault](crate::faults::Effect::HoldTasks) is
+//! part of the plans of scenarios that are [standard](crate::Scenario::standard) or [have fault
+//! points](crate::Scenario::with_buggify).
 //!
 //! - A task can be stopped at the operations that spend tokio's [budget](https://docs.rs/tokio/1/tokio/task/coop/), which include
 //!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate. With the feature `hermetic`, a

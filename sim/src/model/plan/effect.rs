@@ -322,8 +322,8 @@ impl Effect {
         matches!(self, Self::Kill | Self::Pause)
     }
 
-    /// True if data that was durable is lost. Such an effect has one host, and the simulator refuses it where the cluster
-    /// would not survive it.
+    /// True if data that was durable is lost. Such an effect has one host, and the simulator refuses it where the
+    /// cluster would not survive it.
     pub(crate) fn loses_durable_data(&self) -> bool {
         self.class().is_some_and(FaultClass::needs_raft)
     }

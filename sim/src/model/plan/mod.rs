@@ -6,7 +6,7 @@
 // | What | Files |
 // |---|---|
 // | When faults are injected | `step.rs`, `triggers.rs`, and `short_plan.rs` for faults that take turns |
-// | What they do, to whom, and for how long | `effect.rs`, `fault.rs`, and `words.rs` for their text |
+// | Their effects, hosts and lengths | `effect.rs`, `fault.rs`, and `words.rs` for their text |
 // | What lasts for the whole run | `surroundings.rs`, `latency.rs`, `order.rs` |
 // | Operators, and the time after the faults | `operation.rs`, `recovery.rs` |
 // | How seeds draw plans | `nemesis/`, and `narrowing.rs` for what a test leaves out |

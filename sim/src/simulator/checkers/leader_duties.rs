@@ -18,7 +18,8 @@ use crate::simulator::world::{Appended, Checked, Cluster, Observer};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS). Its rules need `claim`, `log_membership` and
 /// `lease_vouchers`. Promotions are not checked while an operation is open, so call `end_operation`. A subject whose
-/// operators end joint configurations sets [`Options::redirects_joint_changes`](crate::Options::redirects_joint_changes).
+/// operators end joint configurations sets
+/// [`Options::redirects_joint_changes`](crate::Options::redirects_joint_changes).
 pub const LEADER_DUTIES: About = About {
     name: "leader_duties",
     property: "a leader promotes only learners that have caught up, leaves a joint configuration once it is committed, \

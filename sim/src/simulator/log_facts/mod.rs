@@ -1,7 +1,7 @@
 //! Reads the [facts of Raft](crate::histories::raft_facts) in the log lines of a run, and checks them.
 //!
-//! The event loop knows this only as a [`FactReader`]. `naming.rs` finds the server of each fact, and `lanes.rs` shows the
-//! facts in reports.
+//! The event loop knows this only as a [`FactReader`]. `naming.rs` finds the server of each fact, and `lanes.rs` shows
+//! the facts in reports.
 
 mod lanes;
 mod naming;

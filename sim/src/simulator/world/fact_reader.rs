@@ -12,8 +12,8 @@ use crate::simulator::trace::totals::FactCounts;
 /// Makes the reader for a run of a valid plan. Called only if the subject's log lines are read for facts.
 pub(crate) type NewReader = fn(&AnyPlan) -> Box<dyn FactReader>;
 
-/// Turns the log lines of one run into [`Statement`]s. It is a trait so that the event loop does not depend on patterns,
-/// parsers and rules.
+/// Turns the log lines of one run into [`Statement`]s. It is a trait so that the event loop does not depend on
+/// patterns, parsers and rules.
 pub(crate) trait FactReader: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Reads lines that `node` has printed. The caller then takes all [statements](Self::next_statement) in them.
     fn read(&mut self, node: NodeId, text: &str, is_cut: bool);

@@ -1,7 +1,7 @@
 //! Reads the plans of all formats.
 //!
-//! Up to format 4, a plan had one list `faults` for its steps, bursts and small knobs, and `heal` for its recovery phase.
-//! `faults.rs` and `heal.rs` have their types, and `steps.rs` converts the list.
+//! Up to format 4, a plan had one list `faults` for its steps, bursts and small knobs, and `heal` for its recovery
+//! phase. `faults.rs` and `heal.rs` have their types, and `steps.rs` converts the list.
 
 mod faults;
 mod heal;

@@ -39,8 +39,9 @@ const CASES_WITHOUT_PROGRESS: u32 = 8;
 /// `target/raft-sim`, or in `RAFT_SIM_ARTIFACTS` if that is set. While proptest shrinks a failure, each simpler case that
 /// fails replaces the one before, so that the simplest is left. A case with another failure gets a numbered folder.
 ///
-/// Progress is checked only if the plan has a [recovery phase](crate::plan::RecoveryPhase), or the subject has conditions.
-/// The plans of [`any_plan`](super::any_plan) have no such phase. A test with only such plans gets one warning.
+/// Progress is checked only if the plan has a [recovery phase](crate::plan::RecoveryPhase), or the subject has
+/// conditions. The plans of [`any_plan`](super::any_plan) have no such phase. A test with only such plans gets one
+/// warning.
 ///
 /// The error has the failure, the events that led to it, and the command that replays the saved case:
 ///

@@ -84,8 +84,9 @@ impl History {
         }
     }
 
-    /// Called when a node answers or refuses a call. Returns whether the attempt has failed, and what the reply means for
-    /// the final reads. An error says that the reply is of the wrong kind. Returns `None` for an answer without a reply.
+    /// Called when a node answers or refuses a call. Returns whether the attempt has failed, and what the reply means
+    /// for the final reads. An error says that the reply is of the wrong kind. Returns `None` for an answer without a
+    /// reply.
     pub(crate) fn record_reply(
         &mut self,
         adapter: &dyn AnyAdapter,

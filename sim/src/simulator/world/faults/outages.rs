@@ -7,8 +7,8 @@ use crate::simulator::texts::Caption;
 use crate::simulator::trace::{Change, Source, What};
 use crate::simulator::world::{Checked, Event, NEVER, Observer, Simulator};
 
-/// `fault` is the number of an entry of the plan, or [`FOR_GOOD`](crate::simulator::world::nodes::host::FOR_GOOD). A node that
-/// it takes down or pauses comes back when the same fault ends.
+/// `fault` is the number of an entry of the plan, or [`FOR_GOOD`](crate::simulator::world::nodes::host::FOR_GOOD). A
+/// node that it takes down or pauses comes back when the same fault ends.
 impl<O: Observer> Simulator<O> {
     // ---- Crashes ----
 

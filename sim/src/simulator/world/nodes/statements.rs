@@ -1,5 +1,5 @@
-//! Follows what servers state in their log lines: who leads, and what is committed. That triggers faults, and guides the
-//! recovery phase. A [`FactReader`] finds the statements.
+//! Follows what servers state in their log lines: who leads, and what is committed. That triggers faults, and guides
+//! the recovery phase. A [`FactReader`] finds the statements.
 
 use std::collections::VecDeque;
 

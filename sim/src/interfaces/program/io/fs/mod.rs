@@ -28,13 +28,14 @@
 //!
 //! # Time
 //!
-//! Syncs take the time of a write to the disk. Other operations take time if a [fault](crate::faults::Effect::DelayFiles) says so. As in
-//! tokio, such an operation happens even if its future is dropped, and a write of a [`File`] is complete only after `flush`.
+//! Syncs take the time of a write to the disk. Other operations take time if a
+//! [fault](crate::faults::Effect::DelayFiles) says so. As in tokio, such an operation happens even if its future is
+//! dropped, and a write of a [`File`] is complete only after `flush`.
 //!
 //! # Disks that fail
 //!
-//! Syncs can fail, and on a [full disk](crate::faults::Effect::FillDisk) so can writes. As on Linux, the pages of a sync that has failed
-//! with an I/O error stay readable, also after a restart, but no later sync stores them.
+//! Syncs can fail, and on a [full disk](crate::faults::Effect::FillDisk) so can writes. As on Linux, the pages of a
+//! sync that has failed with an I/O error stay readable, also after a restart, but no later sync stores them.
 //!
 //! After such an error, the program may panic at once, or return from [`run`](crate::Program::run) at any time. The node then restarts,
 //! and the run goes on.

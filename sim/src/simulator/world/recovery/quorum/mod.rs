@@ -61,7 +61,8 @@ pub(super) struct Quorum {
     pub(super) hung: NodeSet,
     /// Other nodes that send, but [receive nothing](Outside::Deaf).
     deaf: NodeSet,
-    /// The number of [membership changes](crate::simulator::world::view::View::membership_changes) that `members` reflects.
+    /// The number of [membership changes](crate::simulator::world::view::View::membership_changes) that `members`
+    /// reflects.
     membership_changes: u64,
     /// True while a membership change may be under way that was not chosen for this quorum, such as one from the time
     /// of the faults.
