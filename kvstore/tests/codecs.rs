@@ -2,7 +2,7 @@
 
 #[expect(unreachable_pub, reason = "the library of the fuzz targets exports it")]
 mod any_bytes;
-#[path = "../../sim/src/base/property.rs"]
+#[path = "../../sim/src/support/property.rs"]
 mod property;
 
 use bytes::BytesMut;

@@ -1,15 +1,16 @@
 //! What only the other crates of raft-sim call. It is no promise: any version may change or remove it.
 
 use crate::analysis::run::Scenario;
-pub use crate::base::last_words::{names_disk_error, names_other_bug};
-pub use crate::base::logs::{Heard, MachineFact};
-pub use crate::base::outputs::{Reason, named_file, new_folder};
-pub use crate::base::text_file;
-use crate::base::{Choice, NodeId, RequestId};
-use crate::model::plan::Plan;
-pub use crate::model::plan::nemesis::short_plans::ShortPlans;
-use crate::simulator::context::{RunContext, buggify};
-use crate::simulator::subject::Subject;
+pub use crate::nemesis::short_plans::ShortPlans;
+pub use crate::support::outputs::{Reason, named_file, new_folder};
+pub use crate::support::text_file;
+pub use sim_engine::base::last_words::{names_disk_error, names_other_bug};
+pub use sim_engine::base::logs::{Heard, MachineFact};
+use sim_engine::base::{Choice, NodeId, RequestId};
+use sim_engine::model::plan::Plan;
+use sim_engine::simulator::context::{RunContext, buggify};
+use sim_engine::simulator::subject::Subject;
+pub use sim_histories::workload::{json_members, read_event, read_reply};
 
 /// For a scenario that draws its plans with another one: a plan of `inner`, whose seed comes from `choice`. Unlike
 /// [`Scenario::plan`], it follows the `--nodes` and `--faults` of the outer scenario.
@@ -42,18 +43,20 @@ pub fn name_in_tests<S>() -> String {
 /// If a pattern or the name of the library is wrong.
 #[cfg(feature = "os")]
 pub fn ask_for_raft_facts(
-    deployment: &mut crate::simulator::subject::Deployment,
+    deployment: &mut sim_engine::simulator::subject::Deployment,
     own: &[[&str; 2]],
     library: Option<&str>,
 ) -> Result<(), String> {
-    let patterns = deployment.raft_patterns.get_or_insert_default();
+    let mut patterns = sim_histories::raft_facts::Patterns::of(deployment.raft_patterns.as_ref());
     own.iter().try_for_each(|[kind, pattern]| patterns.add(kind, pattern))?;
-    library.map_or(Ok(()), |name| patterns.add_library(name))
+    library.map_or(Ok(()), |name| patterns.add_library(name))?;
+    deployment.raft_patterns = Some(patterns.erased());
+    Ok(())
 }
 
 /// Opts out of the stages with these `names`, for the keys of stored cluster files.
 #[cfg(feature = "os")]
-pub fn skip_stages(deployment: &mut crate::simulator::subject::Deployment, names: &[&'static str]) {
+pub fn skip_stages(deployment: &mut sim_engine::simulator::subject::Deployment, names: &[&'static str]) {
     deployment.skipped_stages.extend(names);
 }
 
@@ -65,7 +68,7 @@ pub fn check_opt_outs<S: Subject>(scenario: &Scenario<S>) -> Result<(), String> 
 
 /// Says whether clients ask only some servers.
 #[cfg(feature = "os")]
-pub fn describe_clients(deployment: &mut crate::simulator::subject::Deployment, has_unasked_servers: bool) {
+pub fn describe_clients(deployment: &mut sim_engine::simulator::subject::Deployment, has_unasked_servers: bool) {
     deployment.has_unasked_servers = has_unasked_servers;
 }
 
@@ -111,7 +114,7 @@ pub fn session_of_request(request: RequestId, offered: Option<u64>) -> Option<u6
 }
 
 /// Runs of `deployment` look for a livelock, once so many packets and syncs are not explained.
-pub fn look_for_livelocks(deployment: &mut crate::simulator::subject::Deployment, needless_messages: u64) {
+pub fn look_for_livelocks(deployment: &mut sim_engine::simulator::subject::Deployment, needless_messages: u64) {
     deployment.needless_messages = Some(needless_messages);
 }
 

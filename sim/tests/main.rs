@@ -10,7 +10,7 @@ mod harness;
 mod layers;
 mod linearizability;
 mod machines;
-#[path = "../src/base/property.rs"]
+#[path = "../src/support/property.rs"]
 mod property;
 mod property_variables;
 mod recovery;

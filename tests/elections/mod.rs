@@ -2,7 +2,7 @@
 
 mod mutant;
 mod plans;
-#[path = "../../sim/src/base/property.rs"]
+#[path = "../../sim/src/support/property.rs"]
 mod property;
 
 use mutant::{Bug, Mutant};

@@ -200,7 +200,7 @@ fn tasks_without_rest_are_ended() {
 #[test]
 fn real_threads_are_refused() {
     let failure = failure(Does::UsesAThread);
-    assert!(failure.contains("spawn_blocking") && failure.contains(" at sim/src/"), "{failure}");
+    assert!(failure.contains("spawn_blocking") && failure.contains(" at sim/programs/src/"), "{failure}");
 }
 
 #[test]

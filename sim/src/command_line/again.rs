@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use crate::base::caller::{Called, Caller, Host};
-use crate::base::{parse_seed, quoted};
 use crate::interfaces::cargo_test::profile_option;
+use sim_engine::base::caller::{Called, Caller, Host};
+use sim_engine::base::{parse_seed, quoted};
 
 /// Until the result is dropped, a run that ends the process is reported with the user's own command. `arguments` begin
 /// with the program, for which `command` stands.

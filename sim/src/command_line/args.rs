@@ -10,9 +10,9 @@ use super::explore::ExploreArgs;
 use super::fuzz::{FuzzArgs, MergeArgs};
 use super::narrowing::Narrowing;
 use super::regress::RegressArgs;
-use crate::model::plan::without::changes_plans;
-use crate::simulator::checkers::to_switch_off;
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::model::plan::without::changes_plans;
+use sim_engine::simulator::checkers::to_switch_off;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// The commands that every program has. [`Program`](super::Program) adds its own, and the name of the program.
 #[derive(Parser, Debug)]

@@ -12,8 +12,9 @@ use serde::Serialize;
 use super::output::{print, print_json, usage_error};
 use super::{check_logs, exit};
 use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
-use crate::histories::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
-use crate::model::findings::Class;
+use sim_engine::histories::workload::{Kind, Rules};
+use sim_engine::model::findings::Class;
+use sim_histories::workload::{Options, Pairs, check_file, read_text};
 
 /// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON), or Raft's rules in log files
 ///

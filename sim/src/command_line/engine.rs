@@ -4,7 +4,7 @@ use clap::{Args as ClapArgs, ValueEnum};
 
 use super::numbers::grouped;
 use crate::analysis::run::CampaignReport;
-use crate::model::plan::{Engine, MAX_EVENTS_BY_PRIORITY, Pct};
+use sim_engine::model::plan::{Engine, MAX_EVENTS_BY_PRIORITY, Pct};
 
 /// The engines that can run a single seed. The third, exhaustive search, is the command `explore`.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use super::output::warn;
 use super::protocol::Outcome;
 use crate::analysis::report::conclusion::Conclusion;
-use crate::model::findings::{Class, Failure};
+use sim_engine::model::findings::{Class, Failure};
 
 /// Nothing failed.
 pub(super) const CLEAN: u8 = 0;
@@ -54,7 +54,7 @@ pub(super) fn conclude(code: u8, problems: &[String]) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::findings::Finding;
+    use sim_engine::model::findings::Finding;
 
     /// Users' scripts contain these numbers: see "Compatibility" in CONTRIBUTING.md.
     #[test]

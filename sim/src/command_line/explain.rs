@@ -18,14 +18,15 @@ use crate::analysis::run::{AnyWorld, RunReport};
 use crate::analysis::shrink::explain::{Explanation, Inquiry, Necessity, Stop, TurningPoint, Turns};
 use crate::analysis::shrink::folder::summary_of;
 use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_tape_to, small_budget};
-use crate::base::wrapped;
-use crate::model::findings::{Failure, FailureKind};
-use crate::model::plan::parts::Part;
-use crate::model::plan::{Decision, Decisions, Effect, Otherwise, PlanError};
-use crate::simulator::checkers;
-use crate::simulator::subject::SubjectInfo;
-use crate::simulator::trace::{Length, Record, Slice, with_legend};
 use crate::stored::tape::{AnyTape, Tape};
+use crate::trace::{Length, Slice, with_legend};
+use sim_engine::base::wrapped;
+use sim_engine::model::findings::{Failure, FailureKind};
+use sim_engine::model::plan::parts::Part;
+use sim_engine::model::plan::{Decision, Decisions, Effect, Otherwise, PlanError};
+use sim_engine::simulator::checkers;
+use sim_engine::simulator::subject::SubjectInfo;
+use sim_engine::simulator::trace::Record;
 
 /// If fewer of the runs with other seeds fail, the same number of runs cannot show that a fault matters.
 const TELLING: u64 = 4;

@@ -15,14 +15,16 @@ use super::progress::Progress;
 use super::protocol::Outcome;
 use super::session::{Session, processors};
 use crate::analysis::coverage::engine::explore::explore_watched;
-use crate::analysis::coverage::engine::{Bounds, Exploration, Verdict, search_plan};
+use crate::analysis::coverage::engine::{Exploration, Verdict, search_plan};
 use crate::analysis::coverage::states::{self, Coverage};
 use crate::analysis::report::conclusion::{Cause, Conclusion, Gap};
 use crate::analysis::run::AnyScenario;
-use crate::base::{MAX_NODES, Threads};
-use crate::model::findings::Failure;
-use crate::simulator::subject::{AnySettings, SearchedSubject};
-use crate::simulator::trace::Record;
+use crate::support::Threads;
+use sim_engine::base::MAX_NODES;
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::subject::{AnySettings, SearchedSubject};
+use sim_engine::simulator::trace::Record;
+use sim_engine::simulator::world::Bounds;
 
 /// A fault that the user allows, with the most times that it may happen in a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

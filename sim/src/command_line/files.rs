@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use crate::base::outputs;
+use crate::support::outputs;
 
 /// Returns a function that makes an error message about `path`.
 pub(super) fn at<E: Display>(path: &Path) -> impl Fn(E) -> String {

@@ -62,7 +62,7 @@ fn handle_termination() -> Result<(), String> {
         }
         signal_hook::low_level::exit(128 + signal);
     };
-    thread::Builder::new().name("signals".to_owned()).spawn(crate::base::boxed(wait)).map(drop).map_err(problem)
+    thread::Builder::new().name("signals".to_owned()).spawn(sim_engine::base::boxed(wait)).map(drop).map_err(problem)
 }
 
 #[cfg(not(unix))]

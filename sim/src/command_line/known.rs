@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use clap::Args as ClapArgs;
 
 use super::fuzz;
-use crate::base::outputs::is_same_file;
-use crate::base::text_file;
 use crate::command_line::again::option;
-use crate::model::findings::Failure;
-use crate::stored::signatures::is_signature;
+use crate::support::outputs::is_same_file;
+use crate::support::text_file;
+use sim_engine::model::findings::Failure;
+use sim_engine::stored::signatures::is_signature;
 
 /// What `--known` names.
 #[derive(ClapArgs, Debug, Default)]
@@ -102,7 +102,7 @@ impl Known {
 #[cfg(test)]
 mod tests {
     use super::Known;
-    use crate::model::findings::{Failure, Finding};
+    use sim_engine::model::findings::{Failure, Finding};
 
     #[test]
     fn an_entry_that_covers_several_causes_gets_a_warning() {

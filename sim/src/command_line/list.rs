@@ -11,12 +11,12 @@ use super::output::{print, print_json};
 use super::protocol::{AnyProtocol, Outcome};
 use crate::analysis::coverage::engine;
 use crate::analysis::run::AnyScenario;
-use crate::base::{SCREEN_WIDTH, wrapped_within};
-use crate::model::plan::FaultClass;
-use crate::model::plan::without::PARTS_OF_PLANS;
-use crate::simulator::checkers;
-use crate::simulator::trace::Mark;
-use crate::simulator::world::recovery::optional_stages;
+use sim_engine::base::{SCREEN_WIDTH, wrapped_within};
+use sim_engine::model::plan::FaultClass;
+use sim_engine::model::plan::without::PARTS_OF_PLANS;
+use sim_engine::simulator::checkers;
+use sim_engine::simulator::trace::Mark;
+use sim_engine::simulator::world::recovery::optional_stages;
 
 #[derive(Serialize)]
 struct Document {

@@ -55,7 +55,7 @@ mod watch;
 use std::process::ExitCode;
 
 use crate::analysis::run::Scenario;
-use crate::simulator::subject::Subject;
+use sim_engine::simulator::subject::Subject;
 
 #[cfg(feature = "check")]
 pub use check::check_history;

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::run::AnyScenario;
-use crate::base::{Fixed, MAX_HOSTS, MAX_NODES};
-use crate::model::plan::FaultClass;
+use sim_engine::base::{Fixed, MAX_HOSTS, MAX_NODES};
+use sim_engine::model::plan::FaultClass;
 
 /// The value of `--faults` for runs without any.
 const NONE: &str = "none";

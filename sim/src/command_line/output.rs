@@ -9,8 +9,8 @@ use serde::Serialize;
 use sim_system::Muted;
 
 use super::exit;
-use crate::base::WIDTH;
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::base::WIDTH;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// Prints `text` and a newline to standard output, in colour on a terminal. If the reader has closed the pipe, as
 /// `head` does, that is no error.

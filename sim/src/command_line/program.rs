@@ -15,8 +15,8 @@ use super::protocol::{AnyProtocol, Files, Found, Outcome, Protocol};
 use super::session::{INTRO, Session};
 use super::tape_file::{SeedOrTape, TapeFile};
 use super::{explain, fuzz, interrupts, list, output, regress, replay, shrink};
-use crate::base::{Environment, quoted};
-use crate::simulator::subject::Subject;
+use sim_engine::base::{Environment, quoted};
+use sim_engine::simulator::subject::Subject;
 
 /// The commands that take the options of a scenario: its name, its protocol, its files.
 const WITH_SCENARIO: [&str; 4] = ["fuzz", "replay", "shrink", "explain"];

@@ -7,7 +7,9 @@ use std::process::ExitCode;
 use super::args::Target;
 use super::explore::{self, ExploreArgs};
 use crate::analysis::run::{AnyScenario, Scenario};
-use crate::simulator::subject::{AnySettings, Explorable, Replayed, Searched, SearchedSubject, Subject, SubjectInfo};
+use sim_engine::simulator::subject::{
+    AnySettings, Explorable, Replayed, Searched, SearchedSubject, Subject, SubjectInfo,
+};
 
 use super::session::Session;
 

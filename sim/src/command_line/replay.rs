@@ -22,15 +22,17 @@ use crate::analysis::report::page::{Title, data_of, run_page};
 use crate::analysis::report::story::Story;
 use crate::analysis::run::{AnyWorld, RunReport};
 use crate::analysis::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
-use crate::base::outputs::{has_entries, new_folder};
-use crate::base::{outputs, text_file, wrapped_within};
-use crate::model::findings::Failure;
-use crate::model::plan::PlanError;
-use crate::simulator::subject::SubjectInfo;
-use crate::simulator::trace::{
-    Divergence, Length, MAX_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
+use crate::support::outputs::{has_entries, new_folder};
+use crate::support::{outputs, text_file};
+use crate::trace::{
+    Divergence, Length, MAX_ON_A_PAGE, Named, Slice, elle, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
 };
-use crate::simulator::world::length::MAX_RECORDED;
+use sim_engine::base::wrapped_within;
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::PlanError;
+use sim_engine::simulator::subject::SubjectInfo;
+use sim_engine::simulator::trace::Record;
+use sim_engine::simulator::world::length::MAX_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
 const SLOW_TO_RECORD: u64 = 250_000;
@@ -232,7 +234,7 @@ fn show(
 }
 
 fn write_history(world: &AnyWorld, file: &Path) -> std::io::Result<()> {
-    let (lines, left_out) = world.history().export();
+    let (lines, left_out) = elle::export(world.history());
     if left_out > 0 {
         warn(&format!("--history: {} left out, since registers have no appends", counted(left_out, "key")));
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::ReplayArgs;
 use crate::analysis::report::page::heading_of;
-use crate::base::outputs::{Reason, named_file};
+use crate::support::outputs::{Reason, named_file};
 
 /// The files for `--html` and `--history`.
 pub(super) struct ReplayFiles {

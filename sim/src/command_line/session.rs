@@ -4,8 +4,8 @@ use super::again::{option, path_argument};
 use super::args::Target;
 use super::engine::EngineArgs;
 use super::protocol::Files;
-use crate::base::Environment;
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::base::Environment;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// The name of a scenario whose runs a newcomer can follow.
 pub(super) const INTRO: &str = "intro";

@@ -18,12 +18,12 @@ use crate::analysis::run::AnyScenario;
 use crate::analysis::shrink::claim::{Claim, keep_shorter};
 use crate::analysis::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
 use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to};
-use crate::base::outputs::{check_folder, is_same_file};
-use crate::base::{run_name, wrapped_within};
-use crate::model::findings::Failure;
-use crate::simulator::subject::SubjectInfo;
-use crate::simulator::trace::{Length, Slice, with_legend};
 use crate::stored::tape::Variations;
+use crate::support::outputs::{check_folder, is_same_file};
+use crate::trace::{Length, Slice, with_legend};
+use sim_engine::base::{run_name, wrapped_within};
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// What `shrink --json` prints.
 #[derive(Serialize)]

@@ -7,9 +7,9 @@ use super::args::Target;
 use super::protocol::Files;
 use super::tape_file::SeedOrTape;
 use crate::analysis::run::{AnyWorld, Scenario, World};
-use crate::base::NodeId;
-use crate::base::watchdog::SHOWS_PROGRESS;
-use crate::simulator::subject::{Subject, SubjectInfo};
+use sim_engine::base::NodeId;
+use sim_engine::base::watchdog::SHOWS_PROGRESS;
+use sim_engine::simulator::subject::{Subject, SubjectInfo};
 
 /// A recorded run before its first event.
 #[derive(Clone, Debug)]
@@ -65,7 +65,7 @@ pub fn node_mut<S: Subject>(world: &mut World<S>, node: NodeId) -> Option<&mut S
 /// The number and the time in ns of the latest event that a recorded run has begun on this thread.
 #[must_use]
 pub fn current_event() -> (u64, u64) {
-    crate::simulator::trace::current::EVENT.get()
+    crate::trace::current::EVENT.get()
 }
 
 /// Turns off the progress messages of slow runs, for the rest of this process.

@@ -7,9 +7,10 @@ use super::args::{ReplayArgs, not_with_a_tape};
 use super::output::warn;
 use super::protocol::Files;
 use crate::analysis::shrink::folder::{ORIGINAL_TAPE, TAPE};
-use crate::base::{parse_seed, text_file};
-use crate::simulator::subject::{SubjectInfo, TapePaths};
 use crate::stored::tape::{AnyTape, Evidence, MAX_BYTES, label, warnings};
+use crate::support::text_file;
+use sim_engine::base::parse_seed;
+use sim_engine::simulator::subject::{SubjectInfo, TapePaths};
 
 /// What the argument `SEED|TAPE` names.
 pub(super) enum SeedOrTape<'a> {

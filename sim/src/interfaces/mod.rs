@@ -1,8 +1,5 @@
 //! How users connect their code, and test it: async programs, `cargo test`, the interface for a Raft, and stories.
 
-#[cfg(feature = "os")]
-pub mod os;
-
 pub mod program;
 
 pub(crate) mod cargo_test;

@@ -12,10 +12,10 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::base::{Choice, static_name};
-use crate::model::plan::Plan;
-use crate::simulator::subject::{Input, Outputs, Setup, Subject, SubjectInfo};
 use crate::stored::tape::{AnyTape, Evidence, Origin};
+use sim_engine::base::{Choice, static_name};
+use sim_engine::model::plan::Plan;
+use sim_engine::simulator::subject::{Input, Outputs, Setup, Subject, SubjectInfo};
 
 /// A subject that accepts any settings.
 struct StandIn;

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `machine.rs` | the clocks and the entropy that a thread sees instead of the real ones |
 //! | `paths.rs` | the real paths that such a thread has used |
-//! | `hermetic/` | the functions of libc for all of these, the keys of `HashMap`, and a switch that freezes tokio's futures. Only the feature `hermetic` has these |
+//! | `hermetic/` | the functions of libc for all of these, and the keys of `HashMap`. Only the feature `hermetic` has these |
 //! | `helper.rs` | threads that take turns |
 //! | `local.rs` | values that these threads share |
 //! | `waits.rs` | what they do instead of blocking |
@@ -54,8 +54,6 @@ const _: () = assert!(IS_HERMETIC == (CAN_BE_HERMETIC && cfg!(feature = "hermeti
 pub use allocator::{CountingAllocator, Freed, count_freed};
 pub use endings::{Ending, watch_endings};
 pub use helper::Helper;
-#[cfg(all(feature = "tokio", tokio_unstable))]
-pub use hermetic::freeze_tokio;
 pub use local::Local;
 pub use machine::{Machine, Refused, has_tried_real_machine, take_refused, without_refusals};
 pub use muting::Muted;

@@ -5,7 +5,3 @@ pub(crate) const IS_ON: bool = false;
 pub(crate) fn replace_hash_keys(keys: [u64; 2]) -> [u64; 2] {
     keys
 }
-
-/// Does nothing. With the feature `hermetic`, it makes the futures of tokio return `Pending`.
-#[cfg(all(feature = "tokio", tokio_unstable))]
-pub fn freeze_tokio(_: bool) {}

@@ -1,5 +1,5 @@
 //! Every checker can fail. Each is given whole runs that it must reject, and correct ones that come as close to
-//! them as possible. The tests of single rules are in `sim/src/simulator/checkers/tests`.
+//! them as possible. The tests of single rules are in `sim/engine/src/simulator/checkers/tests`.
 //!
 //! The figures and sections are those of the extended Raft paper (Ongaro and Ousterhout, "In Search of an
 //! Understandable Consensus Algorithm").
@@ -7,15 +7,15 @@
 pub(crate) mod advice;
 mod applied_members;
 mod cast_votes;
-#[path = "../../src/simulator/checkers/tests/configurations.rs"]
+#[path = "../../engine/src/simulator/checkers/tests/configurations.rs"]
 mod configurations;
 mod decided;
 #[expect(dead_code, reason = "only the unit tests build disks by hand")]
-#[path = "../../src/simulator/checkers/tests/disks.rs"]
+#[path = "../../engine/src/simulator/checkers/tests/disks.rs"]
 mod disks;
 mod duties;
 mod election_safety;
-#[path = "../../src/simulator/checkers/tests/entries.rs"]
+#[path = "../../engine/src/simulator/checkers/tests/entries.rs"]
 mod entries;
 mod first_snapshots;
 mod freedoms;

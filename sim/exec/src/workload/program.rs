@@ -62,7 +62,7 @@ impl Programs {
                 self.watches.poll((request, call), (job, id), machine.cluster.timeout.0, kernel);
                 return Ok(true);
             }
-            Asked::Call(call) if request.asked.on_register().is_none() => call.json_members(),
+            Asked::Call(call) if request.asked.on_register().is_none() => sim::__private::json_members(call),
             Asked::Ping => r#""f":"ping""#.to_owned(),
             _ => members_of(request.command(), workload),
         };
@@ -220,7 +220,7 @@ fn reply_in((result, line): (&Value, &str), asked: &Asked, workload: &Workload) 
         },
         ("ok", Some(_), _) => Answer::Written,
         ("mismatch", Some(Operation::Cas), _) => Answer::Mismatch,
-        ("ok", _, Asked::Call(call)) => Answer::Reply(call.read_reply(line)?),
+        ("ok", _, Asked::Call(call)) => Answer::Reply(sim::__private::read_reply(call, line)?),
         ("ok", ..) => Answer::Reply(workload::Reply::Done),
         ("busy", _, Asked::Call(Call { action: Action::Acquire { .. }, .. })) => Answer::Reply(workload::Reply::Busy),
         _ => {

@@ -78,7 +78,7 @@ impl Watches {
         let wrong = |problem: &str| format!("the client program prints {line:.200} for a watch; {problem}");
         match result["type"].as_str() {
             Some("ok") => (watch.is_confirmed, watch.note) = (true, note_in(result)),
-            Some("event") => watch.events.push(Event::read(line).map_err(|problem| wrong(&problem))?),
+            Some("event") => watch.events.push(sim::__private::read_event(line).map_err(|problem| wrong(&problem))?),
             Some("fail" | "info") => watch.end = Some(line.to_owned()),
             _ => return Err(wrong("\"type\" must be ok, event or fail")),
         }

@@ -7,22 +7,34 @@ use std::fmt::Write;
 
 use litemap::LiteMap;
 
-use super::adapter_hints::{hints_at, hints_in};
+use super::adapter_hints::{hints_at, hints_in, sample_command};
 use crate::analysis::run::growth::{counts_memory, is_long};
-use crate::analysis::run::{AnyScenario, AnyWorld, NOT_AVAILABLE, RunReport, Totals};
-use crate::base::{Choices, HostSet, NodeId, PerNode, SCREEN_WIDTH, catch_panic, wrapped_within};
-use crate::histories::raft_facts::RULES;
-use crate::model::plan::{Engine, Operation, PlanError};
-use crate::simulator::checkers::{Definition, Part, all_of};
-use crate::simulator::subject::{
+use crate::analysis::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
+use sim_engine::base::{Choices, HostSet, NodeId, PerNode, SCREEN_WIDTH, catch_panic, wrapped_within};
+use sim_engine::model::plan::{Engine, Operation, PlanError};
+use sim_engine::simulator::checkers::{Definition, Part, all_of};
+use sim_engine::simulator::subject::{
     AnyAdapter, AnyNode, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant,
 };
-use crate::simulator::world::recovery::kinds::Goal;
+use sim_engine::simulator::trace::Totals;
+use sim_engine::simulator::world::recovery::kinds::Goal;
+use sim_histories::raft_facts::RULES;
 
 use super::second_run;
 
-impl Part {
+/// What hints say about a part of its state that a subject can expose.
+trait Exposed: Sized {
     /// How the author of `subject` shows it. `None` if its adapter offers no way.
+    fn how(self, subject: &SubjectInfo) -> Option<String>;
+    /// True if only a Raft can show it.
+    fn is_of_raft(self) -> bool;
+    /// True if only a protocol with clients can show it.
+    fn needs_clients(self) -> bool;
+    /// The function or field by which a subject shows it.
+    fn item(self) -> &'static str;
+}
+
+impl Exposed for Part {
     fn how(self, subject: &SubjectInfo) -> Option<String> {
         let name = (subject.name_in_hints)(self.item());
         Some(match self {
@@ -39,7 +51,6 @@ impl Part {
         })
     }
 
-    /// True if only a Raft can show it.
     fn is_of_raft(self) -> bool {
         !matches!(
             self,
@@ -55,12 +66,10 @@ impl Part {
         )
     }
 
-    /// True if only a protocol with clients can show it.
     fn needs_clients(self) -> bool {
         matches!(self, Self::Decided | Self::Access | Self::ReadsByState | Self::Once | Self::ConfirmedReads)
     }
 
-    /// The function or field by which a subject shows it.
     fn item(self) -> &'static str {
         match self {
             Self::State | Self::Heal => "Subject::observe",
@@ -166,19 +175,20 @@ pub(crate) struct Sample {
 }
 
 impl Sample {
-    /// Makes the next run of a campaign, and adds it if it can stand for the run that [`run`](Self::run) would make.
-    pub(crate) fn run_for_campaign(&mut self, scenario: &AnyScenario, seed: u64) -> Result<RunReport, PlanError> {
+    /// False once no further run of a campaign can be added.
+    pub(crate) fn wants_run(&self, scenario: &AnyScenario) -> bool {
         let platform = scenario.subject().platform;
-        if self.has_gap || self.runs == platform.sample.0 || platform.is_slow || self.is_complete() {
-            return scenario.run_once(seed);
-        }
+        !self.has_gap && self.runs < platform.sample.0 && !platform.is_slow && !self.is_complete()
+    }
+
+    /// Called with the next run of a campaign when it is over. Adds it if it can stand for the run that
+    /// [`run`](Self::run) would make.
+    pub(crate) fn offer(&mut self, world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) {
         self.has_gap = true;
-        scenario.run_once_and(seed, &mut |world, adapter| {
-            if world.failure().is_none() && world.plan().opt_outs().next().is_none() && !is_long(world.plan()) {
-                // An error or a panic must not hide the failure of a later seed. It comes again after the campaign.
-                let _ = catch_panic(|| self.has_gap = self.add(world, adapter, seed).is_err());
-            }
-        })
+        if world.failure().is_none() && world.plan().opt_outs().next().is_none() && !is_long(world.plan()) {
+            // An error or a panic must not hide the failure of a later seed. It comes again after the campaign.
+            let _ = catch_panic(|| self.has_gap = self.add(world, adapter, seed).is_err());
+        }
     }
 
     /// Runs `seed` with all checkers, and adds it.
@@ -545,7 +555,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     }
     let (mut choice, mut first_kind) = (Choices::new(seed).plan(), None);
     for number in (0..20).filter(|_| subject.has_clients) {
-        let command = adapter.draw_command(RequestId { client: 0, number }, &mut choice);
+        let command = sample_command(subject, adapter, RequestId { client: 0, number }, &mut choice);
         add(Part::Access, command.access.is_some() || adapter.model_input(&command).is_some());
         add(Part::ReadsByState, command.access.is_some() && (view.shows_roles || subject.options.shows_decided));
         let kind = Goal::name_of(adapter, &command);
@@ -587,8 +597,8 @@ mod tests {
 
     #[test]
     fn advice_for_a_program_names_functions_that_it_has() {
-        use crate::Subject;
-        use crate::interfaces::program::{Node, Process, Program};
+        use sim_engine::simulator::subject::Subject;
+        use sim_programs::program::{Node, Process, Program};
 
         struct Idle;
 
@@ -606,15 +616,15 @@ mod tests {
                 Ok(())
             }
 
-            fn draw_command((): &(), _: u16, _: u32, _: &mut crate::Choice) {}
+            fn draw_command((): &(), _: u16, _: u32, _: &mut sim_engine::base::Choice) {}
         }
 
         for part in wanted_parts() {
             let name = <Process<Idle>>::name_in_hints(part.item()).expect("a program can show everything");
             let (source, function) = match name.split_once("::") {
-                Some(("Program", function)) => (include_str!("../../interfaces/program/mod.rs"), function),
-                Some(("View", function)) => (include_str!("../../interfaces/program/view.rs"), function),
-                Some(("Node", function)) => (include_str!("../../interfaces/program/node.rs"), function),
+                Some(("Program", function)) => (include_str!("../../../programs/src/program/mod.rs"), function),
+                Some(("View", function)) => (include_str!("../../../programs/src/program/view.rs"), function),
+                Some(("Node", function)) => (include_str!("../../../programs/src/program/node.rs"), function),
                 Some(("Observation" | "Options" | "Disk", _)) => continue,
                 _ => panic!("a program has no {name}"),
             };

@@ -4,9 +4,10 @@
 use litemap::LiteMap;
 
 use crate::analysis::run::AnyWorld;
-use crate::base::{Choices, NodeId, catch_panic};
-use crate::model::findings::Failure;
-use crate::simulator::subject::{AnyAdapter, AnyNode, Command, LogEntry, RequestId, SubjectInfo};
+use sim_engine::base::{Choice, Choices, NodeId, catch_panic};
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::subject::{AnyAdapter, AnyNode, Command, LogEntry, RequestId, SubjectInfo};
+use sim_histories::PLUGINS;
 
 /// So many clients, and so many requests of each, are looked at to find commands with equal digests.
 const CLIENTS: u16 = 4;
@@ -76,7 +77,7 @@ fn equal_digests(world: &AnyWorld, adapter: &mut dyn AnyAdapter) -> Option<Strin
     let mut choice = Choices::new(0).plan();
     let mut known: LiteMap<u64, Command> = LiteMap::new();
     for (client, number) in (0..CLIENTS).flat_map(|client| (0..REQUESTS).map(move |number| (client, number))) {
-        let command = adapter.draw_command(RequestId { client, number }, &mut choice);
+        let command = sample_command(world.subject(), adapter, RequestId { client, number }, &mut choice);
         if command.is_read() {
             continue;
         }
@@ -184,4 +185,15 @@ fn visible_nodes<'a>(
     let nodes =
         NodeId::all(world.plan().nodes).filter_map(move |node| Some((node, world.cluster().node(adapter, node)?)));
     nodes.filter(|(_, subject)| subject.shows_state())
+}
+
+/// A command like those that clients send in a run.
+pub(super) fn sample_command(
+    subject: &SubjectInfo,
+    adapter: &mut dyn AnyAdapter,
+    id: RequestId,
+    choice: &mut Choice,
+) -> Command {
+    let call = subject.workload.map(|rules| (PLUGINS.clients)(rules).draw(id.client, id.number, choice));
+    call.and_then(|call| adapter.command_of(call)).unwrap_or_else(|| adapter.draw_command(id, choice))
 }

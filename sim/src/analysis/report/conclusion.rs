@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 
-use crate::model::findings::{Class, Failure};
+use sim_engine::model::findings::{Class, Failure};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]

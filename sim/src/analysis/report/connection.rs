@@ -2,10 +2,10 @@
 //!
 //! A protocol that works elsewhere rarely breaks a rule in every run. Its glue code often does.
 
-use crate::model::findings::Code::*;
-use crate::model::findings::Failure;
-use crate::simulator::subject::SubjectInfo;
-use crate::simulator::trace::Totals;
+use sim_engine::model::findings::Code::*;
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::subject::SubjectInfo;
+use sim_engine::simulator::trace::Totals;
 
 /// What to check if nearly all runs, which have these `totals`, end like `failure`. `None` if no usual mistake explains
 /// it.

@@ -3,12 +3,14 @@
 use super::active_checkers::{ActiveCheckers, FEW_REQUESTS, unanswered};
 use super::conclusion::{Cause, Conclusion, Gap};
 use super::unchecked::{RUNS_THAT_SHOW_ALL, absences, is_about_copy, mistakes};
-use crate::analysis::run::{AnyScenario, CampaignReport, Totals, never_met_by, untested};
-use crate::histories::raft_facts::FactCounts;
-use crate::model::findings::{Class, Failure};
-use crate::simulator::checkers::Definition;
-use crate::simulator::subject::SubjectInfo;
-use crate::simulator::trace::history::reports::RequestCounts;
+use crate::analysis::run::{AnyScenario, CampaignReport, never_met_by, untested};
+use sim_engine::model::findings::{Class, Failure};
+use sim_engine::simulator::checkers::Definition;
+use sim_engine::simulator::subject::SubjectInfo;
+use sim_engine::simulator::trace::Totals;
+use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_engine::simulator::trace::history::reports::RequestCounts;
+use sim_histories::raft_facts::Patterns;
 
 /// The results of a campaign.
 pub(crate) struct Ledger<'a> {
@@ -124,11 +126,11 @@ impl<'a> Ledger<'a> {
 fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool, all: &mut Conclusion) {
     let settings = scenario.plan(0).settings;
     let SubjectInfo { options, platform, .. } = *settings.subject;
-    let patterns = settings.raft_patterns();
+    let patterns = Patterns::of(settings.raft_patterns());
     // If facts are declared and there is none, the last gap below says so.
-    let mut gaps = if counts.facts > 0 || !options.has_raft_facts { counts.gaps(&patterns) } else { Vec::new() };
+    let mut gaps = if counts.facts > 0 || !options.has_raft_facts { patterns.gaps(counts) } else { Vec::new() };
     if let Some(deployment) = settings.deployment.as_ref().filter(|_| platform.has_kernel) {
-        use crate::base::NodeId;
+        use sim_engine::base::NodeId;
         // Machines with other roles, such as proxies, may have no Raft.
         let mut groups: Vec<Vec<NodeId>> = deployment.roles.iter().map(|(_, hosts)| hosts.clone()).collect();
         let servers = NodeId::all(scenario.plan(0).nodes - deployment.client_hosts);
@@ -149,7 +151,7 @@ fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool
     if !options.has_raft_facts {
         return;
     }
-    let Some(why) = counts.why_untested(&patterns) else { return };
+    let Some(why) = patterns.why_untested(counts) else { return };
     let how = match platform.has_kernel {
         _ if counts.facts > 0 && is_replay => return all.warnings.push(why.to_owned()),
         _ if counts.facts > 0 || counts.has_unreadable() => "",

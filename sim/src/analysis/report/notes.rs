@@ -1,8 +1,8 @@
 //! What follows the timeline of a failing run: things that the run has done, and that may explain its failure.
 
 use crate::analysis::run::AnyWorld;
-use crate::base::{quoted, wrapped};
-use crate::model::plan::Effect;
+use sim_engine::base::{quoted, wrapped};
+use sim_engine::model::plan::Effect;
 
 const HELD: &str = "This run holds tasks up at an `.await` while others go on, as a runtime with several workers can. HELD marks each \
     hold, except in a step that panics. If your tasks share one thread in production, as those of `spawn_local` do, set `const \

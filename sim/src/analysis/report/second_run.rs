@@ -5,10 +5,10 @@
 //! it is made for a few seeds, and its result is a warning.
 
 use crate::analysis::run::{AnyScenario, AnyWorld};
-use crate::base::IS_HERMETIC;
-use crate::model::plan::PlanError;
-use crate::simulator::trace::Divergence;
-use crate::simulator::trace::divergence::CAPTURED_STATE;
+use crate::trace::Divergence;
+use crate::trace::divergence::CAPTURED_STATE;
+use sim_engine::base::IS_HERMETIC;
+use sim_engine::model::plan::PlanError;
 
 /// The number of events that are compared.
 const EVENTS: u64 = 2_000;
@@ -49,9 +49,11 @@ mod tests {
     use std::cell::Cell;
 
     use crate::analysis::report::active_checkers::ActiveCheckers;
-    use crate::interfaces::program::{Node, Process, Program};
+    use sim_programs::program::{Node, Process, Program};
 
-    use crate::{Choice, Nemesis, NodeId, Scenario};
+    use crate::Scenario;
+    use crate::nemesis::Nemesis;
+    use sim_engine::base::{Choice, NodeId};
 
     thread_local! {
         static STARTS: Cell<u64> = const { Cell::new(0) };

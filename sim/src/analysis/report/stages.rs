@@ -1,7 +1,7 @@
 //! Says which stages of the recovery phase the runs of a campaign have had.
 
-use crate::simulator::trace::stages::StageCounts;
-use crate::simulator::world::recovery::stage_names;
+use sim_engine::simulator::trace::stages::StageCounts;
+use sim_engine::simulator::world::recovery::stage_names;
 
 /// What a row of a summary has after its label. No line of counts is longer, so none breaks inside a stage.
 const WIDTH: usize = 66;

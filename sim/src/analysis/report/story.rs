@@ -12,13 +12,14 @@ use serde::Serialize;
 
 use super::timestamps::without_time;
 use crate::analysis::run::AnyWorld;
-use crate::base::logs::{Line, MachineFact};
-use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
-use crate::histories::raft_facts::{Place, Quote};
-use crate::model::findings::{Code, Failure};
-use crate::model::plan::{Effect, WriteError};
-use crate::simulator::subject::{Role, ShownClient};
-use crate::simulator::trace::{Change, Record, ShownRequest, What, concerns_of, has_raft_facts};
+use crate::trace::concerns_of;
+use sim_engine::base::logs::{Line, MachineFact};
+use sim_engine::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
+use sim_engine::model::findings::{Code, Failure};
+use sim_engine::model::plan::{Effect, WriteError};
+use sim_engine::simulator::subject::{Role, ShownClient};
+use sim_engine::simulator::trace::quotes::{Place, Quote};
+use sim_engine::simulator::trace::{Change, Record, ShownRequest, What, has_raft_facts};
 
 /// How many of each a story has at most.
 const MAX_REQUESTS: usize = 5;
@@ -108,7 +109,7 @@ impl Story {
             }
         }
         for (place, call) in requests.iter().enumerate() {
-            rows.extend(call.rows(world.records(), place == 0));
+            rows.extend(rows_of_request(call, world.records(), place == 0));
         }
         if requests.is_empty() {
             let what = failure.detail.lines().next().unwrap_or_default();
@@ -366,35 +367,33 @@ fn new_lines(records: &[Record], from: u64) -> Vec<Row> {
     rows
 }
 
-impl ShownRequest {
-    /// A row for the answer. A request that is at fault, or has no answer, also has a row for its arrival.
-    fn rows(&self, records: &[Record], is_at_fault: bool) -> Vec<Row> {
-        let Some([arrival @ Record { what: What::Request(request), .. }, later @ ..]) =
-            records.get(self.called as usize..)
-        else {
-            return Vec::new();
-        };
-        // A client machine says which server it asks.
-        let (client, server) = (ShownClient(request.client), arrival.details.asked_server.unwrap_or(request.to));
-        let received =
-            later.iter().filter(|record| record.request() == arrival.request()).find_map(|record| match &record.what {
-                What::Answer { says, .. } => Some(says),
-                _ => None,
-            });
-        let answer = self.answer.as_ref().or(received).map_or(String::new(), |answer| format!(" ─▶ {answer}"));
-        let mut rows = Vec::new();
-        if is_at_fault || self.answered.is_none() {
-            rows.push(Row::at(arrival, Kind::Request, format!("{client} asks {server}: {}", request.says)));
-        }
-        if let Some(record) = self.answered.and_then(|event| records.get(event as usize)) {
-            let kind = if is_at_fault { Kind::Failure } else { Kind::Request };
-            let words = self.whole.clone().unwrap_or_else(|| format!("{}{answer}", request.says));
-            let note = note_on(arrival, &records[self.called as usize..=record.event as usize]);
-            let note = note.map_or(String::new(), |note| format!(" (the client notes: {note})"));
-            rows.push(Row::at(record, kind, format!("{server} answers {client}: {words}{note}")));
-        }
-        rows
+/// A row for the answer. A request that is at fault, or has no answer, also has a row for its arrival.
+fn rows_of_request(shown: &ShownRequest, records: &[Record], is_at_fault: bool) -> Vec<Row> {
+    let Some([arrival @ Record { what: What::Request(request), .. }, later @ ..]) =
+        records.get(shown.called as usize..)
+    else {
+        return Vec::new();
+    };
+    // A client machine says which server it asks.
+    let (client, server) = (ShownClient(request.client), arrival.details.asked_server.unwrap_or(request.to));
+    let received =
+        later.iter().filter(|record| record.request() == arrival.request()).find_map(|record| match &record.what {
+            What::Answer { says, .. } => Some(says),
+            _ => None,
+        });
+    let answer = shown.answer.as_ref().or(received).map_or(String::new(), |answer| format!(" ─▶ {answer}"));
+    let mut rows = Vec::new();
+    if is_at_fault || shown.answered.is_none() {
+        rows.push(Row::at(arrival, Kind::Request, format!("{client} asks {server}: {}", request.says)));
     }
+    if let Some(record) = shown.answered.and_then(|event| records.get(event as usize)) {
+        let kind = if is_at_fault { Kind::Failure } else { Kind::Request };
+        let words = shown.whole.clone().unwrap_or_else(|| format!("{}{answer}", request.says));
+        let note = note_on(arrival, &records[shown.called as usize..=record.event as usize]);
+        let note = note.map_or(String::new(), |note| format!(" (the client notes: {note})"));
+        rows.push(Row::at(record, kind, format!("{server} answers {client}: {words}{note}")));
+    }
+    rows
 }
 
 /// What a client program has noted in `records` about the request that has arrived in `arrival`.

@@ -3,10 +3,11 @@
 //! Each text says what to change, and has no final full stop.
 
 use super::active_checkers::ActiveCheckers;
-use crate::analysis::run::{AnyScenario, CampaignReport, Totals};
-use crate::base::GROWTH;
-use crate::model::findings::Code;
-use crate::simulator::trace::advice::Advice;
+use crate::analysis::run::{AnyScenario, CampaignReport};
+use sim_engine::base::GROWTH;
+use sim_engine::model::findings::Code;
+use sim_engine::simulator::trace::Totals;
+use sim_engine::simulator::trace::advice::Advice;
 
 /// From this many runs on, what a subject declares must have occurred.
 pub(super) const RUNS_THAT_SHOW_ALL: u64 = 100;

@@ -3,18 +3,19 @@
 use std::sync::Arc;
 
 use super::supported::{add_supported_faults, names_sizes};
-use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, label_of};
-use crate::model::plan::without::{SHUTDOWNS, SMALL_CLUSTERS};
-use crate::model::plan::{
-    AimedErrors, BUSY_ONE_IN, Decisions, Engine, FaultClass, HostRole, LostSnapshot, Moment, Nemesis, Pace, Plan,
-    PlanError, ShortPlans, add_busy_operator, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks,
-    add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run, make_race_run,
-    services, shrink_knobs_of_first_fault_points, spread, vary_held_tasks,
+use crate::nemesis::short_plans::ShortPlans;
+use crate::nemesis::{
+    AimedErrors, BUSY_ONE_IN, LostSnapshot, Nemesis, Pace, add_busy_operator, add_compound_crashes, add_fault_points,
+    add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen,
+    make_burst_run, make_race_run, services, shrink_knobs_of_first_fault_points, spread, vary_held_tasks,
 };
-use crate::simulator::checkers::to_switch_off;
-use crate::simulator::subject::segments::kind_of_data;
-use crate::simulator::subject::{AnyPlan, AnySettings, SubjectInfo};
 use crate::stored::tape::{AnyTape, CLEAN, Tape};
+use sim_engine::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, label_of};
+use sim_engine::model::plan::without::{SHUTDOWNS, SMALL_CLUSTERS};
+use sim_engine::model::plan::{Decisions, Engine, FaultClass, HostRole, Moment, Plan, PlanError};
+use sim_engine::simulator::checkers::to_switch_off;
+use sim_engine::simulator::subject::segments::kind_of_data;
+use sim_engine::simulator::subject::{AnyPlan, AnySettings, SubjectInfo};
 
 /// A [`Scenario`](crate::Scenario) without the type of its subject. That type documents most fields and functions.
 #[derive(Clone)]

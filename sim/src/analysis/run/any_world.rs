@@ -5,15 +5,16 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-use crate::base::hermetic::on_new_thread;
-use crate::base::{Scope, catch_panic};
-use crate::model::plan::{Decisions, PlanError};
-use crate::simulator::checkers::{Checkers, all_of, to_switch_off};
-use crate::simulator::log_facts;
-use crate::simulator::subject::{AnyAdapter, AnyPlan, SubjectInfo};
-use crate::simulator::trace::Totals;
+use crate::trace::current;
+use sim_engine::base::hermetic::on_new_thread;
+use sim_engine::base::{Scope, catch_panic};
+use sim_engine::model::plan::{Decisions, PlanError};
+use sim_engine::simulator::checkers::{Checkers, all_of, to_switch_off};
+use sim_engine::simulator::subject::{AnyAdapter, AnyPlan, SubjectInfo};
+use sim_engine::simulator::trace::Totals;
+use sim_histories::PLUGINS;
 
-use crate::simulator::world::{Simulator, Timetable};
+use sim_engine::simulator::world::{Simulator, Timetable};
 
 /// Starting a run takes about as much time as this many events.
 pub(crate) const EVENTS_FOR_A_START: u64 = 100;
@@ -28,8 +29,13 @@ pub(crate) fn work_of_thread() -> u64 {
     WORK.get()
 }
 
+/// Adds the cost of runs to [`work_of_thread`].
+pub(crate) fn add_work(events: u64) {
+    WORK.set(WORK.get() + events);
+}
+
 /// A [`World`](crate::run::World) without its nodes. They are in an adapter, which each step borrows.
-pub(crate) struct AnyWorld(Simulator<Checkers>);
+pub(crate) struct AnyWorld(Simulator);
 
 // Not derived: a derived function is compiled again in each crate that calls it.
 impl Clone for AnyWorld {
@@ -41,7 +47,7 @@ impl Clone for AnyWorld {
 /// Generic code should call only small simulator functions through this `Deref`, because each user's crate compiles
 /// those functions again.
 impl Deref for AnyWorld {
-    type Target = Simulator<Checkers>;
+    type Target = Simulator;
 
     fn deref(&self) -> &Self::Target {
         &self.0
@@ -79,7 +85,7 @@ impl AnyWorld {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
     pub(crate) fn new(plan: AnyPlan, seed: u64) -> Result<Self, PlanError> {
         let checkers = checkers_of(&plan)?;
-        Simulator::new(plan, seed, checkers, log_facts::reader).map(Self)
+        Simulator::new(plan, seed, checkers, PLUGINS).map(Self)
     }
 
     /// Like `new`, but `decisions` from a tape override the random choices that they name.
@@ -95,7 +101,7 @@ impl AnyWorld {
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
         let checkers = checkers_of(&plan)?;
-        Simulator::taped(plan, seed, decisions, timetable, checkers, log_facts::reader).map(Self)
+        Simulator::taped(plan, seed, decisions, timetable, checkers, PLUGINS).map(Self)
     }
 
     /// Turns off all checkers. Call it before the first event.
@@ -125,7 +131,7 @@ impl AnyWorld {
                 self.drop_nodes(adapter);
             });
         });
-        WORK.set(WORK.get() + EVENTS_FOR_A_START + self.events());
+        add_work(EVENTS_FOR_A_START + self.events());
     }
 
     /// What the run has cost so far: its start, its events, and the system calls of real processes.
@@ -244,7 +250,7 @@ impl AnyWorld {
 
     /// Turns on the recording of every event. Call it before the first event.
     pub(crate) fn recorded(mut self) -> Self {
-        self.0.record();
+        self.0.record(current::event_begins);
         self
     }
 }

@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use super::RunReport;
 use super::scenario::Scenario;
-use crate::base::Threads;
-use crate::model::findings::Failure;
-use crate::model::plan::PlanError;
-use crate::simulator::subject::Subject;
+use crate::support::Threads;
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::PlanError;
+use sim_engine::simulator::subject::Subject;
 
 pub use crate::analysis::run::goals::{RUNS_THAT_MEET_ALL, RUNS_THAT_REACH_ALL, never_met};
-pub use crate::simulator::trace::marks::{Mark, MarkCounts};
-pub use crate::simulator::trace::totals::{FeatureCounts, Totals};
+pub use sim_engine::simulator::trace::marks::{Mark, MarkCounts};
+pub use sim_engine::simulator::trace::totals::{FeatureCounts, Totals};
 
 /// Which seeds to run, on how many threads, and whether to stop at the first failure.
 #[derive(Clone, Debug)]

@@ -3,10 +3,10 @@
 
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
-use crate::base::static_name;
-use crate::model::plan::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError};
-use crate::simulator::subject::{AnyPlan, Subject};
-use crate::simulator::trace::{Mark, Totals};
+use sim_engine::base::static_name;
+use sim_engine::model::plan::{Action, Effect, FaultClass, FaultCounts, Plan, WriteError};
+use sim_engine::simulator::subject::{AnyPlan, Subject};
+use sim_engine::simulator::trace::{Mark, Totals};
 
 use super::scenario::Scenario;
 
@@ -181,7 +181,7 @@ pub(crate) fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
 
 /// True if `effect` can take a node down.
 fn crashes(effect: &Effect) -> bool {
-    use Effect::{Crash, CrashTogether, FailWrites, Kill, LoseLog, Upgrade};
+    use sim_engine::model::plan::Effect::{Crash, CrashTogether, FailWrites, Kill, LoseLog, Upgrade};
     matches!(effect, Crash | CrashTogether { .. } | FailWrites { .. } | LoseLog | Kill | Upgrade)
 }
 

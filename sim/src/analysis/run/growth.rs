@@ -10,10 +10,10 @@
 use sim_system::count_freed;
 
 use super::AnyWorld;
-use crate::base::{GROWTH, NodeId, catch_panic};
-use crate::model::findings::Finding;
-use crate::model::plan::{Effect, PROLONGED};
-use crate::simulator::subject::{AnyAdapter, AnyNode, AnyPlan};
+use sim_engine::base::{GROWTH, NodeId, catch_panic};
+use sim_engine::model::findings::Finding;
+use sim_engine::model::plan::{Effect, PROLONGED};
+use sim_engine::simulator::subject::{AnyAdapter, AnyNode, AnyPlan};
 
 /// Measuring points are given in 128ths of the run's events: 32 means after a quarter of them. The end of the run is
 /// measured too. A size that grows linearly at least doubles from any point of one stage to any of the next.

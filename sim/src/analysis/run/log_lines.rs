@@ -2,7 +2,7 @@
 //! wait.
 
 use super::AnyWorld;
-use crate::base::logs::Route;
+use sim_engine::base::logs::Route;
 
 const WHY_MISSING: &str = "log lines are left out, because logging them changes the run: the arguments of a log \
                            statement have side effects or panic, or the run does not repeat itself";

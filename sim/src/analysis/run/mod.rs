@@ -18,27 +18,28 @@ pub(crate) mod world;
 // What the files of this layer and of higher ones import.
 pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
-pub(crate) use self::campaign::{CampaignReport, Totals};
+pub(crate) use self::campaign::CampaignReport;
 pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested};
 pub(crate) use self::repeating::repeated_by;
 pub(crate) use self::scenario::Scenario;
+pub(crate) use sim_engine::simulator::trace::Totals;
 
 use std::sync::Arc;
 
 use self::repeating::repeated;
-use crate::base::IS_HERMETIC;
-use crate::base::logs::SingleRun;
-use crate::model::plan::decisions::Decisions;
-use crate::model::plan::{Plan, PlanError};
-use crate::simulator::checkers;
-use crate::simulator::subject::Subject;
-use crate::simulator::subject::adapter::{AnyPlan, SubjectInfo};
-use crate::simulator::trace::Divergence;
-use crate::simulator::world::playback::timetable::Timetable;
 use crate::stored::tape::{AnyTape, Tape, TapeError};
+use crate::trace::Divergence;
+use sim_engine::base::IS_HERMETIC;
+use sim_engine::base::logs::SingleRun;
+use sim_engine::model::plan::decisions::Decisions;
+use sim_engine::model::plan::{Plan, PlanError};
+use sim_engine::simulator::checkers;
+use sim_engine::simulator::subject::Subject;
+use sim_engine::simulator::subject::adapter::{AnyPlan, SubjectInfo};
+use sim_engine::simulator::world::playback::timetable::Timetable;
 
 pub use self::world::World;
-pub use crate::model::findings::{Failure, FailureKind};
+pub use sim_engine::model::findings::{Failure, FailureKind};
 
 /// The result of one run.
 #[derive(Clone, PartialEq, Debug)]

@@ -2,11 +2,11 @@
 
 use super::AnyWorld;
 use crate::analysis::run::RunReport;
-use crate::base::{Caller, IS_HERMETIC, Interest};
-use crate::model::findings::{Class, Code, Failure, Finding};
-use crate::model::plan::PlanError;
-use crate::simulator::trace::Divergence;
-use crate::simulator::trace::divergence::{CAPTURED_STATE, HASH_ORDER, usual_causes};
+use crate::trace::Divergence;
+use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, usual_causes};
+use sim_engine::base::{Caller, IS_HERMETIC, Interest};
+use sim_engine::model::findings::{Class, Code, Failure, Finding};
+use sim_engine::model::plan::PlanError;
 
 /// Creates a fresh copy of the run, before its first event.
 type NewWorld<'a> = &'a dyn Fn() -> Result<AnyWorld, PlanError>;

@@ -8,9 +8,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::any_scenario::{AnyScenario, RunSource};
-use crate::base::Choice;
-use crate::model::plan::{Engine, FaultClass, Moment, Nemesis, Plan};
-use crate::simulator::subject::{AnyPlan, AnySettings, Subject, SubjectInfo};
+use crate::nemesis::Nemesis;
+use sim_engine::base::Choice;
+use sim_engine::model::plan::{Engine, FaultClass, Moment, Plan};
+use sim_engine::simulator::subject::{AnyPlan, AnySettings, Subject, SubjectInfo};
 
 /// A named kind of run. From each seed it makes one [`Plan`].
 pub struct Scenario<S: Subject> {

@@ -1,10 +1,10 @@
 //! The faults and runs that a scenario gets because its subject supports them.
 
-use crate::base::{Choices, NodeId, NodeSet};
-use crate::model::plan::FaultClass::{Crash, LostWrite, ProcessCrash, RollingUpgrade, TornWrite};
-use crate::model::plan::Nemesis;
-use crate::simulator::subject::{AnySettings, Setup};
-use crate::simulator::world::nodes::machines::try_start;
+use crate::nemesis::Nemesis;
+use sim_engine::base::{Choices, NodeId, NodeSet};
+use sim_engine::model::plan::FaultClass::{Crash, LostWrite, ProcessCrash, RollingUpgrade, TornWrite};
+use sim_engine::simulator::subject::{AnySettings, Setup};
+use sim_engine::simulator::world::nodes::machines::try_start;
 
 /// Adds the fault classes that accompany crashes, if `nemesis` has crashes and the subject supports them: torn writes,
 /// killed processes and rolling upgrades. Every disk supports torn writes, since by default they are simply lost.

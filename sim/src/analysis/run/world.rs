@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
-use crate::base::NodeId;
-use crate::base::logs::SingleRun;
-use crate::model::findings::Failure;
-use crate::model::plan::{Decisions, Plan, PlanError};
-use crate::simulator::subject::{Adapter, AnyPlan, Subject};
-use crate::simulator::trace::{History, Record, Totals};
+use sim_engine::base::NodeId;
+use sim_engine::base::logs::SingleRun;
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::{Decisions, Plan, PlanError};
+use sim_engine::simulator::subject::{Adapter, AnyPlan, Subject};
+use sim_engine::simulator::trace::{History, Record, Totals};
 
 /// A run that is under way.
 ///

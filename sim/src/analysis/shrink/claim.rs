@@ -11,13 +11,13 @@ use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, ORIGINAL_TEXT, REPORT, 
 use super::test_source::looks_generated;
 use crate::analysis::report::page::heading_of;
 use crate::analysis::run::AnyScenario;
-use crate::base::outputs::{
+use crate::stored::tape::AnyTape;
+use crate::support::outputs::{
     Checksums, HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
 };
-use crate::base::{Fingerprint, parse_seed};
-use crate::model::findings::Failure;
-use crate::simulator::subject::{AnySettings, SubjectInfo};
-use crate::stored::tape::AnyTape;
+use sim_engine::base::{Fingerprint, parse_seed};
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::subject::{AnySettings, SubjectInfo};
 
 /// What tells the files of one failure from those of all others.
 pub(crate) struct Claim<'a> {

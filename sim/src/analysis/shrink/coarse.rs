@@ -5,9 +5,9 @@ use std::mem::{Discriminant, discriminant};
 
 use super::rounds;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::model::findings::FailureKind;
-use crate::model::plan::{Background, Effect, Fault, Plan};
-use crate::simulator::subject::AnyPlan;
+use sim_engine::model::findings::FailureKind;
+use sim_engine::model::plan::{Background, Effect, Fault, Plan};
+use sim_engine::simulator::subject::AnyPlan;
 
 /// Faults with the same effect, whatever their hosts and numbers are.
 pub(super) type Class = Discriminant<Effect>;

@@ -4,9 +4,9 @@
 //! server away and making requests fail. One long fault and a pause in the requests can have the same effect.
 
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::HostSet;
-use crate::model::plan::{Action, Effect, Fault, Step};
-use crate::simulator::subject::AnyPlan;
+use sim_engine::base::HostSet;
+use sim_engine::model::plan::{Action, Effect, Fault, Step};
+use sim_engine::simulator::subject::AnyPlan;
 
 /// At most so many faults are kept.
 const MAX_FAULTS: usize = 5;

@@ -1,8 +1,7 @@
 //! Writes a folder with everything that is known about a failing run, for people and for programs.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::Serialize;
 
@@ -16,14 +15,14 @@ use crate::analysis::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_p
 use crate::analysis::report::story::Story;
 use crate::analysis::run::{AnyWorld, RunReport};
 use crate::analysis::shrink::AnyShrunk;
-use crate::base::outputs::{Checksums, head_of, replace, write};
-use crate::base::{NodeId, WIDTH, wrapped};
-use crate::model::findings::Failure;
-use crate::model::plan::parts::Part;
-use crate::model::plan::{Otherwise, Plan, PlanError};
-use crate::simulator::subject::{AnyAdapter, Subject};
-use crate::simulator::trace::{Length, Named, Slice, with_all_ticks, with_legend};
 use crate::stored::tape::{AnyTape, Evidence, Tape, Variations};
+use crate::support::outputs::{Checksums, head_of, replace, write};
+use crate::trace::{Length, Named, Slice, history_lines, with_all_ticks, with_legend};
+use sim_engine::base::{NodeId, WIDTH, wrapped};
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::parts::Part;
+use sim_engine::model::plan::{Otherwise, Plan, PlanError};
+use sim_engine::simulator::subject::{AnyAdapter, Subject};
 
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
@@ -159,7 +158,7 @@ pub(crate) fn title_of(world: &AnyWorld, scenario: &str, seed: u64) -> String {
 #[cfg(feature = "command-line")]
 pub(crate) fn is_title_of(
     title: &str,
-    settings: &crate::simulator::subject::AnySettings,
+    settings: &sim_engine::simulator::subject::AnySettings,
     scenario: &str,
     seed: u64,
 ) -> bool {
@@ -194,7 +193,7 @@ pub(crate) fn write_run(
         with_stored_counts(&folder.join(TAPE), shrunk.tape.to_json()),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
         json_lines(world.records()[world.records().len().saturating_sub(MAX_RECORDS)..].iter().map(Named::record)),
-        world.history().json_lines().into_iter().map(|line| line + "\n").collect(),
+        history_lines(world.history()).into_iter().map(|line| line + "\n").collect(),
         test_source(&shrunk.tape, original.seed),
         page,
     ];

@@ -39,15 +39,16 @@ use std::sync::Arc;
 
 pub(crate) use self::tries::Sizes;
 
+use self::recording::Edit;
 use self::tries::{FailingRun, Tries};
 use crate::analysis::run;
 use crate::analysis::run::{AnyScenario, AnyWorld, Scenario};
-use crate::base::Choices;
-use crate::model::findings::{Code, Failure, FailureKind};
-use crate::model::plan::{Engine, Otherwise, Plan, PlanError};
-use crate::simulator::subject::{AnyPlan, Subject, SubjectInfo};
-use crate::simulator::world::Recording;
 use crate::stored::tape::{AnyTape, CLEAN, Tape};
+use sim_engine::base::Choices;
+use sim_engine::model::findings::{Code, Failure, FailureKind};
+use sim_engine::model::plan::{Engine, Otherwise, Plan, PlanError};
+use sim_engine::simulator::subject::{AnyPlan, Subject, SubjectInfo};
+use sim_engine::simulator::world::Recording;
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
 

@@ -1,14 +1,15 @@
 //! Shrinks one recorded run: which changes are tried, and in which order.
 
+use super::recording::Edit;
 use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::Turn;
 use super::{Others, coarse, first_faults, plans, rounds, search, short_plans, streams, times};
-use crate::model::findings::{Code, FailureKind};
-use crate::model::plan::{Background, Decision, Effect, Jitter, Otherwise, Plan};
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::{Recording, Undelivered};
+use sim_engine::model::findings::{Code, FailureKind};
+use sim_engine::model::plan::{Background, Decision, Effect, Jitter, Otherwise, Plan};
+use sim_engine::simulator::subject::AnyPlan;
+use sim_engine::simulator::world::{Recording, Undelivered};
 
 /// A run of more steps is hard to read. It is worth a second attempt.
 pub(super) const READABLE: usize = 30;

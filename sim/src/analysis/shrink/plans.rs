@@ -4,11 +4,12 @@
 //! failure to recover, leaving out single steps would lose messages that the scenario never loses, and a correct
 //! protocol could fail too.
 
+use super::recording::Edit;
 use super::tries::{Candidate, FailingRun, Tries};
 use super::{starts, steps};
-use crate::base::{HostSet, MAX_NODES, NodeId};
-use crate::model::plan::{Background, Clients, Effect, Fault, Step};
-use crate::simulator::subject::AnyPlan;
+use sim_engine::base::{HostSet, MAX_NODES, NodeId};
+use sim_engine::model::plan::{Background, Clients, Effect, Fault, Step};
+use sim_engine::simulator::subject::AnyPlan;
 
 const MS: u64 = 1_000_000;
 /// Hosts and bits are removed in parts of these sizes.

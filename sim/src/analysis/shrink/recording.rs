@@ -4,20 +4,39 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 
-use crate::base::{MAX_HOSTS, NodeId};
-use crate::model::plan::decisions::{Message, Request};
-use crate::model::plan::{Decision, Decisions, Effect, Engine, LONGEST_NS, Otherwise, Plan, TimedOperation};
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::playback::recording::Step;
-use crate::simulator::world::{Cause, Recording};
+use sim_engine::base::{MAX_HOSTS, NodeId};
+use sim_engine::model::plan::decisions::{Message, Request};
+use sim_engine::model::plan::{Decision, Decisions, Effect, Engine, LONGEST_NS, Otherwise, Plan, TimedOperation};
+use sim_engine::simulator::subject::AnyPlan;
+use sim_engine::simulator::world::playback::recording::Step;
+use sim_engine::simulator::world::{Cause, Recording};
 
 /// Delay after the previous write, in nanoseconds, that is given to a write which the recorded run never completed.
 const APART_NS: u64 = 1_000;
 
-impl Recording {
+/// The changes that shrinking makes to a recording.
+pub(crate) trait Edit: Sized {
     /// Keeps only the steps for which `is_kept` is true, and removes all steps that were caused by the others. Returns
     /// the plan with the faults and operations that are left, and the new recording.
-    pub(crate) fn keep(&self, plan: &AnyPlan, is_kept: impl Fn(usize) -> bool) -> (AnyPlan, Self) {
+    fn keep(&self, plan: &AnyPlan, is_kept: impl Fn(usize) -> bool) -> (AnyPlan, Self);
+    /// `plan` with the faults and operations of this recording, at the times when they happened. Events are then
+    /// executed in the order of time, whatever the engine was, because the recording says when everything happens.
+    fn planned(&self, plan: &AnyPlan) -> AnyPlan;
+    /// Removes the node `gone`, and renumbers those after it. Returns `None` if no node would be left.
+    fn without_node(&self, plan: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)>;
+    /// All times in the recording, in order and without duplicates.
+    fn instants(&self) -> Vec<u64>;
+    /// The same steps at other times. `moved` returns the new time for an old one, and must not change the order.
+    fn retimed(&self, plan: &AnyPlan, moved: impl Fn(u64) -> u64) -> (AnyPlan, Self);
+    /// Gives each step a time of its own. Steps at the same time keep their order, and each comes a nanosecond after
+    /// the one before it. All later steps are delayed by as much.
+    fn in_order(&self, plan: &AnyPlan) -> (AnyPlan, Self);
+    /// The decisions that repeat this recording.
+    fn decisions(&self, plan: &AnyPlan) -> Decisions;
+}
+
+impl Edit for Recording {
+    fn keep(&self, plan: &AnyPlan, is_kept: impl Fn(usize) -> bool) -> (AnyPlan, Self) {
         let mut place = vec![None; self.steps.len()];
         let mut steps: Vec<Step> = Vec::new();
         let healed_from = self.until_healed.filter(|_| plan.recovery.is_some()).unwrap_or(self.steps.len());
@@ -54,8 +73,6 @@ impl Recording {
         (recording.planned(plan), recording)
     }
 
-    /// `plan` with the faults and operations of this recording, at the times when they happened. Events are then
-    /// executed in the order of time, whatever the engine was, because the recording says when everything happens.
     fn planned(&self, plan: &AnyPlan) -> AnyPlan {
         let faults = self.steps.iter().filter_map(|step| {
             let Cause::Fault(fault) = &step.cause else { return None };
@@ -64,7 +81,7 @@ impl Recording {
             if let Effect::Wipe { ask_every_ns } = &mut fault.effect {
                 *ask_every_ns = LONGEST_NS;
             }
-            Some(crate::model::plan::Step::at(step.at_ns - self.origin_ns, fault))
+            Some(sim_engine::model::plan::Step::at(step.at_ns - self.origin_ns, fault))
         });
         let operations = self.steps.iter().filter_map(|step| match step.cause {
             Cause::Operation(operation) => Some(TimedOperation { at_ns: step.at_ns, operation }),
@@ -81,8 +98,7 @@ impl Recording {
         }
     }
 
-    /// Removes the node `gone`, and renumbers those after it. Returns `None` if no node would be left.
-    pub(crate) fn without_node(&self, plan: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)> {
+    fn without_node(&self, plan: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)> {
         let place = |node: NodeId| node.renumbered_without(gone);
         let (mut plan, mut recording) = self.keep(plan, |number| {
             let step = &self.steps[number];
@@ -116,8 +132,7 @@ impl Recording {
         })
     }
 
-    /// All times in the recording, in order and without duplicates.
-    pub(crate) fn instants(&self) -> Vec<u64> {
+    fn instants(&self) -> Vec<u64> {
         let mut instants: Vec<u64> =
             self.steps.iter().filter(|step| !step.is_first_start()).map(|step| step.at_ns).collect();
         for step in &self.steps {
@@ -132,8 +147,7 @@ impl Recording {
         instants
     }
 
-    /// The same steps at other times. `moved` returns the new time for an old one, and must not change the order.
-    pub(crate) fn retimed(&self, plan: &AnyPlan, moved: impl Fn(u64) -> u64) -> (AnyPlan, Self) {
+    fn retimed(&self, plan: &AnyPlan, moved: impl Fn(u64) -> u64) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         for step in &mut recording.steps {
             // A write takes as long as the time between its moved start and its moved end.
@@ -153,9 +167,7 @@ impl Recording {
         (recording.planned(plan), recording)
     }
 
-    /// Gives each step a time of its own. Steps at the same time keep their order, and each comes a nanosecond after
-    /// the one before it. All later steps are delayed by as much.
-    pub(crate) fn in_order(&self, plan: &AnyPlan) -> (AnyPlan, Self) {
+    fn in_order(&self, plan: &AnyPlan) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         let (mut put_off_ns, mut now_ns) = (0, None);
         let mut moved: Vec<(u64, u64)> = Vec::with_capacity(recording.steps.len());
@@ -192,8 +204,7 @@ impl Recording {
         (Plan { duration_ns, ..recording.planned(plan) }, recording)
     }
 
-    /// The decisions that repeat this recording.
-    pub(crate) fn decisions(&self, plan: &AnyPlan) -> Decisions {
+    fn decisions(&self, plan: &AnyPlan) -> Decisions {
         let mut values = BTreeMap::new();
         let (mut timers, mut crashes, mut damages) = ([0; MAX_HOSTS], [0; MAX_HOSTS], [0; MAX_HOSTS]);
         let (mut writes, mut written_ns) = ([0; MAX_HOSTS], [0; MAX_HOSTS]);

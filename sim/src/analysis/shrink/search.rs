@@ -4,13 +4,14 @@
 //! is a new chance for the failure. Most attempts reuse a part of the failing plan, since its faults and its network
 //! suit the bug. Each smaller run that fails becomes the template for the next attempts.
 
+use super::recording::Edit;
 use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::{is_progress, work_for_each_step};
 use super::{Others, coarse};
-use crate::base::{Choice, Choices, NodeId};
-use crate::model::findings::FailureKind;
-use crate::model::plan::{Clients, Plan, Step};
-use crate::simulator::subject::AnyPlan;
+use sim_engine::base::{Choice, Choices, NodeId};
+use sim_engine::model::findings::FailureKind;
+use sim_engine::model::plan::{Clients, Plan, Step};
+use sim_engine::simulator::subject::AnyPlan;
 
 /// A try has the time of its model, halved up to so many times.
 const MAX_HALVINGS: u64 = 4;

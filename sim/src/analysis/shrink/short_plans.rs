@@ -5,12 +5,12 @@
 
 use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::{Choice, Choices, HostSet};
-use crate::model::findings::FailureKind;
-use crate::model::plan::short_plan::{FAULTS, ISOLATION, Outage, Scale};
-use crate::model::plan::{Background, Clients, Effect, Fault, Moment, Plan};
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::Reign;
+use sim_engine::base::{Choice, Choices, HostSet};
+use sim_engine::model::findings::FailureKind;
+use sim_engine::model::plan::short_plan::{FAULTS, ISOLATION, Outage, Scale};
+use sim_engine::model::plan::{Background, Clients, Effect, Fault, Moment, Plan};
+use sim_engine::simulator::subject::AnyPlan;
+use sim_engine::simulator::world::Reign;
 
 /// The search for a plan gets this part of the budget, and at most so many tries.
 const PARTS_OF_BUDGET: u64 = 5;

@@ -3,10 +3,10 @@
 use super::tries::{Candidate, FailingRun, Tries};
 use super::turn::Turn;
 use super::{Effort, Others, Work};
-use crate::base::sort_by_key;
-use crate::model::findings::{Failure, FailureKind};
-use crate::model::plan::{Plan, PlanError};
 use crate::stored::tape::AnyTape;
+use sim_engine::base::sort_by_key;
+use sim_engine::model::findings::{Failure, FailureKind};
+use sim_engine::model::plan::{Plan, PlanError};
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.
 pub(super) const SHORT: usize = 12;

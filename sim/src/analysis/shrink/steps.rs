@@ -3,13 +3,14 @@
 use std::mem::discriminant;
 
 use super::coarse::classes;
+use super::recording::Edit;
 use super::starts::SHORT;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::NodeId;
-use crate::model::plan::Fault;
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::playback::recording::Step;
-use crate::simulator::world::{Cause, Recording, Undelivered};
+use sim_engine::base::NodeId;
+use sim_engine::model::plan::Fault;
+use sim_engine::simulator::subject::AnyPlan;
+use sim_engine::simulator::world::playback::recording::Step;
+use sim_engine::simulator::world::{Cause, Recording, Undelivered};
 
 /// What happens to the deliveries that follow from a removed step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,7 +18,7 @@ pub(super) enum Effects {
     /// They are removed too.
     Removed,
     /// They stay, and deliver what the nodes send instead: see
-    /// [`Timetable`](crate::simulator::world::playback::timetable::Timetable).
+    /// [`Timetable`](sim_engine::simulator::world::playback::timetable::Timetable).
     Kept(Undelivered),
 }
 

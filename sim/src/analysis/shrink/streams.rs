@@ -2,16 +2,16 @@
 //!
 //! The segments of a connection are one chain of causes, which begins with the request that has opened it. Without that request, the
 //! next one needs a handshake that the recording does not have. So this pass removes only requests and faults, and lets all else
-//! happen: see [`Timetable::lenient`](crate::simulator::world::Timetable::lenient).
+//! happen: see [`Timetable::lenient`](sim_engine::simulator::world::Timetable::lenient).
 
 use std::mem::discriminant;
 
 use super::coarse::classes;
 use super::steps::faults_of;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::model::plan::{Clients, Plan};
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::{Cause, Recording};
+use sim_engine::model::plan::{Clients, Plan};
+use sim_engine::simulator::subject::AnyPlan;
+use sim_engine::simulator::world::{Cause, Recording};
 
 /// Returns a run with as few requests and faults as possible. It has no recovery phase, unless it is `failing`.
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {

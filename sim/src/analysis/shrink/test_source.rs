@@ -1,16 +1,17 @@
 //! Writes the `test.rs` of a failing run, which plays its tape.
 
-use crate::base::one_line;
 use crate::stored::tape::AnyTape;
+use sim_engine::base::one_line;
 
 /// `type_name` names the module that defines a type, which is often private. The types in and below each module on the
 /// left are exported by the module on the right.
-const EXPORTED_BY: [(&str, &str); 11] = [
+const EXPORTED_BY: [(&str, &str); 12] = [
     ("sim::interfaces::raft::", "sim::raft::"),
     ("sim::interfaces::program::map::", "sim::program::map::"),
-    ("sim::interfaces::program::", "sim::program::"),
-    ("sim::histories::workload::", "sim::workload::"),
-    ("sim::simulator::subject::", "sim::"),
+    ("sim_programs::program::map_requests::", "sim::program::map::"),
+    ("sim_programs::program::", "sim::program::"),
+    ("sim_engine::histories::workload::", "sim::workload::"),
+    ("sim_engine::simulator::subject::", "sim::"),
     ("sim_exec::", "sim_exec::"),
     ("sim_openraft::", "sim_openraft::"),
     ("sim_openraft_09::", "sim_openraft_09::"),
@@ -122,10 +123,13 @@ mod tests {
     #[test]
     fn a_pasted_test_names_types_by_paths_that_other_crates_can_use() {
         assert_eq!(
-            public_path("sim::simulator::subject::synchronous::Synchronous<my::Raft>"),
+            public_path("sim_engine::simulator::subject::synchronous::Synchronous<my::Raft>"),
             "sim::Synchronous<my::Raft>"
         );
-        assert_eq!(public_path("sim::simulator::subject::replayed::Replayed<my::Raft>"), "sim::Replayed<my::Raft>");
+        assert_eq!(
+            public_path("sim_engine::simulator::subject::replayed::Replayed<my::Raft>"),
+            "sim::Replayed<my::Raft>"
+        );
         assert_eq!(public_path("my::node::Raft"), "my::node::Raft");
         assert_eq!(public_path("my::type::Raft<alloc::string::String>"), "my::r#type::Raft<std::string::String>");
         assert_eq!(public_path("my_alloc::r#gen::Raft<dyn my::Log>"), "my_alloc::r#gen::Raft<dyn my::Log>");
@@ -137,7 +141,7 @@ mod tests {
             ("sim::interfaces::raft::node::Node<my::Raft>", "sim::raft::Node<my::Raft>"),
             ("sim_raft_core::node::Node<my::Kv>", "sim_raft_core::Node<my::Kv>"),
             (
-                "sim::interfaces::program::Process<sim_openraft::program::Server<my::Kv>>",
+                "sim_programs::program::Process<sim_openraft::program::Server<my::Kv>>",
                 "sim::program::Process<sim_openraft::Server<my::Kv>>",
             ),
             ("sim_openraft_09::program::Server<my::Kv>", "sim_openraft_09::Server<my::Kv>"),

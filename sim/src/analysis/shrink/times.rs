@@ -1,7 +1,8 @@
 //! Makes the times in a recording shorter and rounder.
 
+use super::recording::Edit;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::model::plan::Plan;
+use sim_engine::model::plan::Plan;
 
 const MS: u64 = 1_000_000;
 

@@ -5,13 +5,14 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use super::Effort;
+use super::recording::Edit;
 use super::turn::Turn;
 use crate::analysis::run::{AnyScenario, AnyWorld, RunReport, run_by_timetable};
-use crate::base::{Caller, Interest};
-use crate::model::findings::{Failure, FailureKind};
-use crate::model::plan::{Decisions, PlanError, RecoveryPhase};
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::{Recording, Timetable, Undelivered};
+use sim_engine::base::{Caller, Interest};
+use sim_engine::model::findings::{Failure, FailureKind};
+use sim_engine::model::plan::{Decisions, PlanError, RecoveryPhase};
+use sim_engine::simulator::subject::AnyPlan;
+use sim_engine::simulator::world::{Recording, Timetable, Undelivered};
 
 /// How often `may_go_on` is called while real servers run.
 const PATIENCE: Duration = Duration::from_millis(250);

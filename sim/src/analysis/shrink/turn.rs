@@ -2,7 +2,7 @@
 
 use super::small_budget;
 use crate::analysis::run::any_world::EVENTS_FOR_A_START;
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// The [small budget](small_budget) is enough for so many turns.
 const TURNS: u64 = 16;

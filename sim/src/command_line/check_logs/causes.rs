@@ -1,8 +1,9 @@
 //! The possible causes of a contradiction other than a bug in the Raft, and what the user can do about each.
 
-use crate::base::visible;
-use crate::histories::raft_facts::logs::{Cluster, Statement, first_fall};
-use crate::histories::raft_facts::{Doubt, Place};
+use sim_engine::base::visible;
+use sim_engine::simulator::trace::quotes::Place;
+use sim_histories::raft_facts::Doubt;
+use sim_histories::raft_facts::logs::{Cluster, Statement, first_fall};
 
 /// No input can rule these out.
 pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft groups or servers, or of a cluster that \

@@ -20,10 +20,11 @@ use super::exit;
 use super::numbers::{counted, grouped};
 use super::output::{print, print_json};
 use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
-use crate::base::{SCREEN_WIDTH, visible, wrapped_within};
-use crate::histories::raft_facts::logs::{Cluster, Logs, Order, Statement};
-use crate::histories::raft_facts::{Checker, FactCounts, Patterns, RULES};
-use crate::model::findings::{Class, Code};
+use sim_engine::base::{SCREEN_WIDTH, visible, wrapped_within};
+use sim_engine::model::findings::{Class, Code};
+use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_histories::raft_facts::logs::{Cluster, Logs, Order, Statement};
+use sim_histories::raft_facts::{Checker, Patterns, RULES};
 
 const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
     faults is checked only in the simulator.";
@@ -179,10 +180,10 @@ impl Report {
     fn conclude(&mut self, patterns: &Patterns, has_several_servers: bool, order: &Order, skipped: &[String]) {
         let Self { raft_facts: counts, conclusion, violations, without, .. } = self;
         let is_tested = RULES.iter().any(|rule| !without.contains(&rule.checker) && (rule.evidence)(counts) > 0);
-        let why = counts.why_untested(patterns).or((!has_several_servers).then_some(ONE_SERVER));
+        let why = patterns.why_untested(counts).or((!has_several_servers).then_some(ONE_SERVER));
         let why = why.or((!is_tested).then_some("only the rules that are switched off have facts"));
         let mut gaps = Vec::from_iter(why.map(|why| (Cause::NothingTested, why.to_owned())));
-        gaps.extend(counts.gaps(patterns).into_iter().map(|text| (Cause::NoVerdict, text)));
+        gaps.extend(patterns.gaps(counts).into_iter().map(|text| (Cause::NoVerdict, text)));
         if let Some(source) = order.reversed(patterns.depend_on_order() || counts.has_second_votes()) {
             let text = format!("the lines of {source} seem to be in reverse order. Put the oldest line first");
             gaps.push((Cause::NoVerdict, text));

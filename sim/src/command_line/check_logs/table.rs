@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::visible;
 use crate::command_line::numbers::counted;
-use crate::histories::raft_facts::logs::{Cluster, Statement};
-use crate::histories::raft_facts::{Fact, Kind};
-use crate::model::findings::{Concerns, Finding};
+use sim_engine::base::visible;
+use sim_engine::model::findings::{Concerns, Finding};
+use sim_histories::raft_facts::logs::{Cluster, Statement};
+use sim_histories::raft_facts::{Fact, Kind};
 
 const MAX_ROWS: usize = 24;
 const MAX_SERVERS: usize = 7;

@@ -6,11 +6,11 @@ use serde::Serialize;
 
 use super::table::{Focus, Table};
 use super::{causes, fitted, listed};
-use crate::base::Names;
 use crate::command_line::numbers::grouped;
-use crate::histories::raft_facts::Contradiction;
-use crate::histories::raft_facts::logs::Cluster;
-use crate::model::findings::Code;
+use sim_engine::base::Names;
+use sim_engine::model::findings::Code;
+use sim_histories::raft_facts::Contradiction;
+use sim_histories::raft_facts::logs::Cluster;
 
 #[derive(Serialize)]
 pub(super) struct Violation {
@@ -40,7 +40,7 @@ impl Violation {
         });
         let [one, other] = quotes.each_ref().map(|quote| &quote.speaker);
         let is_ambiguous = one.shown() == other.shown() && one.server != other.server;
-        let name = |quote: &Arc<crate::histories::raft_facts::Quote>| match is_ambiguous {
+        let name = |quote: &Arc<sim_engine::simulator::trace::quotes::Quote>| match is_ambiguous {
             true => format!("{} of {}", quote.speaker.shown(), quote.shown_place()),
             false => quote.speaker.shown(),
         };

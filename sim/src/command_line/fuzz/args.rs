@@ -7,11 +7,11 @@ use std::time::Duration;
 use clap::Args as ClapArgs;
 
 use super::shard_number::Shard;
-use crate::base::environment::parse_seeds;
 use crate::command_line::args::{Target, parse_time};
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::known::KnownArgs;
 use crate::command_line::session::processors;
+use sim_engine::base::environment::parse_seeds;
 
 #[derive(ClapArgs, Debug, Default)]
 pub(in crate::command_line) struct FuzzArgs {

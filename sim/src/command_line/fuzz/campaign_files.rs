@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use super::report::Reporter;
 use super::triage::Triage;
 use crate::analysis::run::AnyScenario;
-use crate::base::file_name;
-use crate::base::outputs::{Place, Reason, choose, obstacle_at};
+use crate::support::outputs::{Place, Reason, choose, obstacle_at};
+use sim_engine::base::file_name;
 
 /// The usual name of the file that `fuzz --out` writes, and `fuzz --against` reads.
 pub(super) const FILE: &str = "campaign.json";

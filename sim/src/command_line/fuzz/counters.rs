@@ -5,11 +5,11 @@ use super::summary::row;
 use super::tally::Tally;
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::run::campaign::Mark;
-use crate::analysis::run::{AnyScenario, CampaignReport, Totals};
+use crate::analysis::run::{AnyScenario, CampaignReport};
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
-use crate::model::plan::Family;
-use crate::model::plan::{FaultClass, FaultCounts};
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::model::plan::{Family, FaultClass, FaultCounts};
+use sim_engine::simulator::subject::SubjectInfo;
+use sim_engine::simulator::trace::Totals;
 
 /// The counters that are no fault class, coverage goal or rare state, and what each counts. `list` prints them.
 pub(in crate::command_line) const DEFINITIONS: &[(&str, &str)] = &[

@@ -10,12 +10,12 @@ use super::triage::{DistinctFailure, Triage};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::conclusion::{Conclusion, Verdict};
 use crate::analysis::run::never_met_by;
-use crate::base::map_of;
 use crate::command_line::output::hex;
-use crate::histories::raft_facts::FactCounts;
-use crate::model::findings::Failure;
-use crate::simulator::trace::advice::Advice;
-use crate::simulator::trace::stages::StageCounts;
+use sim_engine::base::map_of;
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::trace::advice::Advice;
+use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_engine::simulator::trace::stages::StageCounts;
 
 /// What `fuzz --json` and `merge --json` print.
 #[derive(Serialize)]

@@ -16,7 +16,6 @@ use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
 use crate::analysis::report::conclusion::{Cause, Gap};
-use crate::base::sort_by_key;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::files::at;
@@ -24,6 +23,7 @@ use crate::command_line::numbers::counted;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
+use sim_engine::base::sort_by_key;
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
 const MAX_LEVELS: u32 = 3;

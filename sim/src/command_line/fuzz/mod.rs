@@ -45,7 +45,7 @@ use self::triage::Triage;
 pub(super) use self::triage::{signatures, signatures_in};
 use super::protocol::{Found, Outcome};
 use super::session::Session;
-use crate::base::map_of;
+use sim_engine::base::map_of;
 
 pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     let (started, seeds) = (Instant::now(), seeds_of(session, args, &found)?);

@@ -3,19 +3,18 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use super::campaign_files;
 use super::counters::{counts, states};
-use super::properties;
 use super::report::Reporter;
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
+use super::{campaign_files, properties};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::conclusion::Conclusion;
 use crate::analysis::shrink::folder::PAGE;
-use crate::base::escaping::escaped;
 use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
-use crate::model::findings::checker_in;
+use sim_engine::base::escaping::escaped;
+use sim_engine::model::findings::checker_in;
 
 const STYLE: &str = "\
 :root{color-scheme:light dark;--faint:#57606a;--line:#d8dee4;--bad:#b3261e;--panel:#f6f8fa}

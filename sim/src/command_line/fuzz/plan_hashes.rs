@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::analysis::run::AnyScenario;
-use crate::base::Fingerprint;
+use sim_engine::base::Fingerprint;
 
 /// Hashes of a few plans. They change with the code of the scenario, and with the files that it is drawn from.
 #[derive(Clone, Copy)]

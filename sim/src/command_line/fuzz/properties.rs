@@ -4,10 +4,10 @@ use std::fmt::Write;
 
 use super::tally::Tally;
 use crate::analysis::report::active_checkers::ActiveCheckers;
-use crate::base::{SCREEN_WIDTH, wrapped_within};
 use crate::command_line::numbers::{counted, grouped};
-use crate::histories::raft_facts::RULES;
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::base::{SCREEN_WIDTH, wrapped_within};
+use sim_engine::simulator::subject::SubjectInfo;
+use sim_histories::raft_facts::RULES;
 
 /// The column at which the evidence begins.
 const INDENT: usize = 24;

@@ -1,5 +1,6 @@
 //! Reports the results of a campaign: the summary, the shrunk failures, the files of `--out`, and the exit code.
 
+use std::cell::RefCell;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -11,15 +12,15 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
+use crate::analysis::coverage::states::{self, State};
+use crate::analysis::report::active_checkers;
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::adapter_hints::hints_at;
 use crate::analysis::report::conclusion::{Cause, Conclusion, Gap};
 use crate::analysis::report::ledger::{Ledger, unserved};
-use crate::analysis::run::{AnyScenario, check_faults};
+use crate::analysis::run::{AnyScenario, RunReport, check_faults};
 use crate::analysis::shrink::claim::Claim;
 use crate::analysis::shrink::folder::{ORIGINAL_TAPE, write_tape};
-use crate::base::outputs::{Place, check_folder};
-use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
@@ -29,6 +30,8 @@ use crate::command_line::output::{print, print_json, tell, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
+use crate::support::outputs::{Place, check_folder};
+use sim_engine::base::{Fingerprint, run_name};
 
 /// Everything that a report needs besides the results.
 pub(super) struct Reporter<'a> {
@@ -46,6 +49,8 @@ pub(super) struct Reporter<'a> {
     pub(super) known: Known,
     /// As the sample before the campaign shows them.
     checkers: ActiveCheckers,
+    /// The runs of the first seeds, which that sample has made.
+    pub(super) first_runs: Vec<(RunReport, Vec<State>)>,
     pub(super) shrinks: bool,
     /// See [`Identity::is_guided`](super::checkpoint::Identity::is_guided).
     pub(super) is_guided: bool,
@@ -97,11 +102,12 @@ impl<'a> Reporter<'a> {
         if seeds.end.saturating_sub(seeds.start) > 1 {
             check_faults(&scenario)?;
         }
+        let mut first_runs = Vec::new();
         let checkers = match sample {
             Sample::Whole(time) if !scenario.subject().platform.is_slow => {
-                find_checkers(&scenario, seeds.clone(), time)?
+                find_checkers(&scenario, seeds.clone(), time, &mut first_runs)?
             }
-            _ => find_checkers(&scenario, seeds.start..seeds.start + 1, None)?,
+            _ => find_checkers(&scenario, seeds.start..seeds.start + 1, None, &mut first_runs)?,
         };
         let (options, interrupts) = (session.options(target, engine), count_ctrl_c()?);
         Ok(Self {
@@ -114,6 +120,7 @@ impl<'a> Reporter<'a> {
             seeds,
             known,
             checkers,
+            first_runs,
             shrinks: !args.no_shrink,
             is_guided: false,
             is_replay: false,
@@ -136,7 +143,7 @@ impl<'a> Reporter<'a> {
                 let world = scenario.world(*seed).map_err(|problem| problem.to_string())?;
                 self.checkers.hints = hints_at(world, failure);
             }
-            _ => self.checkers = find_checkers(scenario, self.seeds.clone(), None)?,
+            _ => self.checkers = find_checkers(scenario, self.seeds.clone(), None, &mut Vec::new())?,
         }
         Ok(())
     }
@@ -299,14 +306,29 @@ impl<'a> Reporter<'a> {
     }
 }
 
-/// The checkers that apply, as the first of `seeds` show. The runs get a tenth of `time`.
-fn find_checkers(scenario: &AnyScenario, seeds: Range<u64>, time: Option<Duration>) -> Result<ActiveCheckers, String> {
-    let (started, mut progress) = (Instant::now(), Progress::new());
-    let sample = seeds.clone().take_while(|seed| {
-        progress.show(|| format!("seed {seed:#x}: finding the checkers that apply"));
+/// The checkers that apply, as the first of `seeds` show. The runs get a tenth of `time`. Those that the campaign would
+/// make too are added to `first_runs`.
+fn find_checkers(
+    scenario: &AnyScenario,
+    seeds: Range<u64>,
+    time: Option<Duration>,
+    first_runs: &mut Vec<(RunReport, Vec<State>)>,
+) -> Result<ActiveCheckers, String> {
+    let (started, progress) = (Instant::now(), RefCell::new(Progress::new()));
+    let has_time = |seed: &u64| {
+        progress.borrow_mut().show(|| format!("seed {seed:#x}: finding the checkers that apply"));
         *seed == seeds.start || time.is_none_or(|time| started.elapsed() < (time / 10).max(Duration::from_secs(1)))
-    });
-    let checkers = ActiveCheckers::of(scenario, sample);
-    progress.clear();
+    };
+    let (mut sample, mut rest) = (active_checkers::Sample::default(), seeds.clone().take_while(has_time));
+    while sample.wants_run(scenario)
+        && let Some(seed) = rest.next()
+        && let Ok(run) = states::of_seed_and(scenario, seed, &mut |world, nodes| sample.offer(world, nodes, seed))
+    {
+        first_runs.push(run);
+    }
+    let made = seeds.start + first_runs.len() as u64;
+    let mut seeds = seeds.clone().take_while(|seed| *seed < made || has_time(seed));
+    let checkers = ActiveCheckers::with_sample(scenario, &mut seeds, sample);
+    progress.borrow_mut().clear();
     checkers.map_err(|problem| problem.to_string())
 }

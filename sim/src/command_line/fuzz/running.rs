@@ -6,15 +6,16 @@ use super::FuzzArgs;
 use super::report::Reporter;
 use super::shrinking::remove_example;
 use super::tally::{Keep, Tally};
-use crate::analysis::coverage::states::{self, State};
+use crate::analysis::coverage::states;
 use crate::analysis::report::conclusion::{Cause, Gap};
 use crate::analysis::run::RunReport;
 use crate::analysis::shrink::folder::TAPE;
-use crate::base::Threads;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
-use crate::model::findings::Failure;
-use crate::model::plan::PlanError;
+use crate::support::Threads;
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::PlanError;
+use sim_engine::simulator::world::search::abstraction::State;
 
 /// Called after each seed, and once more at the end, when its last argument is true. An error ends the campaign.
 pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, bool) -> Result<(), String>;
@@ -72,7 +73,9 @@ impl Fuzzer<'_> {
             let (report, states) = run.map_err(|problem| problem.to_string())?;
             take(tally, report, states)
         };
-        threads.in_order(seeds, |seed| states::of_any_seed(scenario, seed), take)?;
+        let first_runs = &self.reporter.first_runs;
+        let made = |seed| first_runs.iter().find(|(report, _)| report.seed == seed).cloned();
+        threads.in_order(seeds, |seed| made(seed).map_or_else(|| states::of_any_seed(scenario, seed), Ok), take)?;
         watch(tally, true)
     }
 

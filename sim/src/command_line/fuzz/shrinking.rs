@@ -14,11 +14,11 @@ use crate::analysis::shrink::folder::{
     DISKS, Original, TAPE, file_names, original_page, record_variations, summary_of, write_run,
 };
 use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
-use crate::base::outputs::Checksums;
 use crate::command_line::output::warn;
 use crate::command_line::progress::Progress;
-use crate::model::findings::{Class, FailureKind};
 use crate::stored::tape::AnyTape;
+use crate::support::outputs::Checksums;
+use sim_engine::model::findings::{Class, FailureKind};
 
 /// After the last try has begun, so many runs may follow: that try, and those for the files of the folder.
 const LAST_RUNS: u32 = 4;

@@ -8,12 +8,13 @@ use super::{counters, properties};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::conclusion::{Conclusion, Verdict};
 use crate::analysis::report::stages::stages_in_words;
-use crate::analysis::run::{Totals, unsupported_faults};
-use crate::base::{SCREEN_WIDTH, wrapped_within};
+use crate::analysis::run::unsupported_faults;
 use crate::command_line::engine;
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::hex;
-use crate::model::findings::Failure;
+use sim_engine::base::{SCREEN_WIDTH, wrapped_within};
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::trace::Totals;
 
 /// The most distinct failures that are shown with an example.
 const MAX_EXAMPLES: usize = 10;

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::analysis::coverage::states::{Coverage, State};
+use crate::analysis::coverage::states::Coverage;
 use crate::analysis::run::{CampaignReport, RunReport};
-use crate::base::sort_by_key;
-use crate::model::findings::Failure;
-use crate::simulator::trace::history::reports::RequestCounts;
+use sim_engine::base::sort_by_key;
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::trace::history::reports::RequestCounts;
+use sim_engine::simulator::world::search::abstraction::State;
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -210,8 +211,8 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::findings::Finding;
-    use crate::simulator::trace::totals::Totals;
+    use sim_engine::model::findings::Finding;
+    use sim_engine::simulator::trace::totals::Totals;
 
     #[test]
     fn an_endless_campaign_keeps_a_bounded_number_of_failures_and_counts_all() {

@@ -18,13 +18,14 @@ use crate::analysis::report::nearby::{Doubts, Search};
 use crate::analysis::run::AnyScenario;
 use crate::analysis::shrink::claim::{Claim, cluster_of, is_same_input};
 use crate::analysis::shrink::folder::{ORIGINAL_TAPE, TAPE};
-use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
-use crate::model::findings::Failure;
-use crate::simulator::subject::TapePaths;
 use crate::stored::tape::{AnyTape, Evidence};
+use crate::support::text_file;
+use sim_engine::base::sort_by_key;
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::subject::TapePaths;
 
 /// The distinct failures of a subject in a scenario: the content of [`FILE`].
 #[derive(Serialize, Deserialize)]

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::{Checked, Verdict, count};
-use crate::base::escaping::escaped;
-use crate::base::outputs::{Reason, choose, is_stream, named_file, obstacle_at};
+use crate::support::outputs::{Reason, choose, is_stream, named_file, obstacle_at};
+use sim_engine::base::escaping::escaped;
 
 /// The file for `--junit`, whose folder this creates.
 pub(super) fn choose_file(named: &Path) -> Result<PathBuf, String> {

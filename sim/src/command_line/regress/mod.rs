@@ -25,11 +25,11 @@ use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::analysis::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::analysis::shrink::claim::{Claim, checksum};
 use crate::analysis::shrink::folder::{TAPE, timeline_of, write_tape};
-use crate::base::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
-use crate::base::{one_line, wrapped};
-use crate::model::findings::Failure;
-use crate::model::plan::PlanError;
 use crate::stored::tape::{AnyTape, Evidence, MAX_VARIATIONS, Variations};
+use crate::support::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
+use sim_engine::base::{one_line, wrapped};
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::PlanError;
 
 /// So many other failures of variations are named.
 const MAX_OTHERS: usize = 4;

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::analysis::shrink::folder::{DISKS, ORIGINAL_TAPE, TAPE};
-use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::at;
 use crate::stored::tape::MAX_BYTES;
+use crate::support::text_file;
+use sim_engine::base::sort_by_key;
 
 /// The files among `paths`, and the tapes in and below the folders among them.
 ///

@@ -13,17 +13,18 @@ use litemap::LiteMap;
 use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
 use crate::analysis::run::{CampaignReport, Scenario};
-use crate::base::{Environment, HostSet, MAX_HOSTS, Names, NodeId};
-use crate::histories::raft_facts::Patterns;
-use crate::histories::workload::{Call, Reply, Rules, Workload};
-use crate::interfaces::program::hosts::{AddedCode, Code, Either};
 use crate::interfaces::program::map::{AnyError, MapAnswer, MapCommand};
-use crate::interfaces::program::script::{Error, Faults};
-use crate::interfaces::program::{Node, Process};
-use crate::model::findings::{Class, Failure};
-use crate::model::plan::{Engine, FaultClass, HostRole, LONGEST_NS, Nemesis, Pct};
-use crate::simulator::subject::system::AfterRun;
-use crate::simulator::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
+use crate::nemesis::Nemesis;
+use sim_engine::base::{Environment, HostSet, MAX_HOSTS, Names, NodeId};
+use sim_engine::histories::workload::{Call, Reply, Rules, Workload};
+use sim_engine::model::findings::{Class, Failure};
+use sim_engine::model::plan::{Engine, FaultClass, HostRole, LONGEST_NS, Pct};
+use sim_engine::simulator::subject::system::AfterRun;
+use sim_engine::simulator::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
+use sim_histories::raft_facts::Patterns;
+use sim_programs::program::hosts::{AddedCode, Code, Either};
+use sim_programs::program::script::{Error, Faults};
+use sim_programs::program::{Node, Process};
 
 /// The name of the host that runs the workload.
 const WORKLOAD: &str = "workload";
@@ -239,15 +240,15 @@ impl Test {
         let run = async move |node: Node<System>| {
             let (client, calls) = (connect(), Arc::clone(&calls));
             let call = async move |command| {
-                Ok(Either::Plain(match command {
-                    Either::Plain(MapCommand::Put { key, value }) => {
-                        calls.0(&client, key.to_string(), value.to_string()).await.map_err(E::into)?;
+                let Either::Plain(command): Either<MapCommand, _> = command else {
+                    unreachable!("the test has no such workload")
+                };
+                Ok(Either::Plain(match command.texts() {
+                    (key, Some(value)) => {
+                        calls.0(&client, key, value).await.map_err(E::into)?;
                         MapAnswer::Done
                     }
-                    Either::Plain(MapCommand::Get { key }) => {
-                        MapAnswer::Found(calls.1(&client, key.to_string()).await.map_err(F::into)?)
-                    }
-                    Either::OfWorkload(_) => unreachable!("the test has no such workload"),
+                    (key, None) => MapAnswer::Found(calls.1(&client, key).await.map_err(F::into)?),
                 }))
             };
             Ok(node.for_each_command(call).await?)
@@ -502,7 +503,7 @@ impl Test {
             conditions,
             within_ns: in_ns(self.within),
             has_drawn_faults: self.nemesis.is_some(),
-            raft_patterns: self.raft_patterns.clone().unwrap_or_default(),
+            raft_patterns: self.raft_patterns.clone().map(Patterns::erased),
             after: AssertUnwindSafe(self.after.clone()),
             code: AssertUnwindSafe(Box::new(code)),
         })
@@ -519,7 +520,8 @@ fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     let mut info = SubjectInfo::of::<Process<System>>().clone();
     info.workload = test.rules;
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
-    (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
+    (info.client_hosts, info.options) = (has_workload.into(), options);
+    info.options.uses_tokio = true;
     info.options.has_raft_facts |= test.raft_patterns.is_some();
     info.platform =
         if has_scripts || !test.after.is_empty() { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };

@@ -8,21 +8,25 @@ use super::distinct::{Distinct, Results, Seeds};
 use super::failure::{self, headline, hint_on_order};
 use super::remembered::{Again, Remembered};
 use super::replay;
+use super::workers::{self, Workers};
 use crate::analysis::report::active_checkers::{ActiveCheckers, Sample};
 use crate::analysis::report::conclusion::Verdict;
 use crate::analysis::report::ledger::{Ledger, open_verdicts, run_warnings};
 use crate::analysis::report::stages::stages_in_words;
 use crate::analysis::run::any_world::work_of_thread;
 use crate::analysis::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
-use crate::base::{Environment, IS_HERMETIC, SCREEN_WIDTH, wrapped, wrapped_within};
 use crate::interfaces::cargo_test;
-use crate::model::plan::{Engine, Pct, PlanError};
-use crate::simulator::subject::Subject;
+use sim_engine::base::{Environment, IS_HERMETIC, SCREEN_WIDTH, wrapped, wrapped_within};
+use sim_engine::model::plan::{Engine, Pct, PlanError};
+use sim_engine::simulator::subject::Subject;
 
 /// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.
 ///
 /// By default it runs the seeds `0..seeds`. The environment can change that: `RAFT_SIM_SEED=0x2a` runs one seed, and
 /// `RAFT_SIM_SEEDS=100000` runs that many. A single seed is shrunk only with `RAFT_SIM_SHRINK=1`.
+///
+/// With `RAFT_SIM_SEEDS`, a long test uses all cores: it starts further processes, which run the same test with a share
+/// of the seeds. `RAFT_SIM_JOBS` sets the number of processes, with or without that variable.
 ///
 /// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
 /// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
@@ -68,6 +72,9 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     let in_plan = |problem: PlanError| format!("{}: {problem}", scenario.name);
     let environment = Environment::read()?;
     let _called = cargo_test::runs_seeds(&environment);
+    if let Some(report) = workers::serve(scenario) {
+        return Ok(report);
+    }
     let seeds = environment.seeds_or(0..seeds);
     if seeds.is_empty() {
         return Err(format!("{}: no seed is run, so nothing is tested", scenario.name));
@@ -85,8 +92,8 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         return Err(text_of(&again, seeds, &environment));
     }
     let work_before = work_of_thread();
-    let Results { report, known, sample, .. } =
-        passing(scenario, &mut seeds.clone(), Some(Sample::default()), None, &environment)?;
+    let first = (Some(Sample::default()), Workers::new(&environment, seeds.end));
+    let Results { report, known, sample, .. } = passing(scenario, &mut seeds.clone(), first, None, &environment)?;
     let mut checkers =
         ActiveCheckers::with_sample(scenario, &mut seeds.clone(), sample.unwrap_or_default()).map_err(in_plan)?;
     checkers.add_totals(&report.totals);
@@ -98,8 +105,10 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         return Err(conclusion.gaps.iter().map(|gap| format!("{name}: {}.\n", gap.text)).collect());
     }
     if let Some(by_priority) = by_priority(scenario) {
-        let mut seeds = first_half(seeds).filter(|seed| allows_any_order(&by_priority, *seed));
-        passing(&by_priority, &mut seeds, None, None, &environment)?;
+        let seeds = first_half(seeds);
+        let workers = Workers::new(&environment, seeds.end).by_priority();
+        let mut seeds = seeds.filter(|seed| allows_any_order(&by_priority, *seed));
+        passing(&by_priority, &mut seeds, (None, workers), None, &environment)?;
     }
     if let Some(again) = remembered.vary(work_of_thread() - work_before) {
         return Err(again.text(&environment));
@@ -118,7 +127,9 @@ fn text_of(again: &Again<'_>, seeds: Range<u64>, environment: &Environment) -> S
     let is_run =
         |seed: &u64| *seed != first && (scenario.engine() == Engine::Time || allows_any_order(scenario, *seed));
     let mut seeds = [first].into_iter().chain(seeds.filter(is_run));
-    let of_seed = again.has_failing_seed().then(|| passing(scenario, &mut seeds, None, Some(again), environment).err());
+    let of_seed = again
+        .has_failing_seed()
+        .then(|| passing(scenario, &mut seeds, (None, Workers::none()), Some(again), environment).err());
     of_seed.flatten().unwrap_or_else(|| again.text(environment))
 }
 
@@ -133,12 +144,12 @@ fn stages_of(report: &CampaignReport) -> String {
 fn passing(
     scenario: &AnyScenario,
     seeds: &mut dyn Iterator<Item = u64>,
-    sample: Option<Sample>,
+    (sample, workers): (Option<Sample>, Workers),
     again: Option<&Again<'_>>,
     environment: &Environment,
 ) -> Result<Results, String> {
     let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
-    let seeds = Seeds::run_to_first_failure(scenario, known, seeds, sample);
+    let seeds = Seeds::run_to_first_failure(scenario, known, seeds, sample, workers);
     let seeds = RefCell::new(seeds.map_err(|problem| format!("{}: {problem}", scenario.name))?);
     let found = loop {
         let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };
@@ -185,12 +196,12 @@ fn warn(scenario: &AnyScenario, warning: &str) {
 }
 
 /// The scenario under random priorities. `None` if a test makes no such further runs.
-fn by_priority(scenario: &AnyScenario) -> Option<AnyScenario> {
+pub(super) fn by_priority(scenario: &AnyScenario) -> Option<AnyScenario> {
     let has_them = scenario.engine() == Engine::Time && scenario.subject().platform.has_other_orders;
     has_them.then(|| scenario.clone().under(Engine::Pct(Pct::USUAL)))
 }
 
-fn allows_any_order(scenario: &AnyScenario, seed: u64) -> bool {
+pub(super) fn allows_any_order(scenario: &AnyScenario, seed: u64) -> bool {
     scenario.plan(seed).allows_any_order()
 }
 
@@ -213,7 +224,7 @@ pub(super) fn first_half(seeds: Range<u64>) -> Range<u64> {
 pub(super) fn first_failure(
     scenario: &AnyScenario,
     seeds: Range<u64>,
-) -> Result<Option<(u64, crate::model::findings::Failure)>, PlanError> {
+) -> Result<Option<(u64, sim_engine::model::findings::Failure)>, PlanError> {
     for seed in seeds.filter(|seed| allows_any_order(scenario, *seed)) {
         if let Some(failure) = scenario.run(seed)?.failure {
             return Ok(Some((seed, failure)));

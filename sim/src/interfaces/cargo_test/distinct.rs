@@ -5,14 +5,15 @@
 
 use std::fmt::Write;
 
+use super::workers::{Answer, Workers};
 use crate::analysis::report::active_checkers::Sample;
 use crate::analysis::report::connection::likely_mistake;
 use crate::analysis::run::any_world::work_of_thread;
 use crate::analysis::run::{AnyScenario, CampaignReport};
-use crate::base::{sort_by_key, wrapped};
-use crate::model::findings::{Class, Failure};
-use crate::model::plan::PlanError;
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::base::{sort_by_key, wrapped};
+use sim_engine::model::findings::{Class, Failure};
+use sim_engine::model::plan::PlanError;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// The list of failures has at most so many rows.
 const MAX_ROWS: usize = 4;
@@ -55,12 +56,27 @@ impl<'a> Seeds<'a> {
         known: &'a [String],
         seeds: &'a mut dyn Iterator<Item = u64>,
         sample: Option<Sample>,
+        mut workers: Workers,
     ) -> Result<Self, PlanError> {
         let (due_at, mut results) = (work_of_thread(), Results { sample, ..Results::default() });
         while results.failures.is_empty()
             && let Some(seed) = seeds.next()
         {
-            results.run(scenario, known, seed)?;
+            let answer = workers.answer(seed);
+            if let Answer::Passed(passed) = answer {
+                seeds.take(passed.len() - 1).for_each(drop);
+                passed.add_to(&mut results.report);
+                continue;
+            }
+            match (results.run(scenario, known, seed)?, answer) {
+                // The seed fails only in the worker, so its runs depend on the earlier ones of a process.
+                (Some(_), Answer::Fails) => results.run_again(scenario, known, workers.dismiss())?,
+                (Some(trace_hash), _) => workers.consider_start(scenario, (seed, trace_hash), results.report.runs),
+                (None, _) => {}
+            }
+        }
+        if results.failures.is_empty() {
+            results.run_again(scenario, known, workers.finish())?;
         }
         Ok(Self { scenario, known, rest: Some(seeds), due_at, results })
     }
@@ -85,9 +101,10 @@ impl<'a> Seeds<'a> {
 }
 
 impl Results {
-    fn run(&mut self, scenario: &AnyScenario, known: &[String], seed: u64) -> Result<(), PlanError> {
-        let mut run = match &mut self.sample {
-            Some(sample) => sample.run_for_campaign(scenario, seed)?,
+    /// Runs `seed`, and returns its trace hash if it passes.
+    fn run(&mut self, scenario: &AnyScenario, known: &[String], seed: u64) -> Result<Option<u64>, PlanError> {
+        let mut run = match self.sample.as_mut().filter(|sample| sample.wants_run(scenario)) {
+            Some(sample) => scenario.run_once_and(seed, &mut |world, adapter| sample.offer(world, adapter, seed))?,
             None => scenario.run_once(seed)?,
         };
         if !run.failure.as_ref().is_some_and(|failure| self.count_again(failure)) {
@@ -98,7 +115,21 @@ impl Results {
                 list.push(Distinct { seed, failure, runs: 1 });
             }
         }
+        let trace_hash = run.failure.is_none().then_some(run.trace_hash);
         self.report.add(run);
+        Ok(trace_hash)
+    }
+
+    /// Runs `seeds`, which the report has already, up to the first failure.
+    fn run_again(&mut self, scenario: &AnyScenario, known: &[String], mut seeds: Vec<u64>) -> Result<(), PlanError> {
+        let report = self.report.clone();
+        sort_by_key(&mut seeds, |seed| *seed);
+        for seed in seeds {
+            if self.failures.is_empty() {
+                self.run(scenario, known, seed)?;
+            }
+        }
+        self.report = report;
         Ok(())
     }
 

@@ -13,14 +13,14 @@ use crate::analysis::shrink::folder::{
     write_original_text, write_run, write_tape,
 };
 use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
-use crate::base::Environment;
-use crate::base::outputs::Place;
 use crate::interfaces::cargo_test;
-use crate::model::findings::{Failure, FailureKind};
-use crate::model::plan::Engine;
-use crate::simulator::subject::SubjectInfo;
-use crate::simulator::trace::lines_only_in;
 use crate::stored::tape::{AnyTape, Evidence};
+use crate::support::outputs::Place;
+use sim_engine::base::Environment;
+use sim_engine::model::findings::{Failure, FailureKind};
+use sim_engine::model::plan::Engine;
+use sim_engine::simulator::subject::SubjectInfo;
+use sim_engine::simulator::trace::lines_only_in;
 
 /// Shrinking takes a while, and the user may stop it. So this first remembers the `whole` run, and prints the finding
 /// and the line on the `saved` tape.

@@ -6,22 +6,27 @@ pub(crate) mod builder;
 pub(crate) mod check;
 mod distinct;
 pub(crate) mod failure;
+mod profile;
 pub(crate) mod remembered;
 mod replay;
 pub(crate) mod screen;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 pub(crate) mod tapes;
+mod workers;
 
 use std::env;
 use std::path::{Path, PathBuf};
 
-pub(crate) use crate::base::caller::test_name as name;
-use crate::base::caller::{Called, Caller, Host};
-use crate::base::{Environment, file_name, quoted, run_name};
+pub(crate) use sim_engine::base::caller::test_name as name;
+use sim_engine::base::caller::{Called, Caller, Host};
+use sim_engine::base::{Environment, file_name, quoted, run_name};
 
 /// Until the result is dropped, a run that ends the process is reported with the command that runs its seed in this test.
 pub(crate) fn runs_seeds(environment: &Environment) -> Called {
+    if environment.seed.is_none() && !workers::is_worker() {
+        profile::hint_once();
+    }
     let test = name();
     let replay = move |seed| command("RAFT_SIM_SEED", &format!("{seed:#x}"), test.as_deref());
     Caller::new(Host::Test, environment.seed.is_some(), Box::new(replay)).enter()
@@ -29,6 +34,7 @@ pub(crate) fn runs_seeds(environment: &Environment) -> Called {
 
 /// Like [`runs_seeds`], for the run of `seed` after a story. That run has the seed of the story.
 pub(crate) fn runs_seed(seed: u64) -> Called {
+    profile::hint_once();
     let replay = failure::replay_command(seed);
     Caller::new(Host::Test, false, Box::new(move |_| replay.clone())).enter()
 }

@@ -9,9 +9,9 @@ use super::failure::{folder_of, headline, hint_on_order, replay_command, save_or
 use super::screen::Screen;
 use crate::analysis::run::{AnyScenario, RunReport};
 use crate::analysis::shrink::folder::{ORIGINAL_PAGE, original_page_of, write_original_text};
-use crate::base::Environment;
-use crate::base::environment::SHRINK;
 use crate::interfaces::cargo_test;
+use sim_engine::base::Environment;
+use sim_engine::base::environment::SHRINK;
 
 /// Returns the report of a clean run, or the text of the failing test.
 pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<RunReport, String> {

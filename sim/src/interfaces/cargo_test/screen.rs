@@ -6,13 +6,13 @@ use crate::analysis::report::notes::notes_on;
 use crate::analysis::report::story::Story;
 use crate::analysis::run::AnyWorld;
 use crate::analysis::shrink::folder::{PAGE, TIMELINE, page_of, whole_text};
-use crate::base::outputs::write;
-use crate::base::{WIDTH, wrapped};
 use crate::interfaces::cargo_test;
-use crate::model::findings::{Code, Failure};
-use crate::simulator::checkers::rule_of;
-use crate::simulator::subject::SubjectInfo;
-use crate::simulator::trace::decisive_events;
+use crate::support::outputs::write;
+use crate::trace::decisive_events;
+use sim_engine::base::{WIDTH, wrapped};
+use sim_engine::model::findings::{Code, Failure};
+use sim_engine::simulator::checkers::rule_of;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// With the three lines that the test harness adds to a panic, a report has 60.
 pub(crate) const LINES: usize = 57;

@@ -7,11 +7,11 @@ use crate::analysis::report::conclusion::Cause;
 use crate::analysis::report::nearby::{Doubts, Search};
 use crate::analysis::run::AnyWorld;
 use crate::analysis::shrink::folder::warnings_of;
-use crate::base::{Environment, wrapped};
 use crate::interfaces::cargo_test;
-use crate::model::findings::Failure;
-use crate::simulator::subject::{Subject, SubjectInfo};
 use crate::stored::tape::{self, AnyTape, Evidence};
+use sim_engine::base::{Environment, wrapped};
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::subject::{Subject, SubjectInfo};
 
 /// Plays a tape in a test, and fails the test if the run fails. `json` is the content of the tape's file.
 ///

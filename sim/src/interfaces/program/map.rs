@@ -2,20 +2,18 @@
 //!
 //! [`Test::workload`](crate::Test::workload) does the same without a trait.
 
-use std::error::Error;
 use std::marker::PhantomData;
+use std::time::Duration;
 
-use super::io::fs::Drive;
-use super::{Node, Program};
-use crate::base::{Choice, NodeId};
-use crate::histories::linearizability::{Access, Outcome, Value, Verb};
-use crate::simulator::subject::Options;
-
-/// Any error of a server or a client.
-pub type AnyError = Box<dyn Error + Send + Sync>;
-
-/// So few keys that requests often meet.
-const KEYS: u64 = 3;
+use crate::analysis::run::scenario::Scenario;
+use crate::nemesis::Nemesis;
+use sim_engine::base::{Choice, NodeId};
+use sim_engine::histories::linearizability::{Access, Outcome};
+use sim_engine::simulator::subject::Options;
+use sim_programs::program::io::drive::Drive;
+pub use sim_programs::program::map_requests::{AnyError, MapAnswer, MapCommand};
+use sim_programs::program::map_requests::{access, draw_command, outcome};
+use sim_programs::program::{Node, Process, Program};
 
 /// A service that maps keys to values, and uses [`net`](crate::net) and [`fs`](crate::fs). A value of this type is its client.
 ///
@@ -51,15 +49,6 @@ pub trait MapService: Sized + 'static {
 #[derive(Debug)]
 pub struct Map<S>(PhantomData<S>);
 
-/// A request to a [`Map`].
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the names say all")]
-pub enum MapCommand {
-    Get { key: u64 },
-    Put { key: u64, value: u64 },
-}
-
 impl<S: MapService> Program for Map<S> {
     type Settings = ();
     type Message = ();
@@ -79,11 +68,9 @@ impl<S: MapService> Program for Map<S> {
 
     async fn run_client(node: Node<Self>) -> Result<(), String> {
         let client = S::client(node.nodes());
-        node.for_each_command(async move |command| match command {
-            MapCommand::Get { key } => client.get(key.to_string()).await.map(MapAnswer::Found),
-            MapCommand::Put { key, value } => {
-                client.put(key.to_string(), value.to_string()).await.map(|()| MapAnswer::Done)
-            }
+        node.for_each_command(async move |command: MapCommand| match command.texts() {
+            (key, None) => client.get(key).await.map(MapAnswer::Found),
+            (key, Some(value)) => client.put(key, value).await.map(|()| MapAnswer::Done),
         })
         .await
     }
@@ -101,31 +88,18 @@ impl<S: MapService> Program for Map<S> {
     }
 }
 
-pub(super) fn draw_command(client: u16, number: u32, choice: &mut Choice) -> MapCommand {
-    let (key, value) = (choice.below(KEYS), (u64::from(number) + 1) * 100_000 + u64::from(client));
-    if choice.chance_ppm(500_000) { MapCommand::Get { key } } else { MapCommand::Put { key, value } }
-}
+/// The shortest timeout that a service is taken to have, unless its longest one is very short too.
+const SHORTEST_TIMEOUT_NS: u64 = 100_000_000;
 
-pub(super) fn access(command: MapCommand) -> Access {
-    match command {
-        MapCommand::Get { key } => Access { key, verb: Verb::Get },
-        MapCommand::Put { key, value } => Access { key, verb: Verb::Put(Value::of(value.to_string().as_bytes())) },
+impl<S: MapService> Map<S> {
+    /// The [standard](Scenario::standard) scenario with [`Nemesis::crashes`], `servers` servers and up to four clients.
+    ///
+    /// `timeout` is the longest timeout of the service or its client. It decides how long faults last, and how soon the service must
+    /// have recovered. Usual latencies and writes are short enough for any timeout of 100 ms or more.
+    #[must_use]
+    pub fn scenario(servers: u8, timeout: Duration) -> Scenario<Process<Self>> {
+        let nemesis = Nemesis { nodes: vec![(servers, 1)], clients: (1, 4), ..Nemesis::crashes() };
+        let timeout_ns = u64::try_from(timeout.as_nanos()).unwrap_or(u64::MAX);
+        Scenario::standard("crashes", nemesis, (), ((timeout_ns / 2).min(SHORTEST_TIMEOUT_NS), timeout_ns))
     }
-}
-
-pub(super) fn outcome(answer: &MapAnswer) -> Outcome {
-    match answer {
-        MapAnswer::Done => Outcome::Done,
-        MapAnswer::Found(value) => Outcome::Found(value.as_ref().map(|value| Value::of(value.as_bytes()))),
-    }
-}
-
-/// The reply to a [`MapCommand`].
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum MapAnswer {
-    /// The write has taken effect.
-    Done,
-    /// What the read has returned.
-    Found(Option<String>),
 }

@@ -1,6 +1,6 @@
 //! Checks fast backtracking: a leader must find in few round trips where a follower's log matches its own (§5.3).
 
-use crate::base::{About, NodeId, PerNode};
+use sim_engine::base::{About, NodeId, PerNode};
 
 pub(super) const BACKTRACKING: About = About {
     name: "backtracking",
@@ -26,6 +26,7 @@ impl Backtracking {
     /// many.
     ///
     /// Only an index below all earlier ones is a step. So lost, repeated and pipelined messages do not count.
+    #[inline]
     pub(super) fn check(&mut self, follower: NodeId, term: u64, index: u64) -> Result<(), String> {
         let search = &mut self.0[follower];
         if search.term != term {

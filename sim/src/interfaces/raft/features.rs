@@ -1,7 +1,7 @@
 //! The features that a run of a Raft can be seen to use, and the consistency rules among them that reveal a wrong
 //! implementation of the `Raft` trait.
 
-use crate::simulator::subject::Sign;
+use sim_engine::simulator::subject::Sign;
 
 macro_rules! features {
     ($($feature:ident $name:literal,)*) => {
@@ -39,6 +39,7 @@ features! {
 }
 
 impl Feature {
+    #[inline]
     pub(super) fn name(self) -> &'static str {
         FEATURES[self as usize]
     }
@@ -53,6 +54,7 @@ pub(super) const DECLARED: &[(Feature, &str)] = &[
     (Feature::Learners, "membership"),
 ];
 
+#[inline]
 const fn sign(after: Feature, shown: Feature, problem: &'static str) -> Sign {
     Sign { after: after as u8, shown: shown as u8, problem }
 }

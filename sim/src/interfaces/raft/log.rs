@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 use std::fmt::{self, Debug};
 
-use crate::base::{Choice, Membership, NodeId};
-use crate::simulator::subject::{self, LogEntry, TermAndVote};
+use sim_engine::base::{Choice, Membership, NodeId};
+use sim_engine::simulator::subject::{self, LogEntry, TermAndVote};
 
 /// The persistent state of a server (Figure 2), in memory or on its disk.
 pub trait Log {
@@ -52,37 +52,40 @@ pub struct Entry {
 impl Entry {
     /// The entry for a [put](super::Input::Put) of `value`.
     #[must_use]
+    #[inline]
     pub fn put(term: u64, value: u64) -> Self {
         Self { entry: LogEntry { term, digest: value }, members: None }
     }
 
     /// An entry that holds a configuration. In a joint one, the old voters are [`outgoing`](Membership::outgoing).
     #[must_use]
+    #[inline]
     pub fn members(term: u64, members: Membership) -> Self {
         Self { members: Some(members), ..Self::other(term) }
     }
 
     /// Any other entry, such as a get, or the no-op that a new leader appends.
     #[must_use]
+    #[inline]
     pub fn other(term: u64) -> Self {
         Self::put(term, LogEntry::NO_COMMAND)
     }
 }
 
 /// `None` if `log` has no entry at `index`.
-pub(super) fn entry_at(log: &dyn Log, index: u64) -> Option<Entry> {
+pub(super) fn entry_at(log: &impl Log, index: u64) -> Option<Entry> {
     (log.snapshot().1 < index && index <= log.last_index()).then(|| log.entry(index))
 }
 
-fn log_entry_at(log: &dyn Log, index: u64) -> Option<LogEntry> {
+fn log_entry_at(log: &impl Log, index: u64) -> Option<LogEntry> {
     Some(entry_at(log, index)?.entry)
 }
 
-fn last_index(log: &dyn Log) -> u64 {
+fn last_index(log: &impl Log) -> u64 {
     log.last_index().max(log.snapshot().1)
 }
 
-pub(super) fn term_and_vote(log: &dyn Log) -> TermAndVote {
+pub(super) fn term_and_vote(log: &impl Log) -> TermAndVote {
     let (term, voted_for) = log.term_and_vote();
     TermAndVote { term, voted_for }
 }
@@ -96,16 +99,18 @@ pub(super) struct LogCopy {
 }
 
 impl LogCopy {
-    pub(super) fn of(log: &dyn Log) -> Self {
+    pub(super) fn of(log: &impl Log) -> Self {
         let mut copy = Self::default();
         copy.follow(log, log.snapshot().1);
         copy
     }
 
+    #[inline]
     pub(super) fn last_index(&self) -> u64 {
         self.before + self.entries.len() as u64
     }
 
+    #[inline]
     pub(super) fn get(&self, index: u64) -> Option<Entry> {
         self.entries.get(index.checked_sub(self.before + 1)? as usize).copied()
     }
@@ -114,7 +119,7 @@ impl LogCopy {
     /// last entry that is the same. If a log breaks that rule, the check at the end of the run finds the change.
     ///
     /// `snapshot` is the snapshot index of `log`.
-    pub(super) fn follow(&mut self, log: &dyn Log, snapshot: u64) -> Option<u64> {
+    pub(super) fn follow(&mut self, log: &impl Log, snapshot: u64) -> Option<u64> {
         let last_before = self.last_index();
         let last = log.last_index().max(snapshot);
         let mut kept = last_before.min(last);
@@ -133,6 +138,7 @@ impl LogCopy {
         (kept < last_before.max(last)).then_some(kept + 1)
     }
 
+    #[inline]
     pub(super) fn forget_up_to(&mut self, index: u64) {
         while self.before < index && self.entries.pop_front().is_some() {
             self.before += 1;

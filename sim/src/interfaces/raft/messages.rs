@@ -1,8 +1,8 @@
 //! What the messages of a Raft mean, and what the checkers learn from that.
 
 use super::Feature;
-use crate::base::NodeId;
-use crate::simulator::subject::{Candidacy, Claim, LeadershipMessage, Promise};
+use sim_engine::base::NodeId;
+use sim_engine::simulator::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
 /// The role of a [message](super::Raft::meaning) in the Raft protocol. The checkers see messages only through this.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,6 +61,7 @@ pub(super) const KINDS: &[&str] = &[
 ];
 
 impl Meaning {
+    #[inline]
     pub(super) const fn kind(self) -> u8 {
         match self {
             Self::AsksPreVote(..) => 0,
@@ -79,6 +80,7 @@ impl Meaning {
     }
 
     /// The message in the terms of the Raft paper. `None` if its meaning says nothing.
+    #[inline]
     pub(super) fn in_words(self, term: u64) -> Option<String> {
         let with_last = |name, last_term, last| (name, format!(", last entry {last} of t{last_term}"));
         let plain = |name| (name, String::new());
@@ -103,6 +105,7 @@ impl Meaning {
         Some(format!("{name} t{term}{fields}"))
     }
 
+    #[inline]
     pub(super) fn claim(self, term: u64, to: NodeId) -> Option<Claim> {
         match self {
             Self::GrantsPreVote => Some(Claim::WouldVote { term, candidate: to }),
@@ -113,6 +116,7 @@ impl Meaning {
         }
     }
 
+    #[inline]
     pub(super) fn leadership(self, term: u64) -> Option<LeadershipMessage> {
         let candidacy = |last_term, last_index| Candidacy { term, last: (last_term, last_index) };
         match self {
@@ -126,11 +130,13 @@ impl Meaning {
         }
     }
 
+    #[inline]
     pub(super) fn follows(self) -> bool {
         matches!(self, Self::Acknowledges(_) | Self::EndsAt(..) | Self::Follows)
     }
 
     /// True if its receiver must adopt its term, if that is later. A sticky one may ignore a candidate all the same.
+    #[inline]
     pub(super) fn passes_term(self) -> bool {
         use Meaning::{AsksPreVote, GrantsPreVote, GrantsPreVoteInOwnTerm, Other, RefusesPreVote};
         !matches!(self, AsksPreVote(..) | GrantsPreVote | GrantsPreVoteInOwnTerm | RefusesPreVote | Other)
@@ -150,6 +156,7 @@ impl Meaning {
     }
 
     /// The feature that a run has used if it sends such a message.
+    #[inline]
     pub(super) fn feature(self) -> Option<Feature> {
         match self {
             Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => Some(Feature::PreVote),

@@ -37,9 +37,9 @@ pub use self::steps::{Input, Outputs, Reply, Start};
 #[cfg(feature = "proptest")]
 pub use self::testing::any_plan;
 pub use self::testing::{Connected, check, scenario};
-use crate::base::Choice;
+use sim_engine::base::Choice;
 #[doc(no_inline)]
-pub use crate::simulator::subject::{ChangeOutcome, Membership, NodeId, NodeSet, RequestId, Role};
+pub use sim_engine::simulator::subject::{ChangeOutcome, Membership, NodeId, NodeSet, RequestId, Role};
 
 /// One server of a Raft. It has no clock, threads, I/O or random numbers of its own.
 ///

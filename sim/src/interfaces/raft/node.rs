@@ -12,10 +12,10 @@ use super::steps::Output;
 use super::stickiness::Contact;
 use super::view::{Followers, View};
 use super::{Disk, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
-use crate::base::{About, Choice, Membership, NodeId};
-use crate::histories::linearizability::{Access, Outcome, Value, Verb};
-use crate::model::plan::{Operation, WriteError};
-use crate::simulator::subject::{
+use sim_engine::base::{About, Choice, Membership, NodeId};
+use sim_engine::histories::linearizability::{Access, Outcome, Value, Verb};
+use sim_engine::model::plan::{Operation, WriteError};
+use sim_engine::simulator::subject::{
     self, ChangeOutcome, Claim, ImplicitClaim, LeadershipMessage, LogEntry, Observation, Options, Response, Role,
     Setup, Silence, Subject,
 };
@@ -329,7 +329,7 @@ impl<R: Raft> Subject for Node<R> {
         if self.view.is_stale {
             self.view.members = self.raft.members();
         }
-        self.view.observe(self.raft.log(), self.raft.status())
+        Some(self.view.observe(self.raft.log(), self.raft.status()))
     }
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {

@@ -6,10 +6,11 @@ use super::backtracking::BACKTRACKING;
 use super::features::{DECLARED, Feature, SIGNS};
 use super::messages::{KINDS, Meaning};
 use super::nanos;
-use crate::base::About;
-use crate::model::plan::{Nemesis, OperationClass, Outside};
-use crate::simulator::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
-use crate::simulator::subject::{Options, Silence};
+use crate::nemesis::Nemesis;
+use sim_engine::base::About;
+use sim_engine::model::plan::{OperationClass, Outside};
+use sim_engine::simulator::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use sim_engine::simulator::subject::{Options, Silence};
 
 /// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares something that the simulator
 /// cannot infer from a run. The checkers then test that feature, and a test of 100 or more seeds fails if no run uses
@@ -40,6 +41,11 @@ impl Rules {
     /// A Raft that follows Figure 2 of the paper, with election timeouts from `shortest` to `longest`.
     #[must_use]
     pub const fn new(shortest: Duration, longest: Duration) -> Self {
+        let mut options = Options::new();
+        options.has_exact_timer = false;
+        options.has_leader_hints = false;
+        options.has_learners = false;
+        options.advice = Some(&[BACKTRACKING.name, CALM.name]);
         Self {
             election_timeout_ns: (nanos(shortest), nanos(longest)),
             heartbeat_ns: None,
@@ -47,13 +53,7 @@ impl Rules {
             features: 0,
             is_sticky: false,
             has_fast_backtracking: false,
-            options: Options {
-                has_exact_timer: false,
-                has_leader_hints: false,
-                has_learners: false,
-                advice: Some(&[BACKTRACKING.name, CALM.name]),
-                ..Options::new()
-            },
+            options,
         }
     }
 
@@ -91,22 +91,25 @@ impl Rules {
     /// Like [`changes_members`](Self::changes_members), but each request adds, removes, promotes or demotes at most one
     /// server (dissertation §4.1).
     #[must_use]
-    pub const fn changes_one_member(self) -> Self {
-        Self { options: Options { changes_one_member: true, ..self.options }, ..self.changes_members() }
+    pub const fn changes_one_member(mut self) -> Self {
+        self.options.changes_one_member = true;
+        self.changes_members()
     }
 
     /// For a Raft that [changes members](Self::changes_members): a configuration takes effect only when its entry is
     /// applied, as in etcd. Show the whole configuration in [`Entry::members`](super::Entry::members), even if the
     /// entry stores only a difference.
     #[must_use]
-    pub const fn members_when_applied(self) -> Self {
-        Self { options: Options { applies_members: true, ..self.options }, ..self }
+    pub const fn members_when_applied(mut self) -> Self {
+        self.options.applies_members = true;
+        self
     }
 
     /// An operator who changes members may also ask for learners, which get the log and have no vote.
     #[must_use]
-    pub const fn learners(self) -> Self {
-        Self { options: Options { has_learners: true, ..self.options }, ..self.with(Feature::Learners) }
+    pub const fn learners(mut self) -> Self {
+        self.options.has_learners = true;
+        self.with(Feature::Learners)
     }
 
     /// An operator may [ask](super::Input::Transfer) a leader to transfer leadership to another voter (dissertation
@@ -119,8 +122,9 @@ impl Rules {
     /// A follower that knows its leader names it in [`NotLeader`](super::Reply::NotLeader). By default it may leave the
     /// search to the client (dissertation §6.2).
     #[must_use]
-    pub const fn leader_hints(self) -> Self {
-        Self { options: Options { has_leader_hints: true, ..self.options }, ..self }
+    pub const fn leader_hints(mut self) -> Self {
+        self.options.has_leader_hints = true;
+        self
     }
 
     /// If a follower rejects entries, the leader moves its next index back by at least a whole term, or uses a binary
@@ -141,8 +145,9 @@ impl Rules {
     /// Without this rule, any input may reset the timer, such as a later term. The exception is a vote that the
     /// follower refuses without changing its term.
     #[must_use]
-    pub const fn exact_timer(self) -> Self {
-        Self { options: Options { has_exact_timer: true, ..self.options }, ..self }
+    pub const fn exact_timer(mut self) -> Self {
+        self.options.has_exact_timer = true;
+        self
     }
 
     /// A server measures its timeouts in ticks of this `length`, and [reports](super::Outputs::tick) each one. After a
@@ -170,8 +175,9 @@ impl Rules {
     /// Turns warnings into failures. By default, a mistake that can only cost time, such as a split vote, is counted
     /// and reported once, and the run continues.
     #[must_use]
-    pub const fn strict(self) -> Self {
-        Self { options: Options { advice: None, ..self.options }, ..self }
+    pub const fn strict(mut self) -> Self {
+        self.options.advice = None;
+        self
     }
 
     const fn with(self, feature: Feature) -> Self {
@@ -218,16 +224,15 @@ impl Rules {
 
     /// Its options, with those that every Raft on this interface has.
     pub(super) const fn subject_options(self) -> Options {
-        Options {
-            infers_pre_vote: true,
-            signs: if self.has(Feature::Members) { SIGNS.split_at(1).1 } else { SIGNS },
-            shows_start: true,
-            shows_applied_index: true,
-            snapshot_kind: Some(Meaning::SendsSnapshot.kind()),
-            has_busy_operator: true,
-            has_plain_puts: true,
-            ..self.options.relays_reads().keeps_next_above_match()
-        }
+        let mut options = self.options.relays_reads().keeps_next_above_match();
+        options.infers_pre_vote = true;
+        options.signs = if self.has(Feature::Members) { SIGNS.split_at(1).1 } else { SIGNS };
+        options.shows_start = true;
+        options.shows_applied_index = true;
+        options.snapshot_kind = Some(Meaning::SendsSnapshot.kind());
+        options.has_busy_operator = true;
+        options.has_plain_puts = true;
+        options
     }
 
     /// A leader that looks back once in each timeout notices silence after up to two of them. `steady_leader` lets it

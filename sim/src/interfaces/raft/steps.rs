@@ -4,8 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use super::{Disk, Raft};
-use crate::base::{Choice, Membership, NodeId, NodeSet, RequestId};
-use crate::simulator::subject::ChangeOutcome;
+use sim_engine::base::{Choice, Membership, NodeId, NodeSet, RequestId};
+use sim_engine::simulator::subject::ChangeOutcome;
 
 /// What a server gets at its start, apart from its disk.
 #[derive(Debug)]
@@ -76,27 +76,32 @@ pub(super) enum Output<Message, Write> {
 
 impl<R: Raft> Outputs<R> {
     /// Sends `message`. It may be lost, delayed or duplicated.
+    #[inline]
     pub fn send(&mut self, to: NodeId, message: R::Message) {
         self.list.push(Output::Send(to, message));
     }
 
     /// Starts a write. Until its [`Input::Written`], a crash can lose it. Writes complete in order.
+    #[inline]
     pub fn write(&mut self, write: <R::Disk as Disk>::Write) {
         self.list.push(Output::Write(write));
     }
 
     /// Replies to a put or a get. Each request needs exactly one reply, unless the server crashes.
+    #[inline]
     pub fn reply(&mut self, id: RequestId, reply: Reply) {
         self.list.push(Output::Reply(id, reply));
     }
 
     /// Reports the result of a membership change. Each request needs exactly one result, unless the server crashes.
+    #[inline]
     pub fn end_change(&mut self, outcome: ChangeOutcome) {
         self.list.push(Output::EndChange(outcome));
     }
 
     /// Reports one tick, for a Raft that [reports ticks](super::Rules::reports_ticks). Call it only in a step for
     /// [`Input::Deadline`].
+    #[inline]
     pub fn tick(&mut self) {
         self.ticks += 1;
     }

@@ -14,6 +14,7 @@ pub(super) struct Contact {
 }
 
 impl Contact {
+    #[inline]
     pub(super) fn new(term: u64, at_ns: u64) -> Self {
         Self { term, at_ns, has_campaigned: false }
     }
@@ -41,6 +42,7 @@ impl Contact {
     }
 
     /// False once the server must listen to candidates, unless it leads.
+    #[inline]
     pub(super) fn may_stick(&self, now_ns: u64, longest_timeout_ns: u64) -> bool {
         !self.has_campaigned || now_ns < self.at_ns.saturating_add(longest_timeout_ns)
     }

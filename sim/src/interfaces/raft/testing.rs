@@ -3,8 +3,8 @@
 use super::{Node, Raft, Rules};
 use crate::analysis::run::campaign::CampaignReport;
 use crate::analysis::run::scenario::Scenario;
-use crate::model::plan::Nemesis;
-use crate::simulator::subject::{Subject, Synchronous};
+use crate::nemesis::Nemesis;
+use sim_engine::simulator::subject::{Subject, Synchronous};
 
 /// A [`Raft`] that is ready to run: [`Node<R>`], or [`Synchronous<Node<R>>`] if it waits for its writes.
 #[diagnostic::on_unimplemented(note = "for a type that implements `Raft`, name `sim::raft::Node<{Self}>`")]
@@ -45,11 +45,11 @@ pub fn scenario<S: Connected>(nemesis: Nemesis, settings: S::Settings) -> Scenar
 pub fn any_plan<S: Connected>(
     nemesis: Nemesis,
     settings: S::Settings,
-) -> impl proptest::strategy::Strategy<Value = crate::model::plan::Plan<S::Settings>> {
+) -> impl proptest::strategy::Strategy<Value = sim_engine::model::plan::Plan<S::Settings>> {
     let (rules, mut nemesis) = (S::RULES, S::RULES.fit(nemesis));
     crate::analysis::run::supported::add_supported_faults(
         &mut nemesis,
-        &crate::simulator::subject::AnySettings::of::<S>(settings.clone()),
+        &sim_engine::simulator::subject::AnySettings::of::<S>(settings.clone()),
     );
     nemesis.remove(&Vec::from_iter(rules.options.without.names()));
     crate::interfaces::cargo_test::strategies::any_plan_of(

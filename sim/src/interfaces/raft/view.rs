@@ -1,11 +1,11 @@
 //! Turns the state of a server into what the checkers see.
 //!
-//! This runs after every step. Nothing here is generic, so it is optimised with `sim` even if the user's crate is not.
+//! This runs after every step. It is generic or inlined, and so optimised with the user's crate, although `sim` is not.
 
 use super::log::{LogCopy, entry_at, term_and_vote};
 use super::{Entry, Log};
-use crate::base::{MAX_NODES, Membership, NodeId};
-use crate::simulator::subject::{LogEntry, Observation, Role};
+use sim_engine::base::{MAX_NODES, Membership, NodeId};
+use sim_engine::simulator::subject::{LogEntry, Observation, Role};
 
 /// What a server has shown and written so far.
 pub(super) struct View {
@@ -27,7 +27,7 @@ pub(super) struct View {
 
 impl View {
     /// The view of a server that has started from `disk`, and has `log` in memory.
-    pub(super) fn new(log: &dyn Log, disk: &dyn Log) -> Self {
+    pub(super) fn new(log: &impl Log, disk: &impl Log) -> Self {
         Self {
             is_stale: true,
             members: None,
@@ -41,18 +41,18 @@ impl View {
 
     /// The server starts a write, which will lead to `disk`. Returns the first log index that the write changes, and
     /// whether it stores a snapshot.
-    pub(super) fn write(&mut self, disk: &dyn Log) -> (Option<u64>, bool) {
+    pub(super) fn write(&mut self, disk: &impl Log) -> (Option<u64>, bool) {
         let before = std::mem::replace(&mut self.written_snapshot, disk.snapshot());
         (self.written.follow(disk, self.written_snapshot.1), self.written_snapshot != before)
     }
 
+    #[inline]
     pub(super) fn write_failed(&mut self) {
         self.written_snapshot = (0, 0);
     }
 
     /// `status` is the result of [`Raft::status`](super::Raft::status). Update [`members`](Self::members) first.
-    #[expect(clippy::unnecessary_wraps, reason = "unoptimised code would copy the result to wrap it")]
-    pub(super) fn observe(&mut self, log: &dyn Log, status: (Role, u64, u64)) -> Option<Observation> {
+    pub(super) fn observe(&mut self, log: &impl Log, status: (Role, u64, u64)) -> Observation {
         let ((role, commit_index, applied_index), (term, index)) = (status, log.snapshot());
         // A lone voter can append, commit and compact an entry in one step. The checkers must see the entry, so they
         // get it from the writes, and learn of the snapshot one observation later.
@@ -68,7 +68,7 @@ impl View {
         }
         self.shown.forget_up_to(index);
         self.written.forget_up_to(self.shown_snapshot.min(self.written_snapshot.1));
-        Some(Observation {
+        Observation {
             term_and_vote: term_and_vote(log),
             role,
             commit_index,
@@ -78,18 +78,18 @@ impl View {
             log_changed_from,
             snapshot_index: self.shown_snapshot,
             membership: self.members,
-        })
+        }
     }
 
-    pub(super) fn log_entry(&self, log: &dyn Log, index: u64) -> Option<LogEntry> {
+    pub(super) fn log_entry(&self, log: &impl Log, index: u64) -> Option<LogEntry> {
         Some(self.entry(log, index)?.entry)
     }
 
-    pub(super) fn log_membership(&self, log: &dyn Log, index: u64) -> Option<Membership> {
+    pub(super) fn log_membership(&self, log: &impl Log, index: u64) -> Option<Membership> {
         self.entry(log, index)?.members
     }
 
-    fn entry(&self, log: &dyn Log, index: u64) -> Option<Entry> {
+    fn entry(&self, log: &impl Log, index: u64) -> Option<Entry> {
         if !self.is_stale
             && index >= self.read_from
             && let Some(entry) = self.shown.get(index)
@@ -106,25 +106,32 @@ impl View {
 /// Joins the match indexes of a leader with its next indexes, and yields each follower with both.
 pub(super) struct Followers {
     /// The id, the match index, and the next index if the leader has one.
-    all: Vec<(NodeId, u64, Option<u64>)>,
+    all: [(NodeId, u64, Option<u64>); MAX_NODES],
+    count: usize,
     /// The number of followers without a next index.
     pub(super) incomplete: usize,
     yielded: usize,
 }
 
 impl Followers {
+    #[inline]
     pub(super) fn new() -> Self {
-        Self { all: Vec::with_capacity(MAX_NODES), incomplete: 0, yielded: 0 }
+        Self { all: [(NodeId(0), 0, None); MAX_NODES], count: 0, incomplete: 0, yielded: 0 }
     }
 
+    #[inline]
     pub(super) fn add(&mut self, follower: NodeId, match_index: u64) {
-        self.all.push((follower, match_index, None));
-        self.incomplete += 1;
+        if let Some(place) = self.all.get_mut(self.count) {
+            *place = (follower, match_index, None);
+            self.count += 1;
+            self.incomplete += 1;
+        }
     }
 
     /// Only the first call for a follower counts. Other nodes are ignored.
+    #[inline]
     pub(super) fn set_next(&mut self, node: NodeId, next_index: u64) {
-        for (follower, _, next) in &mut self.all {
+        for (follower, _, next) in &mut self.all[..self.count] {
             if *follower == node && next.is_none() {
                 *next = Some(next_index);
                 self.incomplete -= 1;
@@ -136,8 +143,9 @@ impl Followers {
 impl Iterator for Followers {
     type Item = (NodeId, u64, u64);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
-        let &(follower, match_index, next_index) = self.all.get(self.yielded)?;
+        let &(follower, match_index, next_index) = self.all[..self.count].get(self.yielded)?;
         self.yielded += 1;
         Some((follower, match_index, next_index.unwrap_or(match_index.saturating_add(1))))
     }

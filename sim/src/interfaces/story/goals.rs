@@ -7,11 +7,11 @@ use super::messages::is_between;
 use super::script::Ending;
 use super::steps::{names, with};
 use super::{Request, Script};
-use crate::base::{HostSet, NodeId};
 use crate::interfaces::raft::nanos;
-use crate::simulator::subject::Role;
-use crate::simulator::world::HeldMessage;
-use crate::simulator::world::by_hand::HandMove;
+use sim_engine::base::{HostSet, NodeId};
+use sim_engine::simulator::subject::Role;
+use sim_engine::simulator::world::HeldMessage;
+use sim_engine::simulator::world::by_hand::HandMove;
 
 /// The time that a goal may take, in longest election timeouts.
 const PATIENCE: u64 = 50;

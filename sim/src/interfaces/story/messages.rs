@@ -5,9 +5,9 @@ use std::fmt;
 use super::Script;
 use super::script::Ending;
 use super::steps::names;
-use crate::base::HostSet;
-use crate::simulator::world::HeldMessage;
-use crate::simulator::world::by_hand::{HandMove, Parcel};
+use sim_engine::base::HostSet;
+use sim_engine::simulator::world::HeldMessage;
+use sim_engine::simulator::world::by_hand::{HandMove, Parcel};
 
 /// A selection of the messages in flight, in the order in which they were sent. Delivering, dropping, holding or
 /// duplicating an empty selection fails the story.

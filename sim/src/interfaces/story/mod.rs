@@ -36,8 +36,8 @@ pub use self::reading::Answer;
 pub use self::script::{Request, Script};
 pub use self::transcript::Transcript;
 use crate::interfaces::raft::{Connected, Rules};
-use crate::model::plan::Nemesis;
-use crate::simulator::subject::{AnySettings, Subject};
+use crate::nemesis::Nemesis;
+use sim_engine::simulator::subject::{AnySettings, Subject};
 
 /// The cluster on which scripts are played: three servers, unless you ask for [others](Self::servers).
 #[derive(Clone, Debug)]

@@ -10,12 +10,13 @@ use crate::analysis::report::ledger::run_warnings;
 use crate::analysis::report::unchecked::unexplained_copy;
 use crate::analysis::run::{AnyScenario, AnyWorld, RunReport};
 use crate::analysis::shrink::folder::timeline_of;
-use crate::base::{Environment, HostSet, MAX_NODES, NodeSet, catch_panic, file_name, wrapped};
 use crate::interfaces::cargo_test;
 use crate::interfaces::cargo_test::screen::{LINES, count, folded, within, without_middle};
-use crate::model::plan::{Clients, Decisions, DiskPlan, Effect, Fault, Nemesis, Network, Plan, Step};
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::trace::{brief_events, decisive_events};
+use crate::nemesis::Nemesis;
+use crate::trace::{brief_events, decisive_events};
+use sim_engine::base::{Environment, HostSet, MAX_NODES, NodeSet, catch_panic, file_name, wrapped};
+use sim_engine::model::plan::{Clients, Decisions, DiskPlan, Effect, Fault, Network, Plan, Step};
+use sim_engine::simulator::subject::AnyPlan;
 
 /// The seed of every story. So a script has the same effect whichever seed goes on after it.
 pub(super) const SEED: u64 = 0;

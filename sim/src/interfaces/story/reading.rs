@@ -3,9 +3,9 @@
 use super::script::Asked;
 use super::steps::names;
 use super::{Request, Script};
-use crate::base::{HostSet, MAX_NODES, NodeId};
-use crate::histories::linearizability::{Outcome, Verb};
-use crate::simulator::subject::{LogEntry, Role};
+use sim_engine::base::{HostSet, MAX_NODES, NodeId};
+use sim_engine::histories::linearizability::{Outcome, Verb};
+use sim_engine::simulator::subject::{LogEntry, Role};
 
 const NAMES: [&str; MAX_NODES] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 

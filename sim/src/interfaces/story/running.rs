@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::Script;
-use crate::base::{HostSet, NodeId};
-use crate::simulator::world::by_hand::HandMove;
+use sim_engine::base::{HostSet, NodeId};
+use sim_engine::simulator::world::by_hand::HandMove;
 
 /// So many messages in a row take as long as the shortest election timeout.
 const MESSAGES_IN_TIMEOUT: u64 = 200;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use super::transcript::Diary;
 use crate::analysis::run::AnyWorld;
-use crate::base::{HostSet, NodeId, node_names, wrapped};
-use crate::histories::linearizability::Access;
 use crate::interfaces::raft::Rules;
-use crate::simulator::subject::{AnyAdapter, LogEntry, RequestId, Role};
-use crate::simulator::world::by_hand::{Hand, HandMove};
+use sim_engine::base::{HostSet, NodeId, node_names, wrapped};
+use sim_engine::histories::linearizability::Access;
+use sim_engine::simulator::subject::{AnyAdapter, LogEntry, RequestId, Role};
+use sim_engine::simulator::world::by_hand::{Hand, HandMove};
 
 /// So many events take as long as the shortest election timeout.
 const EVENTS_IN_TIMEOUT: u64 = 20_000;

@@ -9,14 +9,14 @@ use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::ledger::Ledger;
 use crate::analysis::run::{AnyScenario, AnyWorld, CampaignReport, RunReport, repeated_by};
 use crate::analysis::shrink::spelled_out;
-use crate::base::Environment;
-use crate::base::environment::SHRINK;
 use crate::interfaces::cargo_test;
 use crate::interfaces::cargo_test::failure::{of_tape, replay_command};
 use crate::interfaces::cargo_test::remembered::Remembered;
 use crate::interfaces::cargo_test::screen::{Screen, files_of};
-use crate::model::findings::Class;
-use crate::model::plan::PlanError;
+use sim_engine::base::Environment;
+use sim_engine::base::environment::SHRINK;
+use sim_engine::model::findings::Class;
+use sim_engine::model::plan::PlanError;
 
 impl Story {
     /// Lets `seeds` go on from the call of `try_seeds` with the number `fork`. An error is the text of the test.

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::script::{Asked, Ending, Purpose};
 use super::{Request, Script};
-use crate::base::{HostSet, NodeId, NodeSet};
-use crate::histories::linearizability::{Access, Verb};
 use crate::interfaces::raft::{Feature, nanos};
-use crate::model::plan::{Effect, Fault, LONGEST_NS, Operation, WriteError};
-use crate::simulator::subject::{RequestId, Role};
-use crate::simulator::world::by_hand::HandMove;
+use sim_engine::base::{HostSet, NodeId, NodeSet};
+use sim_engine::histories::linearizability::{Access, Verb};
+use sim_engine::model::plan::{Effect, Fault, LONGEST_NS, Operation, WriteError};
+use sim_engine::simulator::subject::{RequestId, Role};
+use sim_engine::simulator::world::by_hand::HandMove;
 
 /// A server that lets so many deadlines pass without a sign of life will never show one.
 const MAX_DEADLINES: u32 = 10_000;

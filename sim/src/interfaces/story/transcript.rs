@@ -7,11 +7,11 @@ use super::script::Outcome;
 use super::{Answer, Request, Script};
 use crate::analysis::report::page::{Title, run_page};
 use crate::analysis::run::AnyWorld;
-use crate::base::{HostSet, NodeId, PerNode, WIDTH};
 use crate::interfaces::cargo_test;
-use crate::simulator::subject::{Role, SubjectInfo};
-use crate::simulator::trace::{Length, Slice, with_legend};
-use crate::simulator::world::HeldMessage;
+use crate::trace::{Length, Slice, with_legend};
+use sim_engine::base::{HostSet, NodeId, PerNode, WIDTH};
+use sim_engine::simulator::subject::{Role, SubjectInfo};
+use sim_engine::simulator::world::HeldMessage;
 
 /// A run of so many entries of one term is written as `term×count`.
 const LONG_RUN: usize = 4;

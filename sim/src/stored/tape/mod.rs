@@ -20,14 +20,13 @@ pub(crate) use self::origin::Origin;
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub use self::variations::Variations;
 pub(crate) use self::variations::{Evidence, MAX_REPEATS, MAX_VARIATIONS, TestPlan};
-use crate::base::{
-    Choices, MAX_HOSTS, NodeId, label_of, node_names, one_line, parse_seed, path_of, static_name, without_mark,
-};
-pub use crate::model::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
-use crate::model::plan::{LONGEST_NS, Plan, PlanError};
-use crate::simulator::checkers::to_switch_off;
-use crate::simulator::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
-use crate::stored::plans::{StoredPlan, count_roles};
+use crate::support::{path_of, without_mark};
+use sim_engine::base::{Choices, MAX_HOSTS, NodeId, label_of, node_names, one_line, parse_seed, static_name};
+pub use sim_engine::model::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
+use sim_engine::model::plan::{LONGEST_NS, Plan, PlanError};
+use sim_engine::simulator::checkers::to_switch_off;
+use sim_engine::simulator::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
+use sim_engine::stored::plans::{StoredPlan, count_roles};
 
 /// The format of the tapes that this version writes. It reads all earlier ones too.
 pub const VERSION: u32 = 5;
@@ -331,7 +330,7 @@ impl AnyTape {
             jitter: Choices::new(seed).jitter(NodeId(0), 0, None),
         };
         // Otherwise a node that cannot start would be reported as a crash of the protocol, although the tape is wrong.
-        if let Err(problem) = crate::simulator::world::nodes::machines::try_start(&settings, setup, seed) {
+        if let Err(problem) = sim_engine::simulator::world::nodes::machines::try_start(&settings, setup, seed) {
             return wrong(format!("plan.settings: no node starts with them: {}", problem.replace('\n', " ")));
         }
         let is_scripted = written.otherwise == Otherwise::Nothing && written.plan.recovery.is_none();

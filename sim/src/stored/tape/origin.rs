@@ -4,7 +4,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::Value;
 
 use super::{Stored, TapeError, Written, label, parse};
-use crate::base::parse_seed;
+use sim_engine::base::parse_seed;
 
 /// The run of a test that has failed. The tape may be shrunk from it, or from the run of one of the next seeds.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -6,7 +6,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::simulator::subject::SubjectInfo;
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// The largest number of keys of the settings that are examined. Each takes a reading of all settings.
 const MAX_EXAMINED: usize = 64;

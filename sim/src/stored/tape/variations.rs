@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Current, TapeError, label};
-use crate::model::plan::Plan;
+use sim_engine::model::plan::Plan;
 
 /// The most variations that a tape may record, and that one search tries.
 pub(crate) const MAX_VARIATIONS: u64 = 1_000_000;

@@ -19,12 +19,12 @@ use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
 use super::search::search;
-use crate::analysis::coverage::states::State;
-use crate::model::findings::Failure;
-use crate::model::plan::{Clients, DiskPlan, Plan, PlanError};
-use crate::simulator::subject::{AnyPlan, Explorable, Searched, SearchedSubject};
-use crate::simulator::trace::Record;
-use crate::simulator::world::Bounds;
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::{Clients, DiskPlan, Plan, PlanError};
+use sim_engine::simulator::subject::{AnyPlan, Explorable, Searched, SearchedSubject};
+use sim_engine::simulator::trace::Record;
+use sim_engine::simulator::world::Bounds;
+use sim_engine::simulator::world::search::abstraction::State;
 
 /// The plan of a search by [`explore`], for a cluster of `nodes`.
 ///

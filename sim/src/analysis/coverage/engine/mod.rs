@@ -8,11 +8,11 @@
 pub(crate) mod explore;
 mod search;
 
-pub use crate::base::fingerprint::Fingerprint;
-pub use crate::model::plan::order::{Engine, Pct};
-pub use crate::simulator::subject::explorable::Explorable;
-pub use crate::simulator::world::search::moves::Bounds;
 pub use explore::{Exploration, Verdict, explore, search_plan};
+pub use sim_engine::base::fingerprint::Fingerprint;
+pub use sim_engine::model::plan::order::{Engine, Pct};
+pub use sim_engine::simulator::subject::explorable::Explorable;
+pub use sim_engine::simulator::world::search::moves::Bounds;
 
 /// The names of all engines, each with a description.
 pub const ALL: &[(&str, &str)] = &[

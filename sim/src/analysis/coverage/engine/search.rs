@@ -9,19 +9,17 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::explore::{Exploration, Verdict};
-use crate::analysis::coverage::states::State;
-use crate::base::logs::Route;
-use crate::base::{NodeId, Seen, boxed};
-use crate::model::findings::Failure;
-use crate::model::plan::PlanError;
-use crate::simulator::checkers::Checkers;
-use crate::simulator::log_facts;
-use crate::simulator::subject::{AnyPlan, SearchedSubject};
-use crate::simulator::world;
-use crate::simulator::world::{Bounds, Move};
+use crate::trace::current;
+use sim_engine::base::logs::Route;
+use sim_engine::base::{NodeId, Seen, boxed};
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::PlanError;
+use sim_engine::simulator::subject::{AnyPlan, SearchedSubject};
+use sim_engine::simulator::world::search::abstraction::State;
+use sim_engine::simulator::world::{Bounds, Move, Position};
+use sim_histories::PLUGINS;
 
 /// A state of a search, judged by all checkers.
-type Position<'a> = world::Position<'a, Checkers>;
 
 /// The number of states in a part.
 const PART: usize = 512;
@@ -93,7 +91,7 @@ pub(super) fn search(
 
 impl Search<'_> {
     fn run(&mut self, jobs: usize, watch: &mut dyn FnMut(u32, u64)) -> Result<Verdict, PlanError> {
-        let start = Position::start(self.plan, self.subject, false, log_facts::reader)?;
+        let start = Position::start(self.plan, self.subject, None, PLUGINS)?;
         if let Some(failure) = start.failure() {
             return Ok(Verdict::Violated(failure.clone(), Vec::new()));
         }
@@ -155,7 +153,7 @@ impl Search<'_> {
     fn expand_all(&self, states: Range<usize>, jobs: usize) -> Result<Vec<Vec<Tried>>, PlanError> {
         let parts: Vec<_> = divided(states, PART).map(|part| (part, OnceLock::new())).collect();
         let next = AtomicUsize::new(0);
-        let caller = crate::base::Caller::current();
+        let caller = sim_engine::base::Caller::current();
         let work = || {
             let _called = caller.enter();
             while let Some((part, result)) = parts.get(next.fetch_add(1, Ordering::Relaxed)) {
@@ -175,7 +173,7 @@ impl Search<'_> {
     fn expand_part(&self, part: Range<usize>) -> Result<Vec<Tried>, PlanError> {
         // Each move opens this route too, which costs little once it is open.
         let _log_route = Route::Nowhere.open();
-        let mut position = Position::start(self.plan, self.subject, false, log_facts::reader)?;
+        let mut position = Position::start(self.plan, self.subject, None, PLUGINS)?;
         // The places of the states on the way to the current one. Neighbours share most of them.
         let (mut trail, mut path, mut moves) = (Vec::new(), Vec::new(), Vec::new());
         let mut tried = Vec::new();
@@ -229,7 +227,7 @@ impl Search<'_> {
 
     /// Repeats the moves up to `last`, which fails, and records their events.
     fn retrace(&self, last: Branch, failure: Failure) -> Result<Verdict, PlanError> {
-        let mut position = Position::start(self.plan, self.subject, true, log_facts::reader)?;
+        let mut position = Position::start(self.plan, self.subject, Some(current::event_begins), PLUGINS)?;
         let mut path = Vec::new();
         self.path_to(last.parent as usize, &mut path);
         for place in path {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::State;
-use crate::base::sort_by_key;
+use sim_engine::base::sort_by_key;
+use sim_engine::simulator::world::search::abstraction::State;
 
 /// The states that the runs of a campaign reached. The order in which runs are added makes no difference.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

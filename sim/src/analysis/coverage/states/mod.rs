@@ -18,12 +18,13 @@
 
 mod coverage;
 
-pub use crate::simulator::world::search::abstraction::State;
 pub use coverage::Coverage;
+pub use sim_engine::simulator::world::search::abstraction::State;
 
+use crate::analysis::run::any_world::Look;
 use crate::analysis::run::{AnyScenario, AnyWorld, RunReport, Scenario};
-use crate::model::plan::PlanError;
-use crate::simulator::subject::{AnyAdapter, Subject};
+use sim_engine::model::plan::PlanError;
+use sim_engine::simulator::subject::{AnyAdapter, Subject};
 
 /// Like [`run_seed`](crate::run::run_seed), and also returns the distinct states of the run.
 ///
@@ -34,26 +35,26 @@ pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunRepo
 }
 
 pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
-    let (report, states) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
+    of_seed_and(scenario, seed, &mut |_, _| {})
+}
+
+/// Like [`of_seed`], and lets `look` inspect the finished run.
+pub(crate) fn of_seed_and(
+    scenario: &AnyScenario,
+    seed: u64,
+    look: Look<'_>,
+) -> Result<(RunReport, Vec<State>), PlanError> {
+    let (report, states) = scenario.world(seed)?.with_nodes(|world, adapter| {
+        let result = finish(world, adapter, seed);
+        look(world, adapter);
+        result
+    });
     Ok((scenario.check_repeatable(report)?, states))
 }
 
 /// Runs `world` to its end, after which its nodes may be gone. Returns its report and its distinct states.
 pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (RunReport, Vec<State>) {
     let mut states = Vec::new();
-    // A filter of 4,096 bits, with one bit set for each visited state. It spares most searches in `states`.
-    let mut filter = [0_u64; 64];
-    world.finish_for_good(adapter, &mut |world, adapter| {
-        while let Some(state) = world.run_to_next_state(adapter) {
-            // The highest 12 bits of a multiplicative hash.
-            let hash = state.0.wrapping_mul(0x9E37_79B1) as usize >> 20;
-            let word = &mut filter[hash / 64];
-            let bit = 1 << (hash % 64);
-            if *word & bit == 0 || states.iter().rev().all(|visited| *visited != state) {
-                *word |= bit;
-                states.push(state);
-            }
-        }
-    });
+    world.finish_for_good(adapter, &mut |world, adapter| world.run_with_states(adapter, &mut states));
     (RunReport::of(world, seed), states)
 }

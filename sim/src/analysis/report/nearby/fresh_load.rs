@@ -5,10 +5,10 @@
 //! its one hold stops another poll. No small change repairs all that. So the clients make new requests, and the holds
 //! recur.
 
-use crate::base::{Choice, in_ms};
-use crate::model::plan::nemesis::draw_place;
-use crate::model::plan::{Clients, Effect, Fault, Step};
-use crate::simulator::subject::AnyPlan;
+use crate::nemesis::draw_place;
+use sim_engine::base::{Choice, in_ms};
+use sim_engine::model::plan::{Clients, Effect, Fault, Step};
+use sim_engine::simulator::subject::AnyPlan;
 
 /// About so many requests are added to a run.
 const REQUESTS: u64 = 64;

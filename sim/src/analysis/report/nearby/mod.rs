@@ -17,14 +17,14 @@ use super::conclusion::{Cause, Conclusion};
 use super::ledger::unserved;
 use crate::analysis::run::growth::counts_memory;
 use crate::analysis::run::{AnyWorld, RunReport};
-use crate::base::one_line;
-use crate::histories::raft_facts::RULES;
-use crate::model::findings::{Code, Failure, checker_in};
-use crate::model::plan::{Decision, Otherwise, PlanError};
-use crate::simulator::checkers::all_of;
-use crate::simulator::trace::history;
-use crate::stored::signatures::{false_assertion_in, is_growth_of_memory};
 use crate::stored::tape::{AnyTape, CLEAN, Evidence, Variations, distance, nearest};
+use sim_engine::base::one_line;
+use sim_engine::model::findings::{Code, Failure, checker_in};
+use sim_engine::model::plan::{Decision, Otherwise, PlanError};
+use sim_engine::simulator::checkers::all_of;
+use sim_engine::simulator::trace::history;
+use sim_engine::stored::signatures::{false_assertion_in, is_growth_of_memory};
+use sim_histories::raft_facts::RULES;
 
 /// A signature that differs from the expected one in so many characters at most is taken for the one that was meant.
 const MAX_TYPOS: usize = 3;

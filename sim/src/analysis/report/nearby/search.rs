@@ -9,13 +9,13 @@ use std::ops::Range;
 use super::variation::Variation;
 use super::{Nearby, test_plan};
 use crate::analysis::run::AnyWorld;
-use crate::base::Threads;
-use crate::model::findings::{Failure, without_numbers};
-use crate::model::plan::Plan;
-use crate::simulator::trace::History;
-use crate::simulator::trace::history::reports::RequestCounts;
-use crate::stored::signatures::false_assertion_in;
 use crate::stored::tape::{AnyTape, Evidence, MAX_VARIATIONS, TestPlan, Variations};
+use crate::support::Threads;
+use sim_engine::model::findings::{Failure, without_numbers};
+use sim_engine::model::plan::Plan;
+use sim_engine::simulator::trace::History;
+use sim_engine::simulator::trace::history::reports::RequestCounts;
+use sim_engine::stored::signatures::false_assertion_in;
 
 /// Runs are cheap until they have had so many events together. The first [`FEW_RUNS`] may have more.
 const CHEAP_EVENTS: u64 = 300_000;

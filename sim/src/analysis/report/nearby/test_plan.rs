@@ -5,9 +5,9 @@
 //! are not counted as evidence, since the winner has had more than its share of luck in them.
 
 use super::search::{Attempt, Results, Search, Stage, attempt};
-use crate::model::findings::{Code, checker_in};
-use crate::model::plan::{Action, Calls, Effect, Plan};
 use crate::stored::tape::{AnyTape, Evidence, MAX_REPEATS, MAX_VARIATIONS, TestPlan, Variations};
+use sim_engine::model::findings::{Code, checker_in};
+use sim_engine::model::plan::{Action, Calls, Effect, Plan};
 
 /// The first plan with so many failures wins.
 const FAILURES: u64 = 4;

@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use super::fresh_load;
 use crate::analysis::run::AnyWorld;
-use crate::base::{Choice, Choices, NodeId, in_ms};
-use crate::model::plan::decisions::Message;
-use crate::model::plan::{Action, Clients, Decision, Decisions, Effect, Fault, Jitter, Otherwise, Plan, PlanError};
-use crate::simulator::subject::AnyPlan;
-use crate::simulator::world::playback::leeway::Leeway;
 use crate::stored::tape::{AnyTape, TestPlan};
+use sim_engine::base::{Choice, Choices, NodeId, in_ms};
+use sim_engine::model::plan::decisions::Message;
+use sim_engine::model::plan::{
+    Action, Clients, Decision, Decisions, Effect, Fault, Jitter, Otherwise, Plan, PlanError,
+};
+use sim_engine::simulator::subject::AnyPlan;
+use sim_engine::simulator::world::playback::leeway::Leeway;
 
 const MS: u64 = 1_000_000;
 const SHORT_NS: u64 = 256 * MS;
@@ -424,12 +426,12 @@ fn is_instant(decision: Decision) -> bool {
 
 /// True if the value of the decision is the time that something takes.
 fn is_delay(decision: Decision) -> bool {
-    use Decision::{Again, Answer, Disk, Latency, Request, Stale};
+    use sim_engine::model::plan::Decision::{Again, Answer, Disk, Latency, Request, Stale};
     matches!(decision, Latency(_) | Again(_) | Stale(_) | Request(_) | Answer(_) | Disk { .. })
 }
 
 fn message_of(decision: &mut Decision) -> Option<&mut Message> {
-    use Decision::{Again, Latency, Loss, Stale};
+    use sim_engine::model::plan::Decision::{Again, Latency, Loss, Stale};
     if let Latency(message) | Again(message) | Stale(message) | Loss(message) = decision { Some(message) } else { None }
 }
 

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 
-use crate::simulator::subject::Response;
-use crate::simulator::trace::{Record, What};
+use sim_engine::simulator::subject::Response;
+use sim_engine::simulator::trace::{Record, What};
 
 const BUCKETS: u64 = 120;
 

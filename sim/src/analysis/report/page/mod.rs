@@ -18,12 +18,13 @@ use self::load::Load;
 use self::packing::Packed;
 use super::story::Story;
 use crate::analysis::run::AnyWorld;
-use crate::base::NodeId;
-use crate::model::findings::Failure;
-use crate::simulator::checkers;
-use crate::simulator::checkers::Definition;
-use crate::simulator::subject::RequestId;
-use crate::simulator::trace::{Puzzle, Record, Slice};
+use crate::trace::Slice;
+use sim_engine::base::NodeId;
+use sim_engine::model::findings::Failure;
+use sim_engine::simulator::checkers;
+use sim_engine::simulator::checkers::Definition;
+use sim_engine::simulator::subject::RequestId;
+use sim_engine::simulator::trace::{Puzzle, Record};
 
 /// The page, with [`PLACE`] where the data belongs.
 const TEMPLATE: &str = include_str!("../../../../page/dist/run.html");

@@ -8,15 +8,16 @@ mod turning_point;
 
 use std::sync::Arc;
 
-pub use crate::model::plan::parts::Part;
+pub use sim_engine::model::plan::parts::Part;
 pub use turning_point::{Share, TurningPoint, Turns};
 
 use crate::analysis::run::run_taped;
-use crate::base::{Choices, Threads};
-use crate::model::findings::Failure;
-use crate::model::plan::{Decision, Decisions, Otherwise, Plan, PlanError};
-use crate::simulator::subject::{AnyPlan, Subject};
 use crate::stored::tape::{AnyTape, Tape};
+use crate::support::Threads;
+use sim_engine::base::Choices;
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::{Decision, Decisions, Otherwise, Plan, PlanError};
+use sim_engine::simulator::subject::{AnyPlan, Subject};
 
 /// The number of reruns, each with redrawn small choices, from which a `Share` is computed.
 pub(crate) const REROLLS: u64 = 16;

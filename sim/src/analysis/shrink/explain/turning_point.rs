@@ -12,9 +12,9 @@ use litemap::LiteMap;
 
 use super::{REROLLS, Stop};
 use crate::analysis::run::AnyWorld;
-use crate::model::findings::{Failure, FailureKind};
-use crate::model::plan::{Decisions, PlanError};
-use crate::simulator::subject::AnyPlan;
+use sim_engine::model::findings::{Failure, FailureKind};
+use sim_engine::model::plan::{Decisions, PlanError};
+use sim_engine::simulator::subject::AnyPlan;
 
 /// How many of several runs fail in the same way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,9 +6,9 @@
 
 use super::{borders, end_of_faults, without};
 use crate::analysis::shrink::tries::{Candidate, FailingRun, Tries};
-use crate::base::{Choices, HostSet};
-use crate::model::plan::{Action, Calls, Effect, Fault, WriteError};
-use crate::simulator::subject::AnyPlan;
+use sim_engine::base::{Choices, HostSet};
+use sim_engine::model::plan::{Action, Calls, Effect, Fault, WriteError};
+use sim_engine::simulator::subject::AnyPlan;
 
 const TRIES: u32 = 32;
 /// The time for a cluster to come back and show the loss, in its longest timeouts.

@@ -13,9 +13,9 @@ mod failed_syncs;
 
 use super::coarse::end_at_violation;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::{Choices, sort_by_key};
-use crate::model::plan::{Action, Burst, CallTrigger, Calls, Effect, Plan, Step};
-use crate::simulator::subject::AnyPlan;
+use sim_engine::base::{Choices, sort_by_key};
+use sim_engine::model::plan::{Action, Burst, CallTrigger, Calls, Effect, Plan, Step};
+use sim_engine::simulator::subject::AnyPlan;
 
 /// The numbers of tries with other seeds. After each, rounds are removed with the seed that there is.
 const EFFORTS: [u64; 3] = [15, 63, 511];
@@ -187,7 +187,7 @@ fn try_load_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> O
     let (think_ns, _) = bursts.clone().min()?;
     let for_ns = MORE_LOAD * bursts.filter(|burst| burst.0 == think_ns).map(|(_, for_ns)| for_ns).sum::<u64>();
     let (at_ns, seeds, made) = (borders(&failing.plan)[0], Choices::new(tries.seed()), tries.made());
-    let bursts = vec![Burst { at_ns, for_ns, think_ns, after_steps: 0 }];
+    let bursts = vec![Burst::new(at_ns, for_ns, think_ns)];
     let plan = Plan { bursts, steps: Vec::new(), duration_ns: at_ns + for_ns, ..failing.plan.clone() };
     let candidate = |number| {
         Candidate::new(plan.clone(), failing.decisions.clone()).with_seed(seeds.rerolled(made + number).seed())
@@ -200,7 +200,7 @@ fn try_load_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> O
 /// no bursts, since requests may repair the damage. `None` for one variant in three, which stays as it is.
 fn tied_to_call(failing: &FailingRun, from_ns: u64, variant: u64) -> Option<AnyPlan> {
     let ((wait, kind), mut plan) = (failing.recording.last_call?, failing.plan.clone());
-    let Step { at_ns, action } = plan.steps.iter_mut().filter(|step| step.waits_for_call()).nth(wait)?;
+    let Step { at_ns, action, .. } = plan.steps.iter_mut().filter(|step| step.waits_for_call()).nth(wait)?;
     // The other aims choose a node, such as the leader.
     let Action::OnCall(
         CallTrigger { calls: calls @ (Calls::Rare(_) | Calls::Cuts | Calls::Lines | Calls::All), nth, for_ns },

@@ -10,7 +10,9 @@ use serde_json::{Map, Value};
 use super::summary::row;
 use super::tally::{Group, Tally};
 use crate::command_line::numbers::{counted, grouped};
-use crate::simulator::subject::servers::{FINAL_RECOVERY, FIRST_BOOT, IDLE, LOAD, OTHER_PROGRAMS, RESTARTS, SET_UP};
+use sim_engine::simulator::subject::servers::{
+    FINAL_RECOVERY, FIRST_BOOT, IDLE, LOAD, OTHER_PROGRAMS, RESTARTS, SET_UP,
+};
 
 /// The time of the runs that check whether a seed repeats itself.
 const REPEATS: &str = "repeats";

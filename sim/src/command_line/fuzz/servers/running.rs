@@ -5,16 +5,18 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::{Costs, OTHER, REPEATS};
-use crate::analysis::coverage::states::{self, State};
+use crate::analysis::coverage::states;
 use crate::analysis::run::RunReport;
-use crate::base::{Interest, Threads};
 use crate::command_line::fuzz::report::Reporter;
 use crate::command_line::fuzz::running::{Fuzzer, Take};
 use crate::command_line::fuzz::tally::Tally;
-use crate::model::findings::Code;
-use crate::model::plan::PlanError;
-use crate::simulator::subject::servers::{MISSING_CALLS, SPENT};
-use crate::simulator::trace::history::reports::RequestCounts;
+use crate::support::Threads;
+use sim_engine::base::Interest;
+use sim_engine::model::findings::Code;
+use sim_engine::model::plan::PlanError;
+use sim_engine::simulator::subject::servers::{MISSING_CALLS, SPENT};
+use sim_engine::simulator::trace::history::reports::RequestCounts;
+use sim_engine::simulator::world::search::abstraction::State;
 
 /// How long the runs that have begun may go on after `time`.
 fn grace(time: Duration) -> Duration {

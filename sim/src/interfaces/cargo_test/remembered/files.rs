@@ -1,16 +1,15 @@
 //! The folder in the user's crate that has the remembered failures of a test.
 
 use std::cell::{Cell, RefCell};
-use std::env;
-use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
-use crate::base::environment::REMEMBER;
-use crate::base::{file_name, short_hash, wrapped};
 use crate::interfaces::cargo_test;
-use crate::model::findings::checker_in;
 use crate::stored::tape::AnyTape;
+use sim_engine::base::environment::REMEMBER;
+use sim_engine::base::{file_name, short_hash, wrapped};
+use sim_engine::model::findings::checker_in;
 
 /// Beside `Cargo.toml`.
 const FOLDER: &str = "raft-sim-failures";
@@ -54,7 +53,7 @@ pub(super) fn file_of(folder: &Path, tape: &AnyTape) -> PathBuf {
 pub(super) fn tapes_in(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path()).collect();
     files.retain(|file| file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")));
-    crate::base::sort_by_key(&mut files, Clone::clone);
+    sim_engine::base::sort_by_key(&mut files, Clone::clone);
     files
 }
 

@@ -9,12 +9,12 @@ use serde_json::Value;
 
 use crate::analysis::run::AnyScenario;
 use crate::analysis::run::goals::contains;
-use crate::base::HostSet;
-use crate::model::plan::{
+use crate::nemesis::harms_its_hosts;
+use sim_engine::base::HostSet;
+use sim_engine::model::plan::{
     Clients, Decision, Decisions, Effect, Engine, FaultClass, Operation, OperationClass, Otherwise, Outside,
-    harms_its_hosts,
 };
-use crate::simulator::subject::{AnyPlan, AnySettings};
+use sim_engine::simulator::subject::{AnyPlan, AnySettings};
 
 /// So many plans are drawn at most. They begin at the seed that has failed, and cover all that shrinking has tried.
 const PLANS: u64 = 512;

@@ -14,12 +14,13 @@ use super::screen::{Screen, files_of};
 use crate::analysis::report::nearby::{Nearby, Search};
 use crate::analysis::run::AnyScenario;
 use crate::analysis::shrink::{AnyShrunk, as_it_is};
-use crate::base::outputs::replace;
-use crate::base::{Environment, one_line, sort_by_key, text_file};
 use crate::interfaces::cargo_test;
-use crate::model::findings::{Class, Failure, checker_in, for_any_checkout};
-use crate::model::plan::{Decisions, Engine, Otherwise, Pct};
 use crate::stored::tape::{AnyTape, Evidence, MAX_BYTES, Origin, label};
+use crate::support::outputs::replace;
+use crate::support::text_file;
+use sim_engine::base::{Environment, one_line, sort_by_key};
+use sim_engine::model::findings::{Class, Failure, checker_in, for_any_checkout};
+use sim_engine::model::plan::{Decisions, Engine, Otherwise, Pct};
 
 /// The variations of all tapes together may cost the work of the test's seeds divided by this number.
 const SHARE: u64 = 3;

@@ -12,16 +12,17 @@ use crate::analysis::run::Scenario;
 use crate::analysis::shrink::claim::Claim;
 use crate::analysis::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
 use crate::analysis::shrink::{Shrinking, Sizes, shrink_tape_to};
-use crate::base::caller::{Called, Caller, Host};
-use crate::base::environment::TAPE;
-use crate::base::outputs::{Checksums, Place, choose, obstacle_at};
-use crate::base::{Environment, run_name, text_file, wrapped};
 use crate::interfaces::cargo_test;
 use crate::interfaces::cargo_test::screen::Screen;
-use crate::model::findings::Failure;
-use crate::model::plan::{Decisions, Plan};
-use crate::simulator::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::stored::tape::{AnyTape, MAX_BYTES, Tape, warnings};
+use crate::support::outputs::{Checksums, Place, choose, obstacle_at};
+use crate::support::text_file;
+use sim_engine::base::caller::{Called, Caller, Host};
+use sim_engine::base::environment::TAPE;
+use sim_engine::base::{Environment, run_name, wrapped};
+use sim_engine::model::findings::Failure;
+use sim_engine::model::plan::{Decisions, Plan};
+use sim_engine::simulator::subject::{AnyPlan, Subject, SubjectInfo};
 
 /// The file with the failing case.
 const CASE: &str = "case.json";

@@ -112,9 +112,10 @@ use proptest::test_runner::FileFailurePersistence;
 
 pub use self::check::{check_plan, check_plan_in};
 use self::shrinking::Drawn;
-use crate::base::environment::TAPE;
-use crate::base::{Choice, MAX_NODES, static_name};
-use crate::model::plan::{Clients, DiskPlan, FaultClass, Nemesis, Network, Plan, RecoveryPhase, Step, TimedOperation};
+use crate::nemesis::Nemesis;
+use sim_engine::base::environment::TAPE;
+use sim_engine::base::{Choice, MAX_NODES, static_name};
+use sim_engine::model::plan::{Clients, DiskPlan, FaultClass, Network, Plan, RecoveryPhase, Step, TimedOperation};
 
 /// Faults that every protocol for unreliable networks and machines survives. It need not trust clocks for that, or have
 /// members that change.
@@ -157,7 +158,7 @@ pub fn config(cases: u32) -> proptest::test_runner::Config {
     let folder = super::remembered::folder().filter(|_| std::env::var_os(TAPE).is_none());
     let file = folder.and_then(|folder| folder.join("proptest.txt").into_os_string().into_string().ok());
     let failure_persistence = file.map(|file| Box::new(FileFailurePersistence::Direct(static_name(&file))) as _);
-    proptest::test_runner::Config { failure_persistence, ..crate::base::property::property(cases) }
+    proptest::test_runner::Config { failure_persistence, ..crate::support::property::property(cases) }
 }
 
 /// Any plan that every protocol must survive: three or five nodes and a few clients, with lost, repeated and late

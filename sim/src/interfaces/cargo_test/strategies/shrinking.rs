@@ -7,7 +7,7 @@ use proptest::prelude::any;
 use proptest::strategy::{NewTree, Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
 
-use crate::base::{Choice, Choices};
+use sim_engine::base::{Choice, Choices};
 
 /// Makes a value simpler in one respect. It may leave the value as it is. It must never undo what another one does, or
 /// shrinking would not end.

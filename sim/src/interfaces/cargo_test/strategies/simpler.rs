@@ -1,8 +1,8 @@
 //! What counts as simpler: fewer, shorter and earlier faults, fewer nodes, a network and disks that do nothing bad.
 
 use super::shrinking::{Groups, Simplification};
-use crate::base::{HostSet, NodeId, NodeSet};
-use crate::model::plan::{
+use sim_engine::base::{HostSet, NodeId, NodeSet};
+use sim_engine::model::plan::{
     AskedStages, Background, Clients, DiskPlan, Effect, Fault, Network, Operation, Plan, RecoveryPhase, Step,
     TimedOperation,
 };

@@ -2,7 +2,7 @@
 
 use super::common::leader_of_all;
 use crate::interfaces::story::Script;
-use crate::simulator::subject::Role;
+use sim_engine::simulator::subject::Role;
 
 /// Two servers campaign at the same time, and each needs the vote of the other. With equal timeouts they would do so
 /// for ever. Random timeouts let one of them come first (paper §5.2).

@@ -22,10 +22,10 @@ use super::script::Ending;
 use super::{Script, Story, Transcript};
 use crate::analysis::report::unchecked::is_about_copy;
 use crate::analysis::run::RunReport;
-use crate::base::Environment;
 use crate::interfaces::cargo_test;
 use crate::interfaces::cargo_test::screen::{LINES, folded};
 use crate::interfaces::raft::Connected;
+use sim_engine::base::Environment;
 
 /// The report of a failing test lists the stories that have failed in so many lines.
 const LINES_OF_LIST: usize = 6;

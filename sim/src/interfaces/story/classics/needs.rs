@@ -1,12 +1,12 @@
 //! The features that a built-in story requires, and whether a Raft has them.
 
 use super::common::leader_of_all;
-use crate::base::NodeId;
 use crate::interfaces::cargo_test;
 use crate::interfaces::raft::{Feature, Rules};
 use crate::interfaces::story::script::Purpose;
 use crate::interfaces::story::{Script, Story};
-use crate::model::plan::without::SMALL_CLUSTERS;
+use sim_engine::base::NodeId;
+use sim_engine::model::plan::without::SMALL_CLUSTERS;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {

@@ -1,7 +1,7 @@
 //! A part of a long run. Each stretch of events that is left out becomes one *gap*, an event with the state after it.
 
 use super::{Event, State, states};
-use crate::simulator::trace::{Record, What};
+use sim_engine::simulator::trace::{Record, What};
 
 /// For each record, whether the excerpt keeps it. It keeps the first `count` events, the `count` events up to the event
 /// `failed`, and the last `count / 4` that start or end faults.

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use litemap::LiteMap;
 use serde::Serialize;
 
-use crate::base::NodeId;
-use crate::base::logs::Lines;
-use crate::model::plan::{Effect, Fault};
-use crate::simulator::subject::{RequestId, Role};
-use crate::simulator::trace::{Change, Message, Record, Request, What};
+use sim_engine::base::NodeId;
+use sim_engine::base::logs::Lines;
+use sim_engine::model::plan::{Effect, Fault};
+use sim_engine::simulator::subject::{RequestId, Role};
+use sim_engine::simulator::trace::{Change, Message, Record, Request, What};
 
 /// An event. Nodes and clients are given by index, from 0.
 #[derive(Serialize, Default)]
@@ -272,7 +272,7 @@ fn name_of_role(role: Role) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::node::NodeSet;
+    use sim_engine::base::node::NodeSet;
 
     #[test]
     fn a_stall_names_the_nodes_that_it_struck() {

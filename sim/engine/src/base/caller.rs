@@ -1,0 +1,95 @@
+//! The test or command that started the runs of a thread. If a run ends the process, the report takes its exit code and
+//! its replay command from this caller.
+
+use std::cell::RefCell;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A report names at most this many earlier failures.
+const MAX_FOUND: usize = 10;
+
+/// Returns the command that repeats the run of a seed. The watchdog calls it on its own thread.
+type Replay = Box<dyn Fn(u64) -> String + Send + Sync>;
+
+/// What kind of program makes the runs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Host {
+    Test,
+    CommandLine,
+}
+
+/// A test or a command. All threads that work for it share it.
+pub struct Caller {
+    pub(super) host: Host,
+    pub(super) replay: Replay,
+    /// True if the caller replays a run that another process has made.
+    pub is_replay: bool,
+    /// For each signature of a failure: the first seed that had it, the signature, and the text of the failure.
+    found: Mutex<Vec<(u64, String, String)>>,
+    /// The source locations of the panics whose backtraces were printed.
+    traced: Mutex<Vec<String>>,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<Arc<Caller>>> = const { RefCell::new(None) };
+}
+
+impl Caller {
+    pub fn new(host: Host, is_replay: bool, replay: Replay) -> Arc<Self> {
+        Arc::new(Self { host, replay, is_replay, found: Mutex::default(), traced: Mutex::default() })
+    }
+
+    /// The caller of this thread. If none was [entered](Self::enter), it is a test or program that makes its own runs.
+    pub fn current() -> Arc<Self> {
+        let unnamed = || {
+            let replay = match test_name() {
+                Some(test) => format!("cargo test {test}"),
+                None => "start the program again in the same way".to_owned(),
+            };
+            Self::new(Host::Test, false, Box::new(move |_| replay.clone()))
+        };
+        // `CURRENT` is gone if another thread-local variable drops a `World` while the thread ends.
+        let current = CURRENT.try_with(|current| Arc::clone(current.borrow_mut().get_or_insert_with(unnamed)));
+        current.unwrap_or_else(|_| Self::new(Host::Test, false, Box::new(|_| String::new())))
+    }
+
+    /// Makes this the caller of this thread, until the result is dropped.
+    pub fn enter(self: &Arc<Self>) -> Called {
+        Called(CURRENT.replace(Some(Arc::clone(self))))
+    }
+
+    /// Keeps a failure, so that it is reported even if a later run ends the process.
+    pub fn keep(&self, seed: u64, signature: &str, text: String) {
+        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        if found.len() < MAX_FOUND && found.iter().all(|(_, known, _)| known != signature) {
+            found.push((seed, signature.to_owned(), text));
+        }
+    }
+
+    pub(super) fn found(&self) -> Vec<(u64, String, String)> {
+        self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// True on the first call with the source location `place`. Shrinking repeats a panic thousands of times.
+    pub(super) fn wants_backtrace(&self, place: &str) -> bool {
+        let mut traced = self.traced.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new = !traced.iter().any(|known| known == place);
+        traced.extend(is_new.then(|| place.to_owned()));
+        is_new
+    }
+}
+
+/// Restores the previous caller of the thread when it is dropped.
+#[must_use = "the caller is left when this is dropped"]
+pub struct Called(Option<Arc<Caller>>);
+
+impl Drop for Called {
+    fn drop(&mut self) {
+        CURRENT.set(self.0.take());
+    }
+}
+
+/// The name of the test that calls this, as `cargo test` takes it. `None` if no test does.
+pub fn test_name() -> Option<String> {
+    // The test harness names the thread of a test after the test.
+    std::thread::current().name().filter(|name| *name != "main").map(str::to_owned)
+}

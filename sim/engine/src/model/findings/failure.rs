@@ -1,0 +1,165 @@
+//! `Failure`, the public form of the finding that has ended a run, and its text in reports.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Class, Code, Finding, Signature};
+use crate::base::{WIDTH, wrapped_within};
+
+/// Marks the last line of a failure's detail as the hint that names an opt-out. A detail has such a line if a correct
+/// system could have caused the failure.
+pub(crate) const OPT_OUT: &str = ", opt out: without";
+
+/// The kinds of failures.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FailureKind {
+    /// Something happened that must never happen.
+    Safety,
+    /// Something that must happen did not happen in time.
+    Liveness,
+    /// A node panicked, or stopped by itself.
+    Crash,
+    /// The same seed did not give the same run twice.
+    Divergence,
+}
+
+impl FailureKind {
+    pub(crate) fn of(class: Class) -> Self {
+        match class {
+            Class::Safety => Self::Safety,
+            Class::Liveness | Class::Undecided => Self::Liveness,
+            Class::Crash => Self::Crash,
+            Class::Divergence | Class::Limit => Self::Divergence,
+        }
+    }
+}
+
+impl fmt::Display for FailureKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Safety => "safety",
+            Self::Liveness => "liveness",
+            Self::Crash => "crash",
+            Self::Divergence => "divergence",
+        })
+    }
+}
+
+/// Why and when a run failed.
+// `stored/failures.rs` implements `Deserialize`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Failure {
+    /// The kind of failure.
+    pub kind: FailureKind,
+    /// The name of the checker that found it, or `crash`.
+    pub checker: String,
+    /// A stable name, such as `election_safety/two_leaders`. For a panic or an anomaly, the first line of its message
+    /// follows, with `#` for each number. Runs that fail because of the same bug mostly have the same signature.
+    pub signature: String,
+    /// What is wrong, with the nodes and the values involved. It may have several lines.
+    pub detail: String,
+    /// The event after which it was found, counted from 1.
+    pub event: u64,
+    /// The time of that event, in milliseconds of virtual time.
+    pub virtual_ms: u64,
+    /// The code of the finding. Match on this field, never on a text. It is not serialized, since the signature names
+    /// it.
+    #[serde(skip)]
+    pub code: Code,
+}
+
+impl Failure {
+    /// The failure that `finding` causes in `event`. `remark` is appended to the signature and to the first line of the
+    /// detail.
+    pub fn of(finding: &Finding, remark: &str, event: u64, at_ns: u64) -> Self {
+        let code = finding.code();
+        let mut detail = finding.text();
+        let end_of_first_line = detail.find('\n').unwrap_or(detail.len());
+        detail.insert_str(end_of_first_line, remark);
+        Self {
+            kind: FailureKind::of(code.class()),
+            checker: finding.checker().to_owned(),
+            signature: format!("{}{remark}", Signature::of(finding)),
+            detail,
+            event,
+            virtual_ms: at_ns / 1_000_000,
+            code,
+        }
+    }
+
+    pub fn class(&self) -> Class {
+        self.code.class()
+    }
+
+    /// The checker as reports name it. The failures of a `Test`'s scripts and assertions avoid the name `crash`, which
+    /// to its author means an injected fault.
+    pub fn checker_in_words(&self) -> &str {
+        match self.code {
+            Code::ScriptStops => "script",
+            Code::HostPanics => "assertion",
+            _ => &self.checker,
+        }
+    }
+
+    /// The kind as reports name it.
+    pub fn kind_in_words(&self) -> String {
+        match (self.code, self.class()) {
+            (Code::ScriptStops, _) => "error".to_owned(),
+            (Code::HostPanics, _) => "panic".to_owned(),
+            (Code::SetAside, _) => "no verdict".to_owned(),
+            (_, Class::Limit) => "no fault of the server".to_owned(),
+            (_, Class::Undecided) => "unknown".to_owned(),
+            _ => self.kind.to_string(),
+        }
+    }
+
+    /// The detail in lines of `width` columns. The second and later lines are indented by `spaces`.
+    pub fn indented_detail(&self, spaces: usize, width: usize) -> String {
+        let lines: Vec<String> =
+            self.detail.trim_end().lines().map(|line| wrapped_within(line, spaces, width)).collect();
+        lines.join(&format!("\n{:spaces$}", ""))
+    }
+
+    /// The checker, the kind and the detail. The detail begins on a new line if the first line would be too long.
+    /// Further lines are indented by `spaces`.
+    pub fn with_detail(&self, spaces: usize) -> String {
+        self.with_detail_within(spaces, WIDTH)
+    }
+
+    /// Like [`with_detail`](Self::with_detail), in lines of `width` columns.
+    pub fn with_detail_within(&self, spaces: usize, width: usize) -> String {
+        let (head, detail) =
+            (format!("{} ({}):", self.checker_in_words(), self.kind_in_words()), self.indented_detail(spaces, width));
+        let first = detail.lines().next().unwrap_or_default();
+        match spaces + head.chars().count() + 1 + first.chars().count() <= width {
+            true => format!("{head} {detail}"),
+            false => format!("{head}\n{:spaces$}{detail}", ""),
+        }
+    }
+
+    /// The paragraph that a failing test prints: the checker, the kind, the detail, and when the failure was found.
+    pub fn paragraph(&self) -> String {
+        format!("  {}\n  {}", self.with_detail(2), self.moment())
+    }
+
+    /// The event and the virtual time at which the failure was found, as text.
+    pub fn moment(&self) -> String {
+        format!("after event {}, at {} ms of virtual time", self.event, self.virtual_ms)
+    }
+
+    /// Returns a copy without the detail's line that names the opt-out, and that line if there is one. A report that
+    /// must fit a screen may cut the detail, but always shows this line.
+    pub fn split_opt_out(&self) -> (Self, Option<&str>) {
+        let (detail, line) = self.detail.rsplit_once('\n').filter(|(_, last)| last.contains(OPT_OUT)).unzip();
+        let detail = detail.unwrap_or(&self.detail).to_owned();
+        (Self { detail, ..self.clone() }, line)
+    }
+
+    /// A copy with only the first line of its detail.
+    pub fn without_details(&self) -> Self {
+        let detail = self.detail.lines().next().unwrap_or_default().to_owned();
+        Self { detail, ..self.clone() }
+    }
+}

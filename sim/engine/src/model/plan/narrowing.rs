@@ -1,0 +1,72 @@
+//! Removes from a plan the faults of the classes that `--faults` or `without` leaves out.
+//!
+//! A nemesis draws only the chosen classes. This is for the faults that a scenario adds by itself.
+
+use crate::model::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS};
+use crate::model::plan::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger};
+
+impl<Settings> Plan<Settings> {
+    /// Removes each fault whose class is not among `classes`. Effects without a class, such as fault points, stay.
+    pub fn keep_only(&mut self, classes: &[FaultClass]) {
+        let is_kept = |any_of: &[FaultClass]| any_of.is_empty() || any_of.iter().any(|class| classes.contains(class));
+        self.retain_steps(&mut |step| {
+            let trigger = step.trigger();
+            step.retain_faults(&mut |fault| is_kept(&classes_of(fault, trigger)))
+        });
+        let backgrounds: [(_, &[_]); 8] = [
+            (Background::Loss, &[FaultClass::Loss]),
+            (Background::Duplication, &[FaultClass::Duplication]),
+            (Background::Reordering, &[FaultClass::Reordering]),
+            (Background::StaleReplay, &[FaultClass::StaleReplay]),
+            (Background::UnevenLatency, &[FaultClass::UnevenLatency]),
+            (Background::ClockDrift, &[FaultClass::ClockDrift]),
+            (Background::TornWrites, &[FaultClass::TornWrite]),
+            (Background::LostWrites, &[FaultClass::LostWrite, FaultClass::TornWrite]),
+        ];
+        for (background, _) in backgrounds.into_iter().filter(|(_, any_of)| !is_kept(any_of)) {
+            background.remove_from(&mut self.network, &mut self.disk, &mut self.links, &mut self.clock_drift_ppm);
+        }
+        self.disk.overtakes &= is_kept(&[FaultClass::ReorderedWrites]);
+        if let Some(recovery) = &mut self.recovery {
+            recovery.outside.retain(|state| is_kept(class_of_state(*state).as_slice()));
+            // No voter can be outside the healthy quorum then, so all nodes recover.
+            if recovery.outside.iter().all(|state| class_of_state(*state).is_none()) {
+                recovery.outside.clear();
+            }
+        }
+    }
+}
+
+impl Outside {
+    /// True if opting out of `names` removes this state.
+    pub fn is_removed_by(self, names: &[&str]) -> bool {
+        let name = match self {
+            Self::Deaf => Some(DEAF_SERVERS),
+            Self::Connected => Some(CONNECTED_SERVERS),
+            _ => None,
+        };
+        name.is_some_and(|name| names.contains(&name)) || class_of_state(self).is_some_and(|it| it.is_removed_by(names))
+    }
+}
+
+/// The fault classes that allow a plan to have `fault`. Any one of them is enough. Empty if the fault has no class.
+fn classes_of(fault: &Fault, trigger: Option<Trigger>) -> Vec<FaultClass> {
+    match fault.effect {
+        Effect::Crash if trigger.is_some_and(|trigger| !trigger.needs_compound_write) => {
+            vec![FaultClass::Crash, FaultClass::CrashInWrite]
+        }
+        effect => Vec::from_iter(effect.class()),
+    }
+}
+
+/// The class in which a state of a node outside the healthy quorum is counted.
+fn class_of_state(state: Outside) -> Option<FaultClass> {
+    match state {
+        Outside::Down => Some(FaultClass::Crash),
+        Outside::Paused => Some(FaultClass::Pause),
+        Outside::CutOff => Some(FaultClass::Partition),
+        Outside::Mute | Outside::Deaf => Some(FaultClass::OneWayPartition),
+        Outside::HungDisk => Some(FaultClass::DiskStall),
+        Outside::Connected => None,
+    }
+}

@@ -1,0 +1,262 @@
+//! The checkers: code that fails a run if it breaks a property.
+//!
+//! [`ALL`] lists them. Most are active as soon as the subject exposes the state that they need. The other constants of
+//! this module name optional checkers, which a subject enables in [`Subject::CHECKERS`](crate::Subject::CHECKERS).
+
+// Each file has one checker. The simulator tells it what happens in a run, through the trait `Observer`. The checker
+// compares that with what it remembers and with the view of the cluster, and returns a `Finding` if its property is
+// broken. Its rules are the functions `check_*`, and the tests in `tests/` call them directly.
+//
+// To add a checker, write a file with a type `Checker` that implements `Observer` and the `DEFINITIONS` of the
+// properties that it checks, and name it in `checkers!` below.
+
+mod about;
+mod acknowledged;
+mod applied;
+mod check_quorum;
+mod commit_rule;
+mod decided;
+mod definition;
+mod durability;
+mod election_quorum;
+mod election_restriction;
+mod election_safety;
+mod election_timeout;
+mod handovers;
+mod heartbeats;
+mod hung_disks;
+mod invariant;
+mod later_terms;
+mod leader_append_only;
+mod leader_completeness;
+mod leader_duties;
+mod leader_hints;
+mod leases;
+mod linearizability;
+mod linearizable_reads;
+mod log_matching;
+mod lone_commits;
+mod marks;
+mod membership;
+mod monotonic;
+mod one_vote;
+mod opting_out;
+mod pre_vote;
+mod progress_order;
+mod promises;
+mod read_confirmation;
+mod relayed_reads;
+mod repeated_puts;
+mod restarts;
+mod same_state;
+mod silence;
+mod snapshots;
+mod state_machine_safety;
+mod steady_leader;
+mod stranded_requests;
+#[cfg(test)]
+mod tests;
+mod warnings;
+
+pub use crate::base::checker_names::About;
+pub use crate::simulator::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
+pub use about::{all_of, rule_of};
+pub use definition::{Definition, Part};
+pub use hung_disks::HUNG_DISKS;
+pub use later_terms::LATER_TERMS;
+pub use leader_duties::LEADER_DUTIES;
+pub use opting_out::to_switch_off;
+pub use stranded_requests::STRANDED_REQUESTS;
+
+use self::warnings::Warnings;
+use crate::base::{Fingerprint, NodeId};
+use crate::model::findings::Finding;
+use crate::simulator::subject::{
+    AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId,
+    SubjectInfo, TermAndVote,
+};
+use crate::simulator::trace::advice::Advice;
+use crate::simulator::trace::{History, MarkCounts, Stamp};
+use crate::simulator::world::facts::{Change, with_facts};
+use crate::simulator::world::view::LoneCommit;
+use crate::simulator::world::{
+    Answered, Appended, Arrival, Checked, Cluster, Envelope, LogChange, Observer, Parts, Question, SearchedObserver,
+    SnapshotChange, Start, VoteRequest,
+};
+
+/// Implements each method of [`Observer`] by calling it on all `$checkers`. `with_facts!` supplies the list of methods.
+macro_rules! tell_all {
+    ($checkers:tt $($(#[$attribute:meta])* $fact:ident($($name:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+        $($(#[$attribute])*
+        fn $fact(&mut self, $($name: $type),*) $(-> $result)? {
+            tell!(self, $checkers, $fact, ($($name),*) $(-> $result)?)
+        })*
+    };
+}
+
+/// Calls the method `$fact` on each checker. If the method can fail, returns the first finding that ends the run.
+macro_rules! tell {
+    ($all:ident, [$($checker:ident)*], $fact:ident, $arguments:tt) => {{
+        $(tell!(@one $all.$checker, $fact, $arguments);)*
+    }};
+    ($all:ident, [$($checker:ident)*], $fact:ident, $arguments:tt -> $result:ty) => {{
+        $(if let Err(finding) = tell!(@one $all.$checker, $fact, $arguments) {
+            $all.fail_unless_tolerated(finding)?;
+        })*
+        Ok(())
+    }};
+    (@one $checker:expr, $fact:ident, ($($argument:ident),*)) => {
+        Observer::$fact(&mut $checker, $($argument),*)
+    };
+}
+
+/// Declares [`Checkers`], with one field for each module in the list. The checkers are called in the order of the list.
+/// So if a step breaks several rules at once, the earliest checker reports it.
+macro_rules! checkers {
+    ($($checker:ident)*) => {
+        /// All checkers of a run.
+        #[derive(Clone, Debug, Default)]
+        pub struct Checkers {
+            $($checker: $checker::Checker,)*
+            /// The names of checkers whose findings are ignored.
+            off: Vec<&'static str>,
+            warnings: Warnings,
+        }
+
+        /// The properties of each checker, and those that the simulator checks itself.
+        const DEFINITIONS: &[&[Definition]] = &[$($checker::DEFINITIONS,)* about::OF_SIMULATOR];
+
+        impl Observer for Checkers {
+            with_facts!(tell_all [$($checker)*]);
+
+            fn judge_run(&mut self, cluster: &Cluster, history: &History) -> Option<(Box<Finding>, Stamp)> {
+                $(if let Some((finding, at)) = Observer::judge_run(&mut self.$checker, cluster, history)
+                    && let Err(finding) = self.fail_unless_tolerated(finding)
+                {
+                    return Some((finding, at));
+                })*
+                None
+            }
+
+            fn tolerates(&mut self, finding: &Finding) -> bool {
+                self.ignores(finding.checker()) || self.warnings.keep(finding)
+            }
+
+            fn ignores(&self, checker: &str) -> bool {
+                // `crash` names both a fault class and the failure of a node that panics. Opting out of the fault
+                // must not hide the failure.
+                let is_off = self.off.contains(&checker) && checker != crate::model::plan::FaultClass::Crash.name();
+                is_off || (self.has_missed_entries() && Definition::named(checker).needs_all_entries)
+            }
+        }
+
+        /// The bit of each checker in a set of [`Parts`]. With such sets, `explore` copies and hashes only the
+        /// checkers that an event has changed.
+        #[expect(non_camel_case_types)]
+        enum Bit {
+            $($checker,)*
+        }
+
+        impl SearchedObserver for Checkers {
+            fn differences(&self, other: &Self) -> Parts {
+                Parts::NONE$(.with_if(Bit::$checker as u8, self.$checker != other.$checker))*
+            }
+
+            fn copy_parts(&mut self, parts: Parts, from: &Self) {
+                $(if parts.contains(Bit::$checker as u8) {
+                    self.$checker.clone_from(&from.$checker);
+                })*
+            }
+
+            fn fingerprint_parts(&self, parts: Parts, into: &mut [u64; Parts::MAX]) {
+                $(if parts.contains(Bit::$checker as u8) {
+                    into[Bit::$checker as usize] = Fingerprint::of((Bit::$checker as u8, &self.$checker));
+                })*
+            }
+        }
+    };
+}
+
+checkers! {
+    marks
+    silence
+    promises
+    monotonic
+    one_vote
+    pre_vote
+    election_safety
+    election_quorum
+    election_restriction
+    snapshots
+    leader_append_only
+    log_matching
+    state_machine_safety
+    membership
+    commit_rule
+    leader_completeness
+    durability
+    lone_commits
+    restarts
+    applied
+    same_state
+    decided
+    progress_order
+    handovers
+    leader_hints
+    linearizable_reads
+    acknowledged
+    linearizability
+    repeated_puts
+    leases
+    read_confirmation
+    check_quorum
+    steady_leader
+    election_timeout
+    heartbeats
+    leader_duties
+    stranded_requests
+    later_terms
+    hung_disks
+    invariant
+}
+
+/// All checkers, each with the property that it checks.
+pub const ALL: &[About] = &about::joined::<{ about::count(DEFINITIONS) }>(DEFINITIONS);
+
+impl Checkers {
+    /// All checkers. The findings of those in `off` are ignored.
+    pub fn of(subject: &SubjectInfo, off: &[&'static str]) -> Self {
+        Self { off: off.to_vec(), warnings: Warnings::of(subject), ..Self::default() }
+    }
+
+    /// Returns `finding` as an error, unless its checker is switched off or it is only a warning.
+    #[cold]
+    fn fail_unless_tolerated(&mut self, finding: Box<Finding>) -> Checked {
+        if self.tolerates(&finding) { Ok(()) } else { Err(finding) }
+    }
+
+    /// The warnings so far, for the report on the run of `seed`.
+    pub fn advice(&self, seed: u64) -> Vec<Advice> {
+        self.warnings.found(seed).collect()
+    }
+
+    /// True once the view has missed a log entry. The checkers that need all entries are then ignored.
+    pub fn has_missed_entries(&self) -> bool {
+        self.log_matching.has_missed_entries
+    }
+
+    /// The number of keys that were too costly to check for linearizability.
+    pub fn keys_left_open(&self) -> u64 {
+        self.linearizability.keys_left_open
+    }
+
+    /// The number of duplicate puts in the committed log that a state machine was seen to skip.
+    pub fn skipped_puts(&self) -> u64 {
+        self.repeated_puts.skipped
+    }
+
+    /// How often each [coverage goal](crate::trace::marks) was reached.
+    pub fn marks(&self) -> &MarkCounts {
+        &self.marks.counts
+    }
+}

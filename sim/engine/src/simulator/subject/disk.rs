@@ -1,0 +1,142 @@
+//! What survives a crash: written by the subject, and read by the checkers.
+
+use std::fmt::Debug;
+
+use super::observation::{LogEntry, TermAndVote};
+use crate::base::Choice;
+
+/// What survives a crash of a node.
+///
+/// Most subjects need only [`write`](Disk::write). A Raft also implements the functions that return its durable term,
+/// vote and log, so that the checkers can verify them.
+///
+/// A power failure leaves only durable writes. A killed process leaves more: its writes are still in the page cache of
+/// the machine, even if they were not synced. A disk that sets [`HAS_CACHE`](Disk::HAS_CACHE) distinguishes the two.
+/// Then [`Subject::start`](crate::Subject::start) reads the cache, while the functions for the checkers return only
+/// what is durable.
+pub trait Disk: Clone + Default + Debug {
+    /// One write. After a power failure the disk has all of it, none of it, or the part that [`torn`](Disk::torn)
+    /// returns.
+    type Write: Clone + Debug;
+
+    /// True if the disk implements [`cache`](Disk::cache), [`has_cached`](Disk::has_cached) and
+    /// [`lose_cache`](Disk::lose_cache). By default a killed process leaves the same as a power failure.
+    const HAS_CACHE: bool = false;
+
+    /// True only for the drive of `sim::fs`, which its node changes directly.
+    #[doc(hidden)]
+    const HAS_FILES: bool = false;
+
+    /// True if some writes are [compound](Disk::is_compound).
+    const HAS_COMPOUND_WRITES: bool = false;
+
+    /// True if `write` takes several steps, such as creating, filling and removing files. Such writes are rare, so runs
+    /// with torn writes time crashes to hit them, and to hit the recovery afterwards. [`torn`](Disk::torn) should be
+    /// able to cut such a write after any of its steps.
+    ///
+    /// It is called only if [`HAS_COMPOUND_WRITES`](Disk::HAS_COMPOUND_WRITES) is true.
+    fn is_compound(write: &Self::Write) -> bool {
+        let _ = write;
+        false
+    }
+
+    /// Applies a write, which is durable from now on.
+    fn write(&mut self, write: &Self::Write);
+
+    /// Applies a write that was unfinished when the process was killed. The next start finds it, but it is not durable.
+    fn cache(&mut self, write: &Self::Write) {
+        let _ = write;
+    }
+
+    /// True if the next start would find a write that is not durable.
+    fn has_cached(&self) -> bool {
+        false
+    }
+
+    /// Called when the power fails. Drops every cached write that is not durable.
+    fn lose_cache(&mut self) {}
+
+    /// Takes the place of [`lose_cache`](Disk::lose_cache) for a disk that [has files](Disk::HAS_FILES). `seed` decides
+    /// what is left.
+    #[doc(hidden)]
+    fn lose_power(&mut self, seed: u64) {
+        let _ = seed;
+    }
+
+    /// Returns the part of `write` that reaches the disk if a crash interrupts it. Draw the cut from `choice`. `None`,
+    /// the default, if nothing reaches the disk.
+    fn torn(write: &Self::Write, choice: &mut Choice) -> Option<Self::Write> {
+        let _ = (write, choice);
+        None
+    }
+
+    /// Removes every log entry after index `kept`, although it was reported as durable. This simulates a disk that
+    /// loses synced writes. Returns true if there was such an entry. By default it does nothing.
+    fn lose_log_after(&mut self, kept: u64) -> bool {
+        let _ = kept;
+        false
+    }
+
+    /// Damages a record on the disk. `choice` decides which. Returns true if there was a record to damage; by default
+    /// there is none. A node that finds a damaged record must refuse to start.
+    fn rot(&mut self, choice: &mut Choice) -> bool {
+        let _ = choice;
+        false
+    }
+
+    /// Sizes that must level off in long runs, such as `("snapshot files", 2)`.
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
+    /// The term and vote of a Raft that are durable.
+    fn term_and_vote(&self) -> Option<TermAndVote> {
+        None
+    }
+
+    /// The index of the last durable log entry. At least [`snapshot_index`](Disk::snapshot_index).
+    fn last_index(&self) -> u64 {
+        0
+    }
+
+    /// The last index that the durable snapshot covers. A restarted node continues from there. 0 where there is no
+    /// snapshot.
+    fn snapshot_index(&self) -> u64 {
+        0
+    }
+
+    /// The durable log entry at `index`. `None` where a snapshot has replaced it.
+    fn log_entry(&self, index: u64) -> Option<LogEntry> {
+        let _ = index;
+        None
+    }
+
+    /// The first index at which `write` changes the durable log. Replacing entries by a snapshot of them is no change.
+    fn changes_log_from(write: &Self::Write) -> Option<u64> {
+        let _ = write;
+        None
+    }
+
+    /// True if `write` stores a snapshot. Only [`Synchronous`](super::Synchronous) needs it, for a node that commits
+    /// entries and compacts them in one step: the checkers must see the commit before a crash can keep the snapshot.
+    fn stores_snapshot(write: &Self::Write) -> bool {
+        let _ = write;
+        false
+    }
+}
+
+/// A list of records: each write adds one.
+impl<Record: Clone + Debug> Disk for Vec<Record> {
+    type Write = Record;
+
+    fn write(&mut self, record: &Record) {
+        self.push(record.clone());
+    }
+}
+
+/// For nodes that store nothing.
+impl Disk for () {
+    type Write = ();
+
+    fn write(&mut self, (): &()) {}
+}

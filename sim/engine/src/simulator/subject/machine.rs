@@ -1,0 +1,194 @@
+//! Hooks for a subject whose nodes are whole machines with real processes, such as the subject of `sim-exec`.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use super::{AnyPatterns, Subject};
+use crate::base::{NodeId, RequestId};
+use crate::histories::workload::Workload;
+use crate::model::findings::Failure;
+use crate::model::plan::{CallTrigger, Fault};
+use crate::simulator::context::{RemarkKind, RunContext};
+
+/// The value of [`Subject::MACHINE`].
+///
+/// Such a node stays up when a fault kills, pauses or upgrades its processes, sets its clock or fails its writes. The
+/// simulator notifies the node, and the node carries out the fault itself. Runs of machines are slow, so the shrinker
+/// reduces only their plans, and no single steps.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Machine<S: Subject> {
+    pub(super) notify: fn(&mut S, MachineEvent),
+    pub(super) report: fn(&mut S) -> (u64, Option<String>),
+    pub(super) export: fn(&S::Disk, &Path) -> io::Result<()>,
+    pub(super) describe: fn(&S::Settings) -> Deployment,
+    pub(super) prepare: fn(&S::Settings) -> Result<(), Failure>,
+    pub(super) begin: fn(&mut S),
+    pub(super) awaited_call: fn(&mut S) -> Option<(u32, String)>,
+    pub(super) locate: Locate<S::Settings>,
+}
+
+/// The function `locate` of `Machine::with_tapes`. Its arguments are the settings, the tape and the cluster file.
+type Locate<Settings> = fn(&Settings, Option<&Path>, Option<&Path>) -> Result<Settings, String>;
+
+/// The arguments for [`Machine::with_tapes`].
+#[derive(Clone, Copy, Default)]
+pub struct TapePaths<'a> {
+    pub tape: Option<&'a Path>,
+    /// The cluster file that the user has named on the command line, if any.
+    pub cluster: Option<&'a Path>,
+}
+
+impl<S: Subject> Machine<S> {
+    /// - `notify` tells a node of an event. A step with [`Input::DeadlineReached`](super::Input::DeadlineReached)
+    ///   follows.
+    /// - `report` is called after each step. It returns a digest of what the processes have done, for the trace hash,
+    ///   and a description of the simulator's limit that they have hit, if any. Hitting a limit ends the run.
+    /// - `export` writes the files of a disk into a new folder.
+    #[must_use]
+    pub const fn new(
+        notify: fn(&mut S, MachineEvent),
+        report: fn(&mut S) -> (u64, Option<String>),
+        export: fn(&S::Disk, &Path) -> io::Result<()>,
+    ) -> Self {
+        Self {
+            notify,
+            report,
+            export,
+            describe: |_| Deployment::default(),
+            prepare: |_| Ok(()),
+            begin: |_| {},
+            awaited_call: |_| None,
+            locate: |settings, _, _| Ok(settings.clone()),
+        }
+    }
+
+    /// Adds the hooks for a cluster whose settings describe its deployment.
+    ///
+    /// - `describe` returns the `Deployment` for the given settings.
+    /// - `prepare` is called before each run, on a thread of its own. It may make other runs. An error is the failure
+    ///   of this run.
+    /// - `begin` tells each node that the cluster is [ready](Deployment::ready_within). A step with
+    ///   [`Input::DeadlineReached`](super::Input::DeadlineReached) follows.
+    #[must_use]
+    pub const fn with_deployment(
+        self,
+        describe: fn(&S::Settings) -> Deployment,
+        prepare: fn(&S::Settings) -> Result<(), Failure>,
+        begin: fn(&mut S),
+    ) -> Self {
+        Self { describe, prepare, begin, ..self }
+    }
+
+    /// Adds the hook for settings that contain paths of real files. `locate` is called for each tape that is read. It
+    /// gets the settings, the path of the tape if that is known, and the file that the user has named with the
+    /// subject's option, if any. It returns the settings with the paths on the computer that reads the tape, or one
+    /// line that says what is missing.
+    ///
+    /// The key `origin` of such settings may describe the computer that made the run. The shards of a campaign may
+    /// differ in it.
+    #[must_use]
+    pub const fn with_tapes(self, locate: Locate<S::Settings>) -> Self {
+        Self { locate, ..self }
+    }
+
+    /// Adds the hook for machines that count system calls for a [`CallTrigger`]. `awaited_call` is called after each
+    /// step. If the step has ended with the call that the fault waits for, it returns a number for the kind of that
+    /// call and a description, such as `syncs /data/log`. Otherwise it returns `None`.
+    #[must_use]
+    pub const fn with_awaited_call(self, awaited_call: fn(&mut S) -> Option<(u32, String)>) -> Self {
+        Self { awaited_call, ..self }
+    }
+}
+
+/// How a cluster of [machines](Machine) is deployed.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Deployment {
+    /// The names of all machines. If there are none, they are `n1`, `n2` and so on.
+    pub names: Vec<String>,
+    /// The number of machines that run only clients. They have the highest ids. They get all requests, and only faults
+    /// of the network reach them.
+    pub client_hosts: u8,
+    /// The time limit for the start of the cluster. If it is set, faults and clients begin once [`Subject::EVENTUALLY`]
+    /// is true, and the times of the plan count from then. The run fails if the condition is not true within this
+    /// limit.
+    pub ready_within: Option<Duration>,
+    /// A suffix for the signature and the first line of each failure, such as ` (in a first start)`.
+    pub remark: &'static str,
+    /// Takes the place of [`Subject::WORKLOAD`], which only converts commands and answers.
+    pub workload: Option<Workload>,
+    /// True if the polls of a log are watches. Some clients then keep a watch open for a long time, or wait far ahead
+    /// of the log.
+    pub has_watches: bool,
+    /// True if the cluster file has checks that run after recovery. The simulator then sends the machines
+    /// [`MachineEvent::Recovered`].
+    pub has_checks: bool,
+    /// The processes that a kill or a pause can hit [one by one](Fault::role): the name of each, and its machines.
+    pub roles: Vec<(String, Vec<NodeId>)>,
+    /// The name of the file that describes the cluster, for the titles and the folders of reports.
+    pub file: Option<String>,
+    /// Each entry is `(feature, condition, warning)`. A campaign prints the warning if no run has the feature. If the
+    /// condition names another feature, it does so only if some run has that one. No run has the feature `""`.
+    pub expected: &'static [(&'static str, Option<&'static str>, &'static str)],
+    /// A description of each alternative in the cluster file that the seed has chosen. Each failure ends with this
+    /// list.
+    pub choices: Vec<String>,
+    /// Every value that `choices` can contain, for any seed. A campaign counts the runs with each value.
+    pub alternatives: Vec<String>,
+    /// The hashes of programs that commands start through another, such as a shell. If one changes, a campaign does not
+    /// continue its earlier runs.
+    pub wrapped_programs: Vec<String>,
+    /// The patterns that find Raft facts in log lines. `None` unless the servers must log such facts.
+    pub raft_patterns: Option<AnyPatterns>,
+    /// The stages that the keys of a stored cluster file opt out of.
+    pub skipped_stages: Vec<&'static str>,
+    /// True if clients ask only some of the servers.
+    pub has_unasked_servers: bool,
+    /// The threshold for a livelock: the number of packets and syncs beyond those that elapsed time, requests and
+    /// applied entries explain. `None` if the run does not look for livelocks.
+    pub needless_messages: Option<u64>,
+}
+
+/// An event of which the simulator notifies a [`Machine`].
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum MachineEvent {
+    /// A fault begins on the machine. If the fault has a [role](Fault::role), it hits only that process.
+    Begins(Fault),
+    /// A fault is over. The machine may have started after the fault began.
+    Ends(Fault),
+    /// A step of the plan begins to wait for a system call. The machine must count the calls that match this trigger.
+    CountCalls(CallTrigger),
+    /// All faults are over.
+    Healed,
+    /// The cluster has recovered from the faults, so the machine may run its checks. [`Subject::EVENTUALLY`] must
+    /// become true once more.
+    Recovered,
+    /// All faults are over, but the machine must send no request until it is told [`Healed`](Self::Healed).
+    Quiet,
+}
+
+/// Like [`sometimes`](crate::sometimes), with a name that need not be among the features.
+pub fn sometimes_named(condition: bool, name: &str) {
+    RunContext::with(|context| context.assertions.named.add(name, condition.into()));
+}
+
+/// Counts a process that has ended without being killed. The summary of a campaign has a row for each `cause`.
+pub fn count_exit(cause: &str) {
+    RunContext::with(|context| context.assertions.exits.add_cause(cause, 1));
+}
+
+/// Records, for reports, the server to which a client machine sends the request that it has just received. `name`
+/// returns the server's host name, and is called only in a recorded run.
+pub fn note_asked_server(name: &dyn Fn() -> String) {
+    if let Some(server) = RunContext::is_recorded().then(name).as_deref().and_then(crate::base::host_named) {
+        RunContext::remark(RemarkKind::AskedServer(server), &String::new);
+    }
+}
+
+/// Records a client's `note` about the request `id`, for reports. Does nothing unless the run is recorded.
+pub fn note_on_request(id: RequestId, note: &str) {
+    RunContext::remark(RemarkKind::OnRequest(id), &|| note.to_owned());
+}

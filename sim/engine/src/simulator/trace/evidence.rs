@@ -1,0 +1,50 @@
+//! Counts how much the main checkers have had to compare.
+
+/// For each safety property, how often a run could have broken it. Election safety has [`Totals::elections`].
+///
+/// [`Totals::elections`]: super::Totals::elections
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Evidence {
+    /// Leader append-only: steps in which a node that was leader already changed its log.
+    pub leader_appends: u64,
+    /// Log matching: entries that a node got for the first time, and that another log had had.
+    pub compared_entries: u64,
+    /// Leader completeness: elections after the first commit of their run.
+    pub elections_after_commit: u64,
+    /// State machine safety: entries that a node committed for the first time, after another node.
+    pub compared_commits: u64,
+    /// Linearizability and workloads: requests of clients that were carried out.
+    pub answers: u64,
+    /// Runs that passed although the checkers never saw some log entries. Some checkers skipped the rest of those runs.
+    pub runs_in_part: u64,
+    /// Puts that were committed again, and that a state machine was seen to skip.
+    pub skipped_puts: u64,
+}
+
+/// The latest entry and the highest commit index that a node has ever had. What the node loads or commits again after a
+/// restart is no new evidence.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Furthest {
+    /// The term and the index of its latest entry.
+    pub(crate) entry: (u64, u64),
+    pub(crate) commit_index: u64,
+}
+
+impl Evidence {
+    /// Each count, with its name in the files of campaigns.
+    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 7] {
+        [
+            ("leader_appends", &mut self.leader_appends),
+            ("compared_entries", &mut self.compared_entries),
+            ("elections_after_commit", &mut self.elections_after_commit),
+            ("compared_commits", &mut self.compared_commits),
+            ("answers", &mut self.answers),
+            ("runs_in_part", &mut self.runs_in_part),
+            ("skipped_puts", &mut self.skipped_puts),
+        ]
+    }
+
+    pub(super) fn add(&mut self, mut other: Self) {
+        self.counts().into_iter().zip(other.counts()).for_each(|((_, sum), (_, count))| *sum += *count);
+    }
+}

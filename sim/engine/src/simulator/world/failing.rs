@@ -1,0 +1,51 @@
+//! How a run fails. This is the only place where the simulator turns a finding into the `Failure` that programs read.
+
+use crate::model::findings::{Code, Failure, Finding};
+use crate::model::plan::PlanError;
+use crate::simulator::context::RunContext;
+use crate::simulator::texts::add_last_lines;
+use crate::simulator::world::{Observer, Simulator};
+
+impl Simulator {
+    /// Ends the run with `finding`, unless it has failed already or the observer tolerates the finding.
+    #[cold]
+    pub fn fail(&mut self, finding: Finding) {
+        if self.failure.is_none() && !self.observer.tolerates(&finding) {
+            self.fail_at(finding, self.trace.events, self.cluster.now_ns);
+        }
+    }
+
+    /// Ends the run with `finding`, which appeared in the event with the number `event`. It replaces any earlier
+    /// failure.
+    #[cold]
+    pub(super) fn fail_at(&mut self, finding: Finding, event: u64, at_ns: u64) {
+        let deployment = self.cluster.plan.settings.deployment.as_deref();
+        let mut failure = Failure::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
+        RunContext::with(|context| failure.spell_out_site(&context.crash_sites));
+        add_last_lines(&mut failure.detail, &finding, &self.cluster.plan, &self.optional_parts(finding.code()));
+        self.trace.note_finding(&failure.signature, finding);
+        self.failure = Some(Box::new(failure));
+    }
+
+    /// Like [`fail_at`](Self::fail_at) in the current event. Inserts `lines` after the first line of the failure's
+    /// text.
+    pub(super) fn fail_with_lines(&mut self, finding: Finding, lines: &str) {
+        self.fail_at(finding, self.trace.events, self.cluster.now_ns);
+        if let Some(text) = self.failure.as_mut().map(|failure| &mut failure.detail) {
+            let end_of_first_line = text.find('\n').unwrap_or(text.len());
+            text.insert_str(end_of_first_line, lines);
+        }
+    }
+
+    /// Returns an error if the run was ended for being too long. Such a run says nothing about the protocol. Called
+    /// after the run.
+    pub fn within_limits(&self) -> Result<(), PlanError> {
+        let too_long = self.failure().filter(|failure| failure.code == Code::TooLong);
+        too_long.map_or(Ok(()), |failure| Err(PlanError { field: "length", problem: failure.detail.clone() }))
+    }
+
+    /// Why the run has failed, if it has.
+    pub fn failure(&self) -> Option<&Failure> {
+        self.failure.as_deref().filter(|_| !self.machines.is_unreal)
+    }
+}

@@ -1,0 +1,3 @@
+//! Takes the place of `frozen.rs` where runs are not hermetic.
+
+pub(super) fn set(_: bool) {}

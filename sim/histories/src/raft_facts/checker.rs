@@ -1,0 +1,167 @@
+//! Compares the facts of all servers of a cluster.
+//!
+//! Only two lines that contradict each other are a violation. No rule needs a clock, or the order of two servers'
+//! lines, so runs and log files have the same rules.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::completeness::{Completeness, Origin};
+use super::counts;
+use super::elections::Elections;
+use super::entries::Entries;
+use super::fact::{Fact, Kind};
+use super::reader::Patterns;
+use super::results::{Doubt, Results};
+use super::sequence::{Reading, Sequence, Unreadable, Win};
+use sim_engine::base::{Role, visible};
+use sim_engine::simulator::trace::quotes::Quote;
+
+/// The rules for one Raft group.
+#[derive(Clone, Debug, Default)]
+struct Group {
+    /// By source and server.
+    sequences: BTreeMap<(usize, Option<usize>), Sequence>,
+    elections: Elections,
+    entries: Entries,
+    completeness: Completeness,
+}
+
+/// The names of the hosts must be [in use](sim_engine::base::Names::enter) during all calls.
+#[derive(Clone, Debug)]
+pub struct Checker {
+    reading: Reading,
+    groups: BTreeMap<Option<String>, Group>,
+    /// How often each source has been interrupted.
+    interruptions: Vec<u64>,
+    pub results: Results,
+}
+
+impl Checker {
+    /// `has_all_lines` says that it gets all lines of each server, in order.
+    pub fn new(patterns: &Patterns, has_all_lines: bool) -> Self {
+        let reading = Reading::new(patterns, has_all_lines);
+        Self { reading, groups: BTreeMap::new(), interruptions: Vec::new(), results: Results::default() }
+    }
+
+    /// Called when the process of `source` ends, or one of its lines cannot be read. Later lines take nothing from
+    /// earlier ones.
+    pub(crate) fn interrupt(&mut self, source: usize) {
+        self.interruptions.resize(self.interruptions.len().max(source + 1), 0);
+        self.interruptions[source] += 1;
+    }
+
+    /// Takes a fact that is whole, but malformed.
+    pub fn take_unreadable(&mut self, quote: &Quote, problem: &str) {
+        self.results.counts.malformed.count(&|| format!("{}: {}", visible(problem), quote.shown()));
+        self.skip(quote, problem);
+    }
+
+    fn skip(&mut self, quote: &Quote, problem: &str) {
+        self.interrupt(quote.speaker.source);
+        self.results.counts.unreadable.count(&|| format!("{}: {}", visible(problem), quote.shown()));
+    }
+
+    /// Takes what a [reader](super::Reader::read) has found, and adds what earlier lines say. Returns true if it is a
+    /// fact.
+    pub fn take(&mut self, quote: &Arc<Quote>, fact: &mut Fact) -> bool {
+        if let Some(why) = fact.kind.cut() {
+            counts::count(&mut self.results.counts, fact, quote.speaker.host());
+            self.skip(quote, why);
+            return false;
+        }
+        let (speaker, results) = (&quote.speaker, &mut self.results);
+        let group = self.groups.entry(fact.group.clone()).or_default();
+        let sequence = group.sequences.entry((speaker.source, speaker.server)).or_default();
+        let interruptions = self.interruptions.get(speaker.source).copied().unwrap_or(0);
+        let win = match fact.is_matched.then(|| sequence.complete(fact, quote, self.reading, interruptions)) {
+            Some(Err(problem)) => {
+                match problem {
+                    Unreadable::Cut(why) => self.skip(quote, why),
+                    Unreadable::Malformed(why) => self.take_unreadable(quote, &why),
+                }
+                return false;
+            }
+            Some(Ok(win)) => win,
+            None => Win::Certain,
+        };
+        counts::count(&mut results.counts, fact, speaker.host());
+        if !fact.kind.is_fact() {
+            return false;
+        }
+        if speaker.server.is_none() && matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) {
+            results.counts.unattributed.count(&|| quote.shown());
+        }
+        if let (Kind::Role(_), Some(term)) = (fact.kind, fact.term) {
+            sequence.note_term(term);
+            if let Win::Unproven = win {
+                sequence.unproven.insert(term, Arc::clone(quote));
+                return true;
+            }
+        }
+        group.take(quote, fact, &win, results);
+        true
+    }
+
+    /// Called after the last line. Decides what has waited for a line that could excuse it.
+    pub fn finish(&mut self) {
+        for group in self.groups.values_mut() {
+            group.judge_sole_voters(&mut self.results);
+            group.elections.finish(&mut self.results);
+            group.completeness.finish(&mut self.results);
+        }
+    }
+}
+
+impl Group {
+    fn take(&mut self, quote: &Arc<Quote>, fact: &Fact, win: &Win, results: &mut Results) {
+        match (fact.kind, fact.term, fact.index, fact.candidate.as_ref().or(fact.leader.as_ref())) {
+            (Kind::Role(Role::Leader), Some(term), ..) => {
+                self.elections.reject_early_votes(term, quote, results);
+                self.elections.leads(term, quote, None, results);
+                let line =
+                    if let Win::After(request) = win { (request, Origin::Request) } else { (quote, Origin::Stated) };
+                self.completeness.leads(term, fact, line, results);
+            }
+            // A leader that names itself adds nothing to its win, which may be unproven.
+            (Kind::Role(_) | Kind::NamesLeader, Some(term), _, Some(leader))
+                if quote.speaker.name() != Some(leader) =>
+            {
+                self.elections.names_leader(term, leader, quote, results);
+            }
+            (Kind::Voted, Some(term), _, Some(candidate)) => self.elections.voted(term, candidate, quote, results),
+            (Kind::Appended, Some(term), Some(index), _) => {
+                self.entries.appended((index, term), fact, quote, results);
+                self.completeness.appended((index, term), fact, quote, results);
+            }
+            (Kind::Committed | Kind::Applied | Kind::Snapshot, _, Some(index), _) => {
+                self.entries.committed(index, fact, quote, results);
+                self.completeness.committed(index, fact, quote, results);
+            }
+            _ => {}
+        }
+    }
+
+    fn judge_sole_voters(&mut self, results: &mut Results) {
+        let sequences = std::mem::take(&mut self.sequences);
+        let forgotten = || sequences.values().flat_map(|sequence| &sequence.forgotten);
+        let mut by_term: BTreeMap<u64, &Quote> = BTreeMap::new();
+        forgotten().for_each(|(term, win)| _ = by_term.insert(*term, win));
+        for sequence in sequences.values() {
+            for (term, win) in &sequence.unproven {
+                // A copy of a log may end before the restart.
+                let is_copy = |it: &&Quote| it.speaker.source != win.speaker.source && !it.is_other_win_than(win);
+                if !by_term.get(term).is_some_and(is_copy) {
+                    self.elections.leads(*term, win, Some(Doubt::SoleVoter), results);
+                }
+            }
+            sequence.wiped.iter().for_each(|(term, win)| self.elections.leads(*term, win, None, results));
+        }
+        for (term, win) in forgotten() {
+            let other = by_term.get(term).copied().filter(|other| other.is_other_win_than(win));
+            if let Some(rival) = self.elections.rival_of(*term, win).or(other) {
+                results.counts.forgotten_leads.count(&|| format!("{}, against {}", win.shown(), rival.shown_place()));
+            }
+        }
+    }
+}

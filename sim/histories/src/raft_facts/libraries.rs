@@ -1,0 +1,95 @@
+//! The patterns for what well-known libraries log at the level info.
+//!
+//! They have no votes, since these libraries log a vote before it is durable.
+
+use super::fact::{CONTEXTS, FORMS, Form, OF_LIBRARIES};
+use super::reader::Patterns;
+
+type Table = &'static [(&'static str, &'static str)];
+
+/// Each line begins with the id of its server. Where a pattern has `ID `, it takes that id if it is there.
+const ETCD: Table = &[
+    ("leader", r"ID became leader at term (?<term>\d+)"),
+    ("candidate", r"ID became candidate at term (?<term>\d+)"),
+    ("pre-candidate", r"ID became pre-candidate at term (?<term>\d+)"),
+    ("follower", r"ID became follower at term (?<term>\d+)"),
+    ("handover", r"ID \[term (?<term>\d+)\] starts to transfer leadership"),
+    ("snapshot", r"ID (?:\[commit: [\w,: ]*\] )?restored snapshot \[index: (?<index>\d+), term: (?<term>\d+)\]"),
+    (
+        "asks",
+        r"ID \[logterm: (?<last_term>\d+), index: (?<last_index>\d+)\] sent MsgVote request(?: to \w+ at term (?<term>\d+))?",
+    ),
+    ("committed", r"newRaft (?<server>\w+) \[peers: \[[\w,]*\], term: (?<in_term>\d+), commit: (?<index>\d+), applied"),
+    (
+        "names",
+        r"raft\.node: (?<server>\w+) (?:elected leader|changed leader from \w+ to) (?<leader>\w+) at term (?<term>\d+)",
+    ),
+    (
+        "hears",
+        r"ID \[term: \d+\] received a \w+Resp message with higher term from (?<leader>\w+) \[term: (?<term>\d+)\]",
+    ),
+    // The etcd server prints these when it starts.
+    ("cluster", r#"starting local member && cluster-id\\?"?: ?\\?"(?<cluster>\w+)"#),
+    ("cluster", r"starting member \w+ in cluster (?<cluster>\w+)"),
+];
+const ID: (&str, &str) = ("ID ", r"(?:(?:\b|\\[nt])(?<server>[0-9a-f]+) )?");
+
+/// TiKV has a group for each region, and all begin in the same term. So the region of a leader must not come from a
+/// joined line. The second pattern makes a line without its region unreadable.
+const TIKV: Table = &[
+    ("leader", r#"became leader at term (?<term>\d+)"\](?: \[\w+=\w+\])*? \[region_id=(?<group>\d+)\]"#),
+    ("leader", r#"became leader at term \d+"(?<group>)\]"#),
+];
+
+/// The crate `raft` is a port of etcd's Raft. It has kept these messages, and puts ids into fields.
+const RAFT: Table = &[
+    ("leader", r"became leader at term (?<term>\d+)"),
+    ("candidate", r"became candidate at term (?<term>\d+)"),
+    ("pre-candidate", r"became pre-candidate at term (?<term>\d+)"),
+    ("follower", r"became follower at term (?<term>\d+)"),
+    ("handover", r"\[term (?<term>\d+)\] starts to transfer leadership"),
+    (
+        "asks",
+        r"broadcasting vote request && \btermIS(?<term>\d+) && log_termIS(?<last_term>\d+) && log_indexIS(?<last_index>\d+)",
+    ),
+    ("asks", "broadcasting vote request"),
+    ("committed", r#"newRaft && [^ \w] ?termIS(?<in_term>\d+) && \bcommitIS(?<index>\d+)"#),
+    ("group", r"region_idIS(?<group>\d+)"),
+    ("server", r"raft_idIS(?<server>\d+)"),
+];
+/// What stands between the name of a field and its value: in text, in logfmt, in JSON, and in JSON within JSON.
+const IS: (&str, &str) = ("IS", r#"\\?"?[=:] ?"#);
+
+/// Early versions do not say in which term they have won. The library's own tests name their loggers. Otherwise it
+/// knows a server by its address, which may be unspecified.
+const HASHICORP: Table = &[
+    ("leader", r"election won: term=(?<term>\d+) tally"),
+    ("leader", r#"election won\\?"[^{}]*?[ "]termIS(?<term>\d+)"#),
+    ("leader", r#"election won\\?" && [ "]termIS(?<term>\d+)"#),
+    ("leader", "election won"),
+    ("leader", r"Election won\. Tally"),
+    ("candidate", r"entering candidate state && \btermIS(?<term>\d+)"),
+    ("candidate", "entering candidate state"),
+    ("candidate", r"entering Candidate state(?: in term (?<term>\d+))?"),
+    ("follower", "entering [fF]ollower state"),
+    ("handover", "starting leadership transfer"),
+    ("server", "(?<server>server-[0-9a-f-]{36}): "),
+    ("server", r"Node at (?<server>[^0\[ ]\S*|\[[^:]\S*) \["),
+];
+
+const LIBRARIES: [(&str, &[Table]); 4] =
+    [("facts", &[]), ("etcd", &[ETCD]), ("raft-rs", &[TIKV, RAFT]), ("hashicorp", &[HASHICORP])];
+
+impl Patterns {
+    /// Adds the patterns of the library with this `name`. `facts` has none.
+    pub fn add_library(&mut self, name: &str) -> Result<(), String> {
+        let wanted = if name.eq_ignore_ascii_case("raft") { "raft-rs" } else { name };
+        let Some((_, tables)) = LIBRARIES.iter().find(|(known, _)| known.eq_ignore_ascii_case(wanted)) else {
+            return Err(format!("`{name:.40}` is none of {}", LIBRARIES.map(|(name, _)| name).join(", ")));
+        };
+        tables.iter().copied().flatten().try_for_each(|(kind, pattern)| {
+            let form = Form::named(kind, &[FORMS, CONTEXTS, OF_LIBRARIES])?;
+            self.push(form, &pattern.replace(ID.0, ID.1).replace(IS.0, IS.1), None)
+        })
+    }
+}

@@ -1,0 +1,218 @@
+//! Finds the facts in a line.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::panic::{AssertUnwindSafe, RefUnwindSafe};
+use std::sync::Arc;
+
+use super::fact::{BEGIN, END, FORMS, Fact, Form, Kind, NO_END};
+use sim_engine::base::{sorting, visible};
+use sim_engine::simulator::subject::AnyPatterns;
+
+/// Where a fact begins in its line, and the fact or why it is malformed.
+pub(super) type Found = (usize, Result<Fact, String>);
+
+/// Finds all matches in a line. The flag is true if the line may be cut.
+pub(super) type Search = dyn Fn(&str, bool) -> Vec<Found> + Send + Sync + RefUnwindSafe;
+
+#[derive(Clone)]
+pub(super) struct Compiled {
+    pub(super) form: &'static Form,
+    pub(super) search: Arc<Search>,
+}
+
+/// A pattern that the user has written.
+#[derive(Clone)]
+pub(super) struct Own {
+    pub(super) form: &'static Form,
+    pub(super) text: String,
+    /// Stands for it in a set of patterns. All from the 64th on share one.
+    pub(super) bit: u64,
+}
+
+/// What turns other lines into facts. Of each kind, the first pattern that matches a line counts.
+#[derive(Clone, Default)]
+pub struct Patterns {
+    pub(super) all: Vec<Compiled>,
+    /// If one is for groups, each matched line needs a group.
+    pub(super) own: Vec<Own>,
+}
+
+impl fmt::Debug for Patterns {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} patterns", self.all.len())
+    }
+}
+
+impl Patterns {
+    /// The patterns in the settings of a run.
+    pub fn of(patterns: Option<&AnyPatterns>) -> Self {
+        patterns.map_or_else(Self::default, |it| it.0.downcast_ref().cloned().expect("only `erased` makes them"))
+    }
+
+    pub fn erased(self) -> AnyPatterns {
+        Arc::new(AssertUnwindSafe(Box::new(self)))
+    }
+
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.all.iter().any(|pattern| pattern.form.kind == kind)
+    }
+
+    pub(super) fn has_own(&self, kind: Kind) -> bool {
+        self.own.iter().any(|pattern| pattern.form.kind == kind)
+    }
+
+    /// True if some facts follow from the order of lines.
+    pub fn depend_on_order(&self) -> bool {
+        self.has(Kind::Asks)
+    }
+
+    /// What the first matching pattern of this `kind` finds. It must be the same for all the facts of the line.
+    fn context(&self, kind: Kind, line: &str, is_cut: bool, has_several: bool) -> Result<Option<Fact>, String> {
+        let mut found = self.all.iter().filter(|it| it.form.kind == kind).map(|it| (it.search)(line, is_cut));
+        let mut all = found.find(|all| !all.is_empty()).unwrap_or_default().into_iter().map(|(_, fact)| fact);
+        match all.next().transpose()? {
+            Some(first) if has_several && all.any(|other| other.as_ref() != Ok(&first)) => {
+                Ok(Some(Fact::cut("its line has several facts, and several servers or groups")))
+            }
+            first => Ok(first),
+        }
+    }
+}
+
+/// Reads the lines of one host or file.
+#[derive(Clone, Debug)]
+pub(crate) struct Reader {
+    patterns: Patterns,
+    has_groups: bool,
+}
+
+impl Reader {
+    pub(crate) fn new(patterns: &Patterns) -> Self {
+        Self { patterns: patterns.clone(), has_groups: patterns.has_own(Kind::Group) }
+    }
+
+    /// Each fact of `line`, or why it is malformed, with the part of the line that reports quote. A line `is_cut`
+    /// unless its line break was seen.
+    pub(crate) fn read(&mut self, line: &str, is_cut: bool) -> Vec<(Result<Fact, String>, String)> {
+        let line = without_colours(line);
+        let stated = stated_in(&line, is_cut);
+        let is_wanted = |kind| match kind {
+            Kind::Group | Kind::Server => false,
+            _ => stated.is_empty() || matches!(kind, Kind::Cluster | Kind::NewCluster),
+        };
+        let (mut found, mut kinds) = (Vec::new(), Vec::new());
+        for Compiled { form, search } in &self.patterns.all {
+            if is_wanted(form.kind) && !kinds.contains(&form.kind) {
+                let matches = search(&line, is_cut);
+                kinds.extend(matches.first().map(|_| form.kind));
+                // A line may say the same twice, and its cluster comes before its other facts.
+                let place = if matches!(form.kind, Kind::Cluster | Kind::NewCluster) { 0 } else { found.len() };
+                found.splice(place..place, matches);
+            }
+        }
+        found.dedup_by(|one, other| one.1 == other.1);
+        if kinds.len() > 1 && found.len() > kinds.len() {
+            sorting::sort_by_key(&mut found, |(start, _)| *start);
+        }
+        let has_several = found.len() > kinds.len() || stated.len() > 1;
+        found.extend(stated);
+        if found.is_empty() {
+            return Vec::new();
+        }
+        let [server, group] =
+            [Kind::Server, Kind::Group].map(|kind| self.patterns.context(kind, &line, is_cut, has_several));
+        let mut read = |fact: Result<Fact, String>| self.add_context(fact?, [&server, &group], is_cut);
+        found.into_iter().map(|(start, fact)| (read(fact), excerpt(&line, start))).collect()
+    }
+
+    fn add_context(
+        &mut self,
+        mut fact: Fact,
+        [server, group]: [&Result<Option<Fact>, String>; 2],
+        is_cut: bool,
+    ) -> Result<Fact, String> {
+        if matches!(fact.kind, Kind::Cluster | Kind::NewCluster) || fact.kind.cut().is_some() {
+            return Ok(fact);
+        }
+        let contexts = [server, group].into_iter().flatten().flatten();
+        contexts.for_each(|context| fact.own_patterns |= context.own_patterns);
+        if fact.server.is_none()
+            && let Some(context) = server.clone()?
+        {
+            if context.kind.cut().is_some() {
+                return Ok(context);
+            }
+            (fact.server, fact.has_library_id) = (context.server, context.has_library_id);
+        }
+        if fact.is_matched
+            && fact.group.is_none()
+            && let Some(context) = group.clone()?
+        {
+            if context.kind.cut().is_some() {
+                return Ok(context);
+            }
+            fact.group = context.group;
+        }
+        self.has_groups |= fact.is_matched && fact.group.is_some();
+        if fact.is_matched && self.has_groups && fact.group.is_none() {
+            return unreadable("it names no group", is_cut || fact.own_patterns == 0);
+        }
+        Ok(fact)
+    }
+}
+
+fn unreadable(why: &'static str, may_be_cut: bool) -> Result<Fact, String> {
+    if may_be_cut { Ok(Fact::cut(why)) } else { Err(why.to_owned()) }
+}
+
+/// The facts in our own format. Lines may be joined, so there can be several. None is trusted after a damaged one,
+/// since two threads may have mixed their words.
+fn stated_in(line: &str, is_cut: bool) -> Vec<Found> {
+    let (mut all, mut from) = (Vec::new(), 0);
+    while let Some(start) = find_marker(line, from, BEGIN) {
+        let end = find_marker(line, start, END);
+        let text = &line[start + BEGIN.len()..end.unwrap_or(line.len())];
+        let fact = match end {
+            _ if find_marker(text, 0, BEGIN).is_some() => Ok(Fact::cut(NO_END)),
+            Some(_) => Fact::parse(text),
+            None => match Form::named(text.split_ascii_whitespace().next().unwrap_or_default(), &[FORMS]) {
+                Ok(form) if !is_cut => Ok(Fact::new(Kind::Unended(form.name))),
+                _ => Ok(Fact::cut(NO_END)),
+            },
+        };
+        from = end.filter(|_| fact.as_ref().is_ok_and(|fact| fact.kind.cut().is_none())).unwrap_or(line.len());
+        all.push((start, fact));
+    }
+    all
+}
+
+/// Where `marker` next begins, in any letter case. Both markers have a colon, which is quick to search for.
+fn find_marker(text: &str, from: usize, marker: &str) -> Option<usize> {
+    let colon = marker.find(':')?;
+    let mut starts = text[from..].match_indices(':').filter_map(|(place, _)| Some(from + place.checked_sub(colon)?));
+    starts.find(|start| text.get(*start..start + marker.len()).is_some_and(|it| it.eq_ignore_ascii_case(marker)))
+}
+
+/// Removes the escape sequences and control sequences of terminals (ECMA-48).
+pub(super) fn without_colours(line: &str) -> Cow<'_, str> {
+    if !line.contains('\x1b') {
+        return line.into();
+    }
+    let mut parts = line.split('\x1b');
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (sequence, last) = part.strip_prefix('[').map_or((part, '0'..='~'), |rest| (rest, '@'..='~'));
+        text += sequence.split_once(|c| last.contains(&c)).map_or("", |(_, rest)| rest);
+    }
+    text.into()
+}
+
+/// The part of `line` around the fact at `start`.
+fn excerpt(line: &str, start: usize) -> String {
+    const BYTES_AROUND: usize = 160;
+    let from = line.floor_char_boundary(start.saturating_sub(BYTES_AROUND));
+    let to = line.floor_char_boundary(start + BYTES_AROUND);
+    let dots = |is_cut| if is_cut { "..." } else { "" };
+    [dots(from > 0), &visible(line[from..to].trim()), dots(to < line.len())].concat()
+}

@@ -1,5 +1,0 @@
-//! What goes into a run, and what can come out of it, as plain data: the plan and the findings.
-
-pub(crate) mod findings;
-
-pub mod plan;
