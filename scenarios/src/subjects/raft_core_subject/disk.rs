@@ -7,7 +7,7 @@ use sim::subject::{Blocks, TermAndVote};
 use sim::{Choice, Disk, LogEntry};
 
 use super::ids::sim_id;
-use super::snapshot::TakenSnapshot;
+use super::snapshot::{SnapshotBytes, TakenSnapshot};
 use crate::kv::Command;
 
 /// A write to the disk.
@@ -27,7 +27,7 @@ pub struct RaftDisk {
     base: LogPosition,
     entries: Blocks<Entry<Command>>,
     /// The latest snapshot that the core has recorded, with its bytes.
-    snapshot: Option<(Arc<Snapshot>, Arc<[u8]>)>,
+    snapshot: Option<(Arc<Snapshot>, SnapshotBytes)>,
     /// A snapshot that the application took, and the core has not recorded yet.
     taken: Option<Arc<TakenSnapshot>>,
     /// What has arrived so far of a snapshot from the leader.
@@ -79,7 +79,7 @@ impl RaftDisk {
         self.has_lost_entries
     }
 
-    pub(super) fn snapshot(&self) -> Option<&(Arc<Snapshot>, Arc<[u8]>)> {
+    pub(super) fn snapshot(&self) -> Option<&(Arc<Snapshot>, SnapshotBytes)> {
         self.snapshot.as_ref()
     }
 

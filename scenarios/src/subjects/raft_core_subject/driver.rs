@@ -14,7 +14,6 @@ use super::ids::{OPERATION, core_id, proposal_id, read_id, request_id, sim_id};
 use super::late_answers::{self, Load};
 use super::members::{changes_between, membership};
 use super::shared_id::SHARED;
-use super::snapshot::restore;
 use super::snapshot_faults::damage;
 use super::{RaftCore, Write, read_mode};
 use crate::kv::{Answer, Command, Verb};
@@ -103,7 +102,7 @@ impl RaftCore {
         Feature::ReplacedSnapshot.count_if(may_repeat && self.new_snapshot.is_some());
         let taken = self.new_snapshot.as_ref()?;
         self.earlier_base = self.raft.log().base();
-        let (size, checksum) = (taken.bytes.len() as u64, taken.checksum);
+        let (size, checksum) = (taken.bytes.size(), taken.checksum);
         Some(CoreInput::SnapshotTaken { last_index: taken.last_index, size, checksum })
     }
 
@@ -284,9 +283,8 @@ impl RaftCore {
     /// Replaces the state machine by that of a snapshot from the leader.
     fn restore(&mut self, snapshot: &Snapshot, out: &mut impl Outputs<Self>) {
         let id = snapshot.id();
-        let bytes = self.snapshots.read(id, 0, id.size);
-        let restored = bytes.ok_or_else(|| "its bytes are gone".to_owned()).and_then(|bytes| restore(snapshot, &bytes));
-        match restored {
+        let bytes = self.snapshots.get(id).ok_or_else(|| "its bytes are gone".to_owned());
+        match bytes.and_then(|bytes| bytes.restore(snapshot)) {
             Ok((map, applied)) => {
                 (self.map, self.applied, self.remembered) = (map, applied, LogIndex(0));
                 Feature::EmptySnapshot.count_if(id.size == 0);

@@ -45,7 +45,7 @@ use self::features::Feature;
 use self::habits::Habits;
 use self::messages::{follows_leader_of, over_limit};
 pub use self::settings::Settings;
-use self::snapshot::{SnapshotStore, TakenSnapshot, restore};
+use self::snapshot::{SnapshotStore, TakenSnapshot};
 use self::snapshot_faults::checks_snapshots;
 // The subject `kvstore` and the command line use these too.
 pub(crate) use self::{
@@ -177,7 +177,7 @@ impl Subject for RaftCore {
         let mut snapshots = SnapshotStore::default();
         let (mut map, mut applied, mut remembered) = Default::default();
         if let Some((snapshot, bytes)) = disk.snapshot() {
-            (map, applied) = restore(snapshot, bytes)?;
+            (map, applied) = bytes.restore(snapshot)?;
             snapshots.put(snapshot.id(), bytes.clone(), Sequence(0));
         }
         if let Some(later) = disk.later_state().filter(|_| habits.remembers_state) {

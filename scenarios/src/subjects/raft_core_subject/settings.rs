@@ -180,7 +180,7 @@ impl Settings {
     /// The largest size of a snapshot with this many keys and clients, in bytes.
     #[must_use]
     pub fn largest_snapshot(keys: u64, clients: u64) -> u64 {
-        super::snapshot::encode(&Map::default(), AppliedDigest::default(), 0, false, &mut Vec::new()).len() as u64
+        super::snapshot::encode(&Map::default(), AppliedDigest::default(), 0, false, &mut Vec::new()).size()
             + keys * Map::RECORD as u64
             + clients * Map::SESSION as u64
     }

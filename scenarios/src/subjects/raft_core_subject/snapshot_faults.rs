@@ -8,7 +8,7 @@ use sim::{Choice, Outputs};
 
 use super::RaftCore;
 use super::features::Feature;
-use super::snapshot::restore;
+use super::snapshot::is_sound;
 use crate::kv::Command;
 
 /// False in the runs whose drivers never check a snapshot. None arrives damaged there.
@@ -64,7 +64,7 @@ impl RaftCore {
     #[cold]
     pub(super) fn check_received_snapshot(&mut self, now: Time, out: &mut impl Outputs<Self>) {
         let Some(snapshot) = self.raft.snapshot_to_check().filter(|_| !is_snapshot_check_slow()) else { return };
-        let is_sound = restore(snapshot, &self.staged).is_ok();
+        let is_sound = is_sound(snapshot, &self.staged);
         if !is_sound {
             self.staged.clear();
             out.exercised(Feature::RefusedSnapshot as u8);
