@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 
 use sim::RequestId;
 use sim::linearizability::{self, Access, Outcome};
@@ -73,8 +74,8 @@ impl Value {
     }
 
     fn as_bytes(&self) -> &[u8] {
-        let length = self.0.iter().position(|byte| *byte == 0).unwrap_or(Self::LONGEST);
-        &self.0[..length]
+        let zeros_at_end = u128::from_le_bytes(self.0).leading_zeros() as usize / 8;
+        &self.0[..Self::LONGEST - zeros_at_end]
     }
 }
 
@@ -165,11 +166,25 @@ pub enum Answer {
 }
 
 /// The map and the sessions: for each client, the last request that took effect, with its answer.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+#[derive(Clone, Eq, Debug, Default)]
 pub struct Map {
-    /// Sorted by key. A vector is fastest here: clients use few keys, and nodes mostly apply commands.
-    values: Vec<(i64, Value)>,
+    /// Sorted by key. A removed key keeps its place. Clients use few keys, counted from 0, so soon each key is its own
+    /// index, and needs no search.
+    values: Vec<(i64, Option<Value>)>,
     sessions: BTreeMap<u16, (u32, Answer)>,
+}
+
+impl PartialEq for Map {
+    fn eq(&self, other: &Self) -> bool {
+        self.records().eq(other.records()) && self.sessions == other.sessions
+    }
+}
+
+impl Hash for Map {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.records().inspect(|record| record.hash(hasher)).count().hash(hasher);
+        self.sessions.hash(hasher);
+    }
 }
 
 impl Map {
@@ -179,11 +194,13 @@ impl Map {
     pub const SESSION: usize = size_of::<u16>() + size_of::<u32>() + 1 + Value::LONGEST;
 
     /// Applies a command, unless it has already taken effect in its session.
-    #[inline]
+    #[inline(always)]
     pub fn apply(&mut self, command: &Command) -> Answer {
-        if !command.is_in_session {
-            return self.carry_out(command);
-        }
+        if command.is_in_session { self.apply_in_session(command) } else { self.carry_out(command) }
+    }
+
+    #[inline(never)]
+    fn apply_in_session(&mut self, command: &Command) -> Answer {
         let RequestId { client, number } = command.request;
         match self.sessions.get(&client) {
             Some((last, answer)) if *last == number => return *answer,
@@ -199,12 +216,12 @@ impl Map {
     fn carry_out(&mut self, command: &Command) -> Answer {
         let key = command.key;
         let place = self.place(key);
-        let now = || place.ok().map(|place| self.values[place].1);
+        let now = || place.ok().and_then(|place| self.values[place].1);
         let value = match &command.verb {
             Verb::Insert(value) | Verb::Update(value) => *value,
             Verb::Delete => {
                 if let Ok(place) = place {
-                    self.values.remove(place);
+                    self.values[place].1 = None;
                 }
                 return Answer::Deleted;
             }
@@ -225,8 +242,8 @@ impl Map {
             },
         };
         match place {
-            Ok(place) => self.values[place].1 = value,
-            Err(place) => self.values.insert(place, (key, value)),
+            Ok(place) => self.values[place].1 = Some(value),
+            Err(place) => self.values.insert(place, (key, Some(value))),
         }
         Answer::Done
     }
@@ -234,20 +251,28 @@ impl Map {
     /// Reads `key`.
     #[must_use]
     pub fn look_up(&self, key: i64) -> Answer {
-        self.place(key).map_or(Answer::NotFound, |place| Answer::Value(self.values[place].1))
+        self.place(key).ok().and_then(|place| self.values[place].1).map_or(Answer::NotFound, Answer::Value)
     }
 
     /// The position of the key in `values`, or the position at which to insert it.
     #[inline]
     fn place(&self, key: i64) -> Result<usize, usize> {
-        self.values.binary_search_by_key(&key, |(key, _)| *key)
+        match self.values.get(key as usize) {
+            Some((there, _)) if *there == key => Ok(key as usize),
+            _ => self.values.binary_search_by_key(&key, |(key, _)| *key),
+        }
+    }
+
+    /// The keys that have a value, in order.
+    fn records(&self) -> impl Iterator<Item = (i64, &Value)> {
+        self.values.iter().filter_map(|(key, value)| Some((*key, value.as_ref()?)))
     }
 
     /// Appends the encoded map to `bytes`: the number of keys, the keys with their values, and the sessions.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
         bytes.reserve(size_of::<u32>() + self.values.len() * Self::RECORD + self.sessions.len() * Self::SESSION);
-        bytes.extend((self.values.len() as u32).to_le_bytes());
-        for (key, value) in &self.values {
+        bytes.extend((self.records().count() as u32).to_le_bytes());
+        for (key, value) in self.records() {
             bytes.extend(key.to_le_bytes());
             bytes.extend(value.0);
         }
@@ -268,7 +293,7 @@ impl Map {
         let (records, _) = values.as_chunks::<{ Self::RECORD }>();
         let record = |bytes: &[u8; Self::RECORD]| {
             let (key, value) = bytes.split_first_chunk()?;
-            Some((i64::from_le_bytes(*key), Value::decode(value)?))
+            Some((i64::from_le_bytes(*key), Some(Value::decode(value)?)))
         };
         let (records_of_sessions, rest) = sessions.as_chunks::<{ Self::SESSION }>();
         let session = |bytes: &[u8; Self::SESSION]| {
@@ -278,7 +303,7 @@ impl Map {
             let answer = Answer::of_parts(*tag, Value::decode(value)?)?;
             Some((u16::from_le_bytes(*client), (u32::from_le_bytes(*number), answer)))
         };
-        let values: Vec<(i64, Value)> = records.iter().map(record).collect::<Option<_>>()?;
+        let values: Vec<(i64, Option<Value>)> = records.iter().map(record).collect::<Option<_>>()?;
         let sessions = records_of_sessions.iter().map(session).collect::<Option<_>>()?;
         let is_in_order = values.is_sorted_by(|(one, _), (next, _)| one < next);
         (rest.is_empty() && is_in_order).then_some(Self { values, sessions })
@@ -408,6 +433,22 @@ mod tests {
         assert_eq!(ask(Verb::Delete), "Deleted");
         assert_eq!(ask(Verb::View), "Not_Found");
         assert_eq!(ask(Verb::Delete), "Deleted");
+    }
+
+    #[test]
+    fn a_removed_key_leaves_no_trace() {
+        let state = |map: &Map| {
+            let mut bytes = Vec::new();
+            map.encode(&mut bytes);
+            (map.clone(), sim::engine::Fingerprint::of(map), bytes)
+        };
+        let mut map = Map::default();
+        map.apply(&command(0, 1, Verb::SetIfAbsent));
+        let before = state(&map);
+        map.apply(&command(1, 0, Verb::SetIfAbsent));
+        assert_ne!(map, before.0);
+        map.apply(&command(2, 0, Verb::Delete));
+        assert_eq!(state(&map), before);
     }
 
     #[test]
