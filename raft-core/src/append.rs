@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 use rand_chacha::rand_core::Rng;
 
 use crate::command::Command;
-use crate::effect::{Effect, FatalError};
+use crate::effect::{Effect, FatalError, emit};
 use crate::entry::{Entries, Entry, Payload};
-use crate::ids::{LogIndex, LogPosition, NodeId, Round, Term};
+use crate::ids::{LogIndex, NodeId, Round, Term};
 use crate::message::{AppendEntries, AppendEntriesReply, AppendOutcome, Message};
 use crate::raft::{Raft, Role};
 
@@ -80,20 +80,17 @@ impl<P: Command, R: Rng> Raft<P, R> {
 
     /// Stores the entries that the log lacks. An entry that contradicts a new one goes, with all that
     /// follow it; entries that are merely not mentioned stay, since the append may be an old one (§5.3).
-    #[inline(never)]
     fn store_missing(&mut self, append: &mut AppendEntries<P>, effects: &mut Vec<Effect<P>>) -> Result<(), FatalError> {
-        let position = |offset: usize| LogPosition {
-            index: LogIndex(append.prev.index.0 + 1 + offset as u64),
-            term: append.entries[offset].term,
-        };
-        let Some(offset) = (0..append.entries.len()).find(|&offset| !self.log.contains(position(offset))) else {
+        let entries = &*append.entries;
+        let offset = self.log.count_held(append.prev.index, entries);
+        if offset == entries.len() {
             return Ok(());
-        };
-        let first = position(offset).index;
+        }
+        let first = LogIndex(append.prev.index.0 + 1 + offset as u64);
         if first <= self.commit_index {
             return Err(FatalError::CommittedEntryConflict { index: first });
         }
-        let missing = core::mem::replace(&mut append.entries, Entries::empty()).without_first(offset);
+        let missing = &entries[offset..];
         let is_about_members = |entry: &Entry<P>| matches!(entry.payload, Payload::Membership(_));
         let changes_membership = self.membership_index() >= first || missing.iter().any(is_about_members);
         let membership_before = changes_membership.then(|| self.membership().clone());
@@ -103,8 +100,8 @@ impl<P: Command, R: Rng> Raft<P, R> {
             // A configuration that was never committed is taken back with its entry (dissertation §4.1).
             self.memberships.truncate_from(first);
         }
-        self.log.extend(&missing);
-        self.note_log_write(first, missing);
+        self.log.extend(missing);
+        self.note_log_write(first, core::mem::replace(&mut append.entries, Entries::empty()).without_first(offset));
         if let Some(before) = membership_before {
             self.find_memberships(first);
             if *self.membership() != before {
@@ -162,6 +159,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         if self.durability.term_and_vote().term == Term(0) { Round(0) } else { round }
     }
 
+    #[inline(always)]
     pub(crate) fn send_append_reply(
         &self,
         to: NodeId,
@@ -170,6 +168,6 @@ impl<P: Command, R: Rng> Raft<P, R> {
         effects: &mut Vec<Effect<P>>,
     ) {
         let reply = AppendEntriesReply { term: self.term, round: self.round_to_say(round), outcome };
-        effects.push(Effect::Send { to, message: Message::AppendEntriesReply(reply) });
+        emit(effects, || Effect::Send { to, message: Message::AppendEntriesReply(reply) });
     }
 }

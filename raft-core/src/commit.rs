@@ -5,9 +5,10 @@ use alloc::vec::Vec;
 use rand_chacha::rand_core::Rng;
 
 use crate::command::Command;
-use crate::effect::Effect;
+use crate::effect::{Effect, emit};
 use crate::entry::Entry;
 use crate::ids::LogIndex;
+use crate::membership::MemberRole;
 use crate::raft::{Raft, Role};
 
 impl<P: Command, R: Rng> Raft<P, R> {
@@ -16,15 +17,18 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let Role::Leader(leader) = &mut self.role else { return };
         // The leader counts itself only as far as its own disk goes, like any other.
         let own = self.durability.index();
-        let held = LogIndex(leader.reached_by_quorum(own.0, |progress| progress.match_index().0));
+        let held = LogIndex(leader.reached_by_quorum(self.commit_index.0, own.0, |progress| progress.match_index().0));
         // Only an entry of the leader's own term is committed by counting replicas: an older one on a
         // majority can still be overwritten (§5.4.2, Figure 8). It commits with the first that follows it.
         if held > self.commit_index && self.log.term_at(held) == Some(self.term) {
             let committed = self.log.slice(self.commit_index.next()..=held);
             leader.uncommitted_bytes = leader.uncommitted_bytes.saturating_sub(Entry::total_bytes(committed));
+            let is_changing = leader.is_joint || leader.own_role != Some(MemberRole::Voter);
             self.commit_up_to(held, effects);
             self.place_waiting_reads(effects);
-            self.pursue_committed_membership(effects);
+            if is_changing {
+                self.pursue_committed_membership(effects);
+            }
         }
     }
 
@@ -43,9 +47,9 @@ impl<P: Command, R: Rng> Raft<P, R> {
         }
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn apply_up_to(&mut self, last: LogIndex, effects: &mut Vec<Effect<P>>) {
-        effects.push(Effect::Apply { first: self.last_applied.next(), last });
+        emit(effects, || Effect::Apply { first: self.last_applied.next(), last });
         self.last_applied = last;
         self.settle_proposals(last, effects);
         self.serve_reads(effects);

@@ -91,7 +91,7 @@ impl Durability {
     }
 
     /// All writes up to `sequence` are durable. Returns whether that is news.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn completed(&mut self, sequence: Sequence) -> bool {
         let is_news = sequence > self.last_completed;
         while self.last_completed < sequence {

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 use crate::entry::Entries;
@@ -14,6 +15,8 @@ use crate::snapshot::{Snapshot, SnapshotId};
 /// for a write is withheld by the core until [`Input::Persisted`](crate::Input::Persisted).
 #[derive(Clone, PartialEq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+// A tag of its own is faster to read than one inside a field.
+#[repr(u64)]
 pub enum Effect<P> {
     /// Make this durable, then say so.
     Persist(Persist<P>),
@@ -101,6 +104,13 @@ pub enum Effect<P> {
     /// The node found its own rules broken and has stopped, before any harm was written down.
     /// Every later input is refused.
     Fatal(FatalError),
+}
+
+/// Appends a frequent effect. `make` runs once there is room, so the effect is built in its place. With `push`, it is
+/// built on the stack and copied, and the copy stalls the processor until all earlier stores are complete.
+#[inline(always)]
+pub(crate) fn emit<P>(effects: &mut Vec<Effect<P>>, make: impl FnOnce() -> Effect<P>) {
+    effects.extend(core::iter::once_with(make));
 }
 
 /// One atomic write: after a crash it is there whole or, while unacknowledged, not at all; entries may also

@@ -66,14 +66,19 @@ impl<P> Entries<P> {
         Self { shared: None, start: 0, end: 0 }
     }
 
+    /// A run of one entry.
+    pub(crate) fn one(entry: Entry<P>) -> Self {
+        Self { shared: Some(Arc::new([entry])), start: 0, end: 1 }
+    }
+
     /// The entries of this run at `range`, counted from its start.
     ///
     /// A range that reaches past the end is cut to what is there.
     #[must_use]
     pub fn slice(&self, range: Range<usize>) -> Self {
-        let end = self.end.min(self.start.saturating_add(short(range.end)));
-        let start = end.min(self.start.saturating_add(short(range.start)));
-        Self { shared: self.shared.clone(), start, end }
+        let end = range.end.min(self.len());
+        let start = range.start.min(end);
+        Self { shared: self.shared.clone(), start: self.start + start as u32, end: self.start + end as u32 }
     }
 
     /// How many entries there are, without a look at any.
@@ -90,7 +95,7 @@ impl<P> Entries<P> {
 
     /// The run without its first `count` entries.
     pub(crate) fn without_first(self, count: usize) -> Self {
-        Self { start: self.end.min(self.start.saturating_add(short(count))), ..self }
+        Self { start: self.start + count.min(self.len()) as u32, ..self }
     }
 }
 
@@ -119,7 +124,7 @@ impl<P> FromIterator<Entry<P>> for Entries<P> {
 impl<P> Deref for Entries<P> {
     type Target = [Entry<P>];
 
-    #[inline]
+    #[inline(always)]
     fn deref(&self) -> &[Entry<P>] {
         match &self.shared {
             Some(shared) => &shared[self.start as usize..self.end as usize],

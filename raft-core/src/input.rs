@@ -12,6 +12,8 @@ use crate::snapshot::SnapshotId;
 /// One thing that happened, or that somebody wants.
 #[derive(Clone, PartialEq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+// With a tag of its own, the compiler knows the variant where a driver builds an input and steps with it.
+#[repr(u64)]
 pub enum Input<P> {
     /// A message arrived. The driver vouches for `from`.
     Receive {

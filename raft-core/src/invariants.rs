@@ -10,13 +10,14 @@ use crate::raft::Raft;
 
 impl<P: Command, R: Rng> Raft<P, R> {
     /// The chains that all indexes obey. Broken, the node stops before it acts on nonsense.
+    #[inline(always)]
     pub(crate) fn check_invariants(&mut self, effects: &mut Vec<Effect<P>>) {
         let (compacted, applied) = (self.log.base().index, self.last_applied);
         let (committed, last) = (self.commit_index, self.log.last_index());
         // While an installed snapshot is being written, the state machine is behind what is compacted.
-        let is_ordered = compacted.max(applied) <= committed
+        let is_ordered = applied <= committed
             && committed <= last
-            && (compacted <= applied || self.installing.is_some());
+            && (compacted <= applied || self.installing.is_some() && compacted <= committed);
         if !is_ordered && !self.is_stopped {
             self.stop(FatalError::IndexOrder { compacted, applied, committed, last }, effects);
         }

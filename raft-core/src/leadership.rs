@@ -151,28 +151,39 @@ impl Leader {
 
     /// The highest number that a quorum has reached, this leader being at `own`: in a joint configuration, a majority
     /// of either half (dissertation §4.3). Learners do not count, nor does a leader that has removed itself.
-    pub(crate) fn reached_by_quorum(&mut self, own: u64, of_follower: impl Fn(&Progress) -> u64) -> u64 {
-        let in_new = self.reached_in(Half::New, own, &of_follower);
-        if self.is_joint { in_new.min(self.reached_in(Half::Old, own, &of_follower)) } else { in_new }
+    ///
+    /// The result is at least `floor`. Numbers up to there are not sorted, and most replies bring no quorum beyond it.
+    pub(crate) fn reached_by_quorum(&mut self, floor: u64, own: u64, of_follower: impl Fn(&Progress) -> u64) -> u64 {
+        let in_new = self.reached_in(Half::New, floor, own, &of_follower);
+        if self.is_joint { in_new.min(self.reached_in(Half::Old, floor, own, &of_follower)) } else { in_new }
     }
 
-    fn reached_in(&mut self, half: Half, own: u64, of_follower: &impl Fn(&Progress) -> u64) -> u64 {
+    #[inline(always)]
+    fn reached_in(&mut self, half: Half, floor: u64, own: u64, of_follower: &impl Fn(&Progress) -> u64) -> u64 {
         let votes = |role: Option<MemberRole>| role.is_some_and(|role| role.votes_in(half));
         self.reached.clear();
-        self.reached.extend(votes(self.own_role).then_some(own));
-        // This runs for each reply, and a loop takes fewer instructions than `extend` with a filter.
+        let mut voters = 0;
+        let mut count = |number| {
+            voters += 1;
+            if number > floor {
+                self.reached.push(number);
+            }
+        };
+        if votes(self.own_role) {
+            count(own);
+        }
         for follower in &self.followers {
             if votes(follower.role) {
-                self.reached.push(of_follower(&follower.progress));
+                count(of_follower(&follower.progress));
             }
         }
-        quorum::reached_by_majority(&mut self.reached)
+        quorum::reached_by_majority(&mut self.reached, voters).unwrap_or(floor)
     }
 
     /// The latest round that a quorum has answered.
     pub(crate) fn answered_round(&mut self) -> Round {
         let own = self.rounds.last();
-        Round(self.reached_by_quorum(own.0, |progress| progress.answered.0))
+        Round(self.reached_by_quorum(0, own.0, |progress| progress.answered.0))
     }
 
     /// Leadership is over: whoever waits for this leader waits no more.
@@ -204,7 +215,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let Role::Leader(leader) = &mut self.role else { return };
         let patience = self.config.longest_election_timeout;
         let heard_at = match self.config.check_quorum {
-            true => Time(leader.reached_by_quorum(self.now.0, |progress| progress.heard_at.0)),
+            true => Time(leader.reached_by_quorum(0, self.now.0, |progress| progress.heard_at.0)),
             false => self.now,
         };
         if heard_at.after(patience) <= self.now {

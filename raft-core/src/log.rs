@@ -86,10 +86,13 @@ impl<P> Log<P> {
 
     /// How many of `entries`, the first of which stands right after `prev`, the log holds: from the first that it
     /// [does not contain](Self::contains) on, nothing matches.
+    #[inline]
     pub(crate) fn count_held(&self, prev: LogIndex, entries: &[Entry<P>]) -> usize {
-        if prev >= self.last_index() {
-            return 0;
-        }
+        if prev >= self.last_index() { 0 } else { self.count_matching(prev, entries) }
+    }
+
+    #[inline(never)]
+    fn count_matching(&self, prev: LogIndex, entries: &[Entry<P>]) -> usize {
         let compacted = usize::try_from(self.base.index.0.saturating_sub(prev.0)).unwrap_or(usize::MAX);
         // Of what is compacted, only the last term is known.
         if compacted > 0 && entries.get(compacted - 1).is_some_and(|last| last.term != self.base.term) {
@@ -110,8 +113,18 @@ impl<P> Log<P> {
         if bound.index < self.base.index {
             return None;
         }
+        // Most often it is the last of the candidates, or one close to it.
+        let index = bound.index.min(self.last_index());
+        match self.term_at(index) {
+            Some(term) if term <= bound.term => Some(LogPosition { index, term }),
+            _ => self.search_backwards(bound),
+        }
+    }
+
+    /// Searches for [`last_at_or_below`](Self::last_at_or_below) in steps that double.
+    #[inline(never)]
+    fn search_backwards(&self, bound: LogPosition) -> Option<LogPosition> {
         let candidates = self.slice(self.base.index.next()..=bound.index);
-        // Most often it is the last of them or one close to it: search backwards, in steps that double.
         let (mut end, mut step) = (candidates.len(), 1);
         while end > 0 && candidates[end - 1].term > bound.term {
             end = end.saturating_sub(step);

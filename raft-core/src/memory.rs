@@ -30,7 +30,12 @@ impl<T> Trim for VecDeque<T> {
     #[inline]
     fn trim(&mut self) {
         if is_mostly_empty(self.capacity(), self.len()) {
-            self.shrink_to(ALWAYS_KEPT.max(2 * self.len()));
+            shrink(self);
         }
     }
+}
+
+#[cold]
+fn shrink<T>(queue: &mut VecDeque<T>) {
+    queue.shrink_to(ALWAYS_KEPT.max(2 * queue.len()));
 }

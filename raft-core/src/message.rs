@@ -9,6 +9,8 @@ use crate::snapshot::{Snapshot, SnapshotId};
 /// A message between two servers.
 #[derive(Clone, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+// Every message begins with its term. With these layouts, `term` is one load and no jump.
+#[repr(u64)]
 pub enum Message<P> {
     /// A server asks whether it would be elected.
     PreVote(PreVote),
@@ -111,6 +113,7 @@ impl<P> Message<P> {
 /// (dissertation §9.6).
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct PreVote {
     /// The term that the sender would campaign in: a later one than its own, usually the next.
     pub term: Term,
@@ -123,6 +126,7 @@ pub struct PreVote {
 /// The answer to [`PreVote`]. It promises nothing.
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct PreVoteReply {
     /// Where granted, the term that was asked about; where refused, the voter's own, so that a server that is
     /// behind learns of it.
@@ -134,6 +138,7 @@ pub struct PreVoteReply {
 /// A candidate, the sender, asks for a vote (§5.2).
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct RequestVote {
     /// The candidate's term.
     pub term: Term,
@@ -149,6 +154,7 @@ pub struct RequestVote {
 /// The answer to [`RequestVote`].
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct RequestVoteReply {
     /// The voter's term.
     pub term: Term,
@@ -159,6 +165,7 @@ pub struct RequestVoteReply {
 /// The leader, the sender, replicates entries (§5.3).
 #[derive(Clone, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct AppendEntries<P> {
     /// The leader's term.
     pub term: Term,
@@ -177,6 +184,7 @@ pub struct AppendEntries<P> {
 /// The answer to [`AppendEntries`].
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct AppendEntriesReply {
     /// The follower's term.
     pub term: Term,
@@ -215,6 +223,7 @@ pub enum AppendOutcome {
 /// The leader, the sender, sends a part of a snapshot to a follower that lacks what has been compacted (§7).
 #[derive(Clone, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct InstallSnapshot {
     /// The leader's term.
     pub term: Term,
@@ -231,6 +240,7 @@ pub struct InstallSnapshot {
 /// The answer to [`InstallSnapshot`].
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct InstallSnapshotReply {
     /// The follower's term.
     pub term: Term,
@@ -246,6 +256,7 @@ pub struct InstallSnapshotReply {
 /// The leader, the sender, asks the receiver to campaign at once (dissertation §3.10).
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct TimeoutNow {
     /// The leader's term.
     pub term: Term,
@@ -255,6 +266,7 @@ pub struct TimeoutNow {
 /// dissertation).
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct ReadIndex {
     /// The follower's term.
     pub term: Term,
@@ -267,6 +279,7 @@ pub struct ReadIndex {
 /// The answer to [`ReadIndex`].
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct ReadIndexReply {
     /// The leader's term.
     pub term: Term,
@@ -279,6 +292,7 @@ pub struct ReadIndexReply {
 /// The leader, the sender, has proof that the receiver lost entries which it had acknowledged.
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[repr(C)]
 pub struct LogLost {
     /// The leader's term.
     pub term: Term,

@@ -39,6 +39,8 @@ pub struct Progress {
 
 /// How a follower is brought up to date.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+// A tag of its own is faster to read than one inside a field.
+#[repr(u8)]
 pub enum Flow {
     /// Looking for where the logs meet, one append at a time.
     Probe {
@@ -129,6 +131,12 @@ impl Progress {
         matches!(self.flow, Flow::Probe { .. } | Flow::Replicate(_))
     }
 
+    /// Whether a probe is under way.
+    #[inline]
+    pub(crate) fn is_probed(&self) -> bool {
+        matches!(self.flow, Flow::Probe { is_outstanding: true })
+    }
+
     /// Whether an append with entries may be sent now.
     pub(crate) fn has_room(&self, settings: &Settings) -> bool {
         match &self.flow {
@@ -155,11 +163,11 @@ impl Progress {
         }
     }
 
-    #[inline]
     /// The follower holds everything up to `match_index`; the leader's latest round is `round`. Returns whether that
     /// is news.
     ///
     /// Acknowledgements overtake each other, so an old one must not take anything back.
+    #[inline(always)]
     pub(crate) fn accepted(&mut self, match_index: LogIndex, round: Round, base: LogIndex) -> bool {
         let is_news = match_index > self.match_index;
         if is_news {
@@ -267,7 +275,7 @@ impl InFlight {
         self.appends.len() < settings.max_appends_in_flight && self.bytes < settings.max_bytes_in_flight
     }
 
-    #[inline]
+    #[inline(always)]
     fn acknowledged(&mut self, match_index: LogIndex) {
         while let Some(&(last, bytes)) = self.appends.front()
             && last <= match_index

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use rand_chacha::rand_core::Rng;
 
 use crate::command::Command;
-use crate::effect::{Effect, ProposalOutcome, RejectReason};
-use crate::entry::{Entry, Payload};
+use crate::effect::{Effect, ProposalOutcome, RejectReason, emit};
+use crate::entry::{Entries, Entry, Payload};
 use crate::ids::{LogIndex, ProposalId, Term};
 use crate::memory::Trim;
 use crate::raft::{Raft, Role};
@@ -113,14 +113,16 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// Appends `entry` and notes it for the write at the end of the step.
+    #[inline(always)]
     fn append_entry(&mut self, entry: Entry<P>) -> LogIndex {
-        let written = core::slice::from_ref(&entry).into();
+        let written = Entries::one(entry.clone());
         let index = self.push_entry(entry);
         self.note_log_write(index, written);
         index
     }
 
     /// Appends `entry`, whose write is still to be noted.
+    #[inline(always)]
     fn push_entry(&mut self, entry: Entry<P>) -> LogIndex {
         if let Role::Leader(leader) = &mut self.role {
             leader.uncommitted_bytes = leader.uncommitted_bytes.saturating_add(entry.size_bytes());
@@ -149,7 +151,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
                 // A snapshot took its place.
                 None => ProposalOutcome::Unknown,
             };
-            effects.push(Effect::ProposalOutcome { id: open.id, outcome });
+            emit(effects, || Effect::ProposalOutcome { id: open.id, outcome });
         }
         if self.proposals.open.is_empty() {
             self.proposals.deadline = None;

@@ -41,12 +41,17 @@ impl Tally {
     }
 }
 
-/// The highest number that a majority has reached, given where each voter is. Sorts `reached`. 0 where nobody votes.
+/// The highest number that a majority of `voters` has reached. `reached` may leave out those that are furthest behind.
+/// `None` if it has no majority. Reorders `reached`.
 #[inline]
-pub(crate) fn reached_by_majority(reached: &mut [u64]) -> u64 {
-    reached.sort_unstable_by(|a, b| b.cmp(a));
+pub(crate) fn reached_by_majority(reached: &mut [u64], voters: usize) -> Option<u64> {
     // The majority of nobody is one: there is none.
-    reached.get(majority(reached.len()) - 1).copied().unwrap_or_default()
+    let spare = reached.len().checked_sub(majority(voters))?;
+    if spare == 0 {
+        return reached.iter().copied().min();
+    }
+    reached.sort_unstable();
+    Some(reached[spare])
 }
 
 #[cfg(test)]
@@ -110,7 +115,11 @@ mod tests {
                 let mut reached: Vec<u64> = (0..voters).map(|voter| code / 4u64.pow(voter) % 4).collect();
                 let counted =
                     (0..=3).rev().find(|number| 2 * reached.iter().filter(|r| *r >= number).count() > voters as usize);
-                assert_eq!(Some(reached_by_majority(&mut reached)), counted);
+                for least in 0..=3 {
+                    reached.retain(|number| *number >= least);
+                    let found = reached_by_majority(&mut reached, voters as usize);
+                    assert_eq!(found, counted.filter(|number| *number >= least));
+                }
             }
         }
     }

@@ -10,7 +10,7 @@ use rand_chacha::rand_core::Rng;
 use crate::command::Command;
 use crate::config::{Config, ConfigError, Restored};
 use crate::durability::Durability;
-use crate::effect::{Effect, FatalError, LogWrite, Persist, RoleName, SnapshotWrite};
+use crate::effect::{Effect, FatalError, LogWrite, Persist, RoleName, SnapshotWrite, emit};
 use crate::entry::Entries;
 use crate::ids::{LogIndex, NodeId, Round, Sequence, Term, TermAndVote};
 use crate::input::{Input, InputError};
@@ -208,9 +208,40 @@ impl<P: Command, R: Rng> Raft<P, R> {
     ///
     /// # Errors
     /// A refused input changes nothing and has no effects; the error says what was wrong with it.
-    pub fn step(&mut self, now: Time, input: Input<P>, effects: &mut Vec<Effect<P>>) -> Result<(), InputError> {
+    #[inline(always)]
+    pub fn step(&mut self, now: Time, mut input: Input<P>, effects: &mut Vec<Effect<P>>) -> Result<(), InputError> {
         self.validate(&input)?;
         self.now = self.now.max(now);
+        if self.handle_in_place(&mut input, effects) {
+            // It owns nothing now, and a drop would look at its variant again.
+            core::mem::forget(input);
+        } else {
+            self.handle(input, effects);
+        }
+        self.end_step(effects);
+        Ok(())
+    }
+
+    /// A shortcut of [`handle`](Self::handle) for the most frequent inputs, which copies none of them. Returns false
+    /// for all others. A message of another term takes the long way, which has the rules for terms.
+    #[inline(always)]
+    fn handle_in_place(&mut self, input: &mut Input<P>, effects: &mut Vec<Effect<P>>) -> bool {
+        match input {
+            Input::Receive { from, message: Message::AppendEntries(append) } if append.term == self.term => {
+                self.receive_append_entries(*from, append, effects);
+                append.entries = Entries::empty();
+            }
+            Input::Receive { from, message: Message::AppendEntriesReply(reply) } if reply.term == self.term => {
+                self.receive_append_entries_reply(*from, reply, effects);
+            }
+            Input::Persisted { sequence } => self.persisted(*sequence, effects),
+            _ => return false,
+        }
+        true
+    }
+
+    #[inline(never)]
+    fn handle(&mut self, input: Input<P>, effects: &mut Vec<Effect<P>>) {
         match input {
             Input::Receive { from, message } => self.receive(from, message, effects),
             Input::Propose { id, command } => self.propose(id, command, effects),
@@ -226,8 +257,6 @@ impl<P: Command, R: Rng> Raft<P, R> {
             Input::PeerUnreachable { peer } => self.peer_unreachable(peer, effects),
             Input::DeadlineReached => self.deadline_reached(effects),
         }
-        self.end_step(effects);
-        Ok(())
     }
 
     #[inline(always)]
@@ -258,7 +287,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
             Message::RequestVote(request) => self.receive_request_vote(from, request, effects),
             Message::RequestVoteReply(reply) => self.receive_request_vote_reply(from, reply, effects),
             Message::AppendEntries(mut append) => self.receive_append_entries(from, &mut append, effects),
-            Message::AppendEntriesReply(reply) => self.receive_append_entries_reply(from, reply, effects),
+            Message::AppendEntriesReply(reply) => self.receive_append_entries_reply(from, &reply, effects),
             Message::InstallSnapshot(part) => self.receive_install_snapshot(from, part, effects),
             Message::InstallSnapshotReply(reply) => self.receive_install_snapshot_reply(from, reply, effects),
             Message::TimeoutNow(request) => self.receive_timeout_now(request, effects),
@@ -287,7 +316,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// A write completed: everything that was withheld is judged again, against the state of now.
-    #[inline]
+    #[inline(never)]
     fn persisted(&mut self, sequence: Sequence, effects: &mut Vec<Effect<P>>) {
         if !self.durability.completed(sequence) {
             return;
@@ -330,9 +359,10 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let now = TermAndVote { term: self.term, voted_for: self.voted_for };
         let sequence = self.durability.submit(now, self.log.last_index(), self.now);
         let term_and_vote = core::mem::take(&mut self.unsaved.term_and_vote).then_some(now);
-        let snapshot = self.unsaved.snapshot.take();
-        let log = self.unsaved.log.take();
-        effects.push(Effect::Persist(Persist { sequence, term_and_vote, snapshot, log }));
+        let Unsaved { snapshot, log, .. } = &mut self.unsaved;
+        emit(effects, || {
+            Effect::Persist(Persist { sequence, term_and_vote, snapshot: snapshot.take(), log: log.take() })
+        });
     }
 
     #[cold]

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use rand_chacha::rand_core::Rng;
 
 use crate::command::Command;
-use crate::effect::Effect;
+use crate::effect::{Effect, emit};
 use crate::entry::{Entries, Entry};
 use crate::ids::{LogIndex, LogPosition, NodeId, Round};
 use crate::leadership::Leader;
@@ -28,9 +28,13 @@ impl<P: Command, R: Rng> Raft<P, R> {
         while self.has_more_for(place) && self.send_next_to(place, effects) {}
     }
 
+    #[inline(always)]
     fn has_more_for(&self, place: usize) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        leader.followers[place].progress.next_index() <= self.log.last_index()
+        let progress = &leader.followers[place].progress;
+        // A follower that is being probed waits for its answer, unless it needs a snapshot by now.
+        let waits = || progress.is_probed() && progress.next_index() > self.log.base().index;
+        progress.next_index() <= self.log.last_index() && !waits()
     }
 
     /// Sends one append, if it may be sent now. Returns whether it was.
@@ -60,7 +64,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
             just_appended.map_or_else(|| self.log.slice(next..=self.log.last_index()), |write| &write.entries);
         let (count, bytes) = fitting(missing, &self.config);
         progress.sent(LogIndex(prev.0 + count as u64), bytes, self.now);
-        let append = AppendEntries {
+        let append = || AppendEntries {
             term: self.term,
             attempt: progress.attempt(),
             round: rounds.last(),
@@ -71,7 +75,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
             },
             leader_commit: self.commit_index,
         };
-        effects.push(Effect::Send { to: follower.id, message: Message::AppendEntries(append) });
+        emit(effects, || Effect::Send { to: follower.id, message: Message::AppendEntries(append()) });
         true
     }
 
@@ -126,11 +130,11 @@ impl<P: Command, R: Rng> Raft<P, R> {
         effects.push(Effect::Send { to: follower.id, message });
     }
 
-    #[inline]
+    #[inline(never)]
     pub(crate) fn receive_append_entries_reply(
         &mut self,
         from: NodeId,
-        reply: AppendEntriesReply,
+        reply: &AppendEntriesReply,
         effects: &mut Vec<Effect<P>>,
     ) {
         if reply.term < self.term {

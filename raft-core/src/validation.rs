@@ -8,6 +8,7 @@ use crate::message::{AppendEntries, AppendOutcome, InstallSnapshot, Message};
 use crate::raft::{Raft, Role};
 
 impl<P, R: Rng> Raft<P, R> {
+    #[inline(always)]
     pub(crate) fn validate(&self, input: &Input<P>) -> Result<(), InputError> {
         if self.is_stopped {
             return Err(InputError::Stopped);
@@ -43,6 +44,7 @@ impl<P, R: Rng> Raft<P, R> {
         }
     }
 
+    #[inline(always)]
     fn validate_message(&self, from: NodeId, message: &Message<P>) -> Result<(), InputError> {
         // Nearly all messages are of these two kinds.
         match message {
@@ -94,6 +96,7 @@ impl<P, R: Rng> Raft<P, R> {
     }
 
     /// At most one server leads in a term (§5.2); whoever is second is not to be believed.
+    #[inline(always)]
     fn validate_single_leader(&self, from: NodeId, term: Term) -> Result<(), InputError> {
         match self.leader() {
             Some(leader) if term == self.term && leader != from => Err(InputError::SecondLeader { term, from }),
@@ -108,6 +111,7 @@ impl<P, R: Rng> Raft<P, R> {
         }
     }
 
+    #[inline(always)]
     fn validate_outcome(&self, outcome: AppendOutcome) -> Result<(), InputError> {
         let last_index = self.log.last_index();
         match (outcome, &self.role) {
@@ -120,6 +124,7 @@ impl<P, R: Rng> Raft<P, R> {
     }
 
     /// What matched once in a term still does: leaders only append (Figure 3).
+    #[inline(always)]
     fn validate_append_only(&self, append: &AppendEntries<P>) -> Result<(), InputError> {
         let matched = self.role.matched();
         if append.term != self.term || append.prev.index >= matched {
@@ -151,7 +156,7 @@ fn validate_candidate(term: Term, last: LogPosition) -> Result<(), InputError> {
 }
 
 /// Terms never fall along a log, and a leader's log holds none above its own.
-#[inline]
+#[inline(always)]
 fn validate_entry_terms<P>(append: &AppendEntries<P>) -> Result<(), InputError> {
     validate_index(append.prev.index)?;
     if append.prev.term > append.term {
