@@ -82,6 +82,20 @@ struct Costly {
     reads: OpenReads,
 }
 
+impl Costly {
+    #[inline(never)]
+    fn after_step(
+        &mut self,
+        raft: &Raft<Command, Choice>,
+        effects: &[Effect<Command>],
+        out: &mut impl Outputs<RaftCore>,
+    ) {
+        let Self { now, limits, rate, reads } = self;
+        report(CONFIGURED, limits.after_step(raft, effects).and(rate.after_step(raft.term(), *now, effects)), out);
+        report(LAST_OUTCOMES, reads.after_step(*now, effects), out);
+    }
+}
+
 #[inline]
 fn report(checker: About, result: Result<(), String>, out: &mut impl Outputs<RaftCore>) {
     if let Err(problem) = result {
@@ -136,10 +150,16 @@ impl Audit {
         let expectation = if raft.role() == RoleName::Leader { Expectation::of(raft, &input) } else { None };
         self.handovers.before_step(raft, &input);
         self.proposals.before_step(&input);
-        if self.costly.is_none() && self.shadow.is_none() {
-            raft.step(now, input, effects)?;
+        if let Some(costly) = &mut self.costly {
+            costly.now = costly.now.max(now);
+            costly.limits.before_step(raft, &input);
+            costly.reads.before_step(costly.now, &input);
+        }
+        if self.shadow.is_some() {
+            self.step_with_shadow(raft, now, input, effects, out)?;
         } else {
-            self.costly_step(raft, now, input, effects, out)?;
+            raft.step(now, input, effects)?;
+            self.check_costly(raft, effects, out);
         }
         if let Some(expectation) = expectation {
             report(FOLLOWERS, expectation.check(raft, now, effects), out);
@@ -164,8 +184,20 @@ impl Audit {
         }
     }
 
-    #[cold]
-    fn costly_step(
+    #[inline(always)]
+    fn check_costly(
+        &mut self,
+        raft: &Raft<Command, Choice>,
+        effects: &[Effect<Command>],
+        out: &mut impl Outputs<RaftCore>,
+    ) {
+        if let Some(costly) = &mut self.costly {
+            costly.after_step(raft, effects, out);
+        }
+    }
+
+    #[inline(never)]
+    fn step_with_shadow(
         &mut self,
         raft: &mut Raft<Command, Choice>,
         now: Time,
@@ -173,20 +205,8 @@ impl Audit {
         effects: &mut Vec<Effect<Command>>,
         out: &mut impl Outputs<RaftCore>,
     ) -> Result<(), InputError> {
-        if let Some(costly) = &mut self.costly {
-            costly.now = costly.now.max(now);
-            costly.limits.before_step(raft, &input);
-            costly.reads.before_step(costly.now, &input);
-        }
         raft.step(now, input.clone(), effects)?;
-        if let Some(Costly { now, limits, rate, reads }) = self.costly.as_deref_mut() {
-            report(
-                CONFIGURED,
-                limits.after_step(raft, &input, effects).and(rate.after_step(raft.term(), *now, effects)),
-                out,
-            );
-            report(LAST_OUTCOMES, reads.after_step(*now, effects), out);
-        }
+        self.check_costly(raft, effects, out);
         if let Some(shadow) = &mut self.shadow
             && let Err(problem) = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8))
         {

@@ -1,7 +1,8 @@
 //! What must hold after certain inputs of a leader. A breach is frequent, but it does harm only in rare runs.
 
 use raft_core::{
-    AppendOutcome, Effect, Entry, Flow, Input, LogIndex, MemberRole, Message, NodeId, Progress, Raft, SnapshotId, Time,
+    AppendOutcome, Effect, Entry, Flow, Input, LogIndex, MemberRole, Message, NodeId, Progress, Raft, SnapshotId, Term,
+    Time,
 };
 use sim::Choice;
 use sim::engine::Fingerprint;
@@ -32,44 +33,53 @@ pub(super) enum Expectation {
 
 impl Expectation {
     /// Called before the leader `raft` gets `input`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn of(raft: &Core, input: &Input<Command>) -> Option<Self> {
-        let other = |to: NodeId, snapshot: SnapshotId, is_reply| {
-            let transfer = transfer_to(raft, to).filter(|(current, _)| *current != snapshot)?;
-            Some(Self::OtherSnapshot { to, transfer, is_reply })
-        };
-        let (from, term, outcome) = match input {
-            Input::Receive { from, message: Message::InstallSnapshotReply(reply) }
-                if reply.term == raft.term()
-                    && let Some(late) = other(*from, reply.snapshot, true) =>
-            {
-                return Some(late);
+        match input {
+            Input::Receive { from, message: Message::AppendEntriesReply(reply) } => {
+                Self::of_reply(raft, *from, reply.term, &reply.outcome)
             }
-            Input::SnapshotChunkLoaded { to, snapshot, .. } if let Some(late) = other(*to, *snapshot, false) => {
-                return Some(late);
-            }
-            Input::Receive { from, message: Message::AppendEntriesReply(reply) } => (*from, reply.term, reply.outcome),
-            Input::Receive { from, message: Message::InstallSnapshotReply(reply) } => {
-                (*from, reply.term, AppendOutcome::Heard)
-            }
-            Input::SnapshotTaken { last_index, size, .. }
-                if let Some(snapshot) = resumable(raft, *last_index, *size) =>
-            {
-                return Some(Self::Resumable { hash: snapshots_hash(raft), snapshot });
-            }
-            Input::SnapshotTaken { .. } | Input::SnapshotChunkLoaded { data: Some(_), .. } => {
-                return Some(Self::SameSnapshots(snapshots_hash(raft)));
-            }
-            Input::ChangeMembership { .. } => {
-                return Some(Self::NewFollowers(raft.progress().map(|(id, _)| id).collect()));
-            }
-            _ => return None,
-        };
+            Input::Receive { message: Message::InstallSnapshotReply(_), .. }
+            | Input::SnapshotTaken { .. }
+            | Input::SnapshotChunkLoaded { .. } => Self::of_snapshot(raft, input),
+            Input::ChangeMembership { .. } => Some(Self::NewFollowers(raft.progress().map(|(id, _)| id).collect())),
+            _ => None,
+        }
+    }
+
+    #[inline(always)]
+    fn of_reply(raft: &Core, from: NodeId, term: Term, outcome: &AppendOutcome) -> Option<Self> {
         if term < raft.term() {
             return Some(Self::NoContact { from, heard_at: last_contact(raft, from) });
         }
         let is_acknowledgement = matches!(outcome, AppendOutcome::Accepted { .. });
-        (outcome != AppendOutcome::StaleTerm).then_some(Self::Contact { from, is_acknowledgement })
+        (!matches!(outcome, AppendOutcome::StaleTerm)).then_some(Self::Contact { from, is_acknowledgement })
+    }
+
+    #[inline(never)]
+    fn of_snapshot(raft: &Core, input: &Input<Command>) -> Option<Self> {
+        let other = |to: NodeId, snapshot: SnapshotId, is_reply| {
+            let transfer = transfer_to(raft, to).filter(|(current, _)| *current != snapshot)?;
+            Some(Self::OtherSnapshot { to, transfer, is_reply })
+        };
+        match input {
+            Input::Receive { from, message: Message::InstallSnapshotReply(reply) } => {
+                let late = if reply.term == raft.term() { other(*from, reply.snapshot, true) } else { None };
+                late.or_else(|| Self::of_reply(raft, *from, reply.term, &AppendOutcome::Heard))
+            }
+            Input::SnapshotChunkLoaded { to, snapshot, .. } if let Some(late) = other(*to, *snapshot, false) => {
+                Some(late)
+            }
+            Input::SnapshotTaken { last_index, size, .. }
+                if let Some(snapshot) = resumable(raft, *last_index, *size) =>
+            {
+                Some(Self::Resumable { hash: snapshots_hash(raft), snapshot })
+            }
+            Input::SnapshotTaken { .. } | Input::SnapshotChunkLoaded { data: Some(_), .. } => {
+                Some(Self::SameSnapshots(snapshots_hash(raft)))
+            }
+            _ => None,
+        }
     }
 
     /// Checks the step that `raft` has just made.
@@ -136,8 +146,10 @@ fn resumable(raft: &Core, last: LogIndex, size: u64) -> Option<SnapshotId> {
 }
 
 fn snapshots_hash(raft: &Core) -> u64 {
-    let sent = raft.progress().filter_map(|(id, _)| transfer_to(raft, id));
-    sent.fold(0, |hash, (id, _)| Fingerprint::of((hash, id)))
+    raft.progress().fold(0, |hash, (_, progress)| match progress.flow() {
+        Flow::Snapshot(transfer) => Fingerprint::of((hash, transfer.snapshot().id())),
+        _ => hash,
+    })
 }
 
 fn last_contact(raft: &Core, follower: NodeId) -> Option<Time> {
@@ -156,7 +168,7 @@ fn is_promotion_due(raft: &Core, node: NodeId) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Config, RequestVoteReply, Restored, Term};
+    use raft_core::{Config, RequestVoteReply, Restored};
     use sim::choices::Choices;
 
     use super::*;

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raft_core::{
-    AppendEntries, Config, Effect, Entry, Flow, Input, LogIndex, Message, NodeId, ProposalOutcome, Raft, RejectReason,
-    SnapshotId, Term,
+    AppendEntries, Config, Effect, Entry, Flow, Input, LogIndex, LogPosition, Message, NodeId, ProposalOutcome, Raft,
+    RejectReason, SnapshotId, Term,
 };
 use sim::Choice;
 
@@ -31,6 +31,27 @@ pub(super) struct Limits {
     catching_up: Vec<LogIndex>,
     /// The parts of snapshots that the core has asked for in its term, and has not sent.
     loads: Vec<Part>,
+    due: Due,
+}
+
+/// The check that the input of the current step calls for.
+#[derive(Clone, Copy, Debug)]
+enum Due {
+    Nothing,
+    Uncommitted,
+    /// After a snapshot up to this index.
+    Compaction(LogIndex),
+    SnapshotsInUse,
+    Change,
+    PreVote(Candidate),
+    Vote(Candidate),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Candidate {
+    id: NodeId,
+    last: LogPosition,
+    priority: u32,
 }
 
 /// A part of a snapshot on its way to a follower.
@@ -60,38 +81,55 @@ impl Limits {
             fitting_entries: 0,
             catching_up: Vec::new(),
             loads: Vec::new(),
+            due: Due::Nothing,
         }
     }
 
+    /// Called before `raft` gets `input`.
+    #[inline]
     pub(super) fn before_step(&mut self, raft: &Core, input: &Input<Command>) {
-        if let Input::SnapshotTaken { last_index, size, .. } = input {
-            let (covered, mut bytes) = (raft.log().slice(raft.log().base().index.next()..=*last_index), 0);
-            let fitting = covered.iter().rev().take_while(|entry| {
-                bytes += entry.size_bytes();
-                bytes <= TRAILING_BYTES
-            });
-            self.fitting_entries = fitting.count() as u64;
-            let usual = LogIndex(last_index.0.saturating_sub(self.config.trailing_entries));
-            let positions = raft.progress().map(|(id, progress)| {
-                transfer_to(raft, id).map_or(LogIndex(0), |(sent, _)| sent.last.index).max(progress.match_index())
-            });
-            let fits = |at: &LogIndex| *at < usual && size_bytes(raft.log().slice(at.next()..=usual)) <= *size;
-            self.catching_up = positions.filter(fits).collect();
-        }
+        self.due = match *input {
+            Input::Propose { .. } | Input::ProposeAll { .. } => Due::Uncommitted,
+            Input::SnapshotTaken { last_index, size, .. } => {
+                self.before_snapshot(raft, last_index, size);
+                Due::Compaction(last_index)
+            }
+            Input::DeadlineReached => Due::SnapshotsInUse,
+            Input::ChangeMembership { .. } => Due::Change,
+            Input::Receive { from, message: Message::PreVote(request) } => {
+                Due::PreVote(Candidate { id: from, last: request.last, priority: request.priority })
+            }
+            Input::Receive { from, message: Message::RequestVote(request) } if !request.is_transfer => {
+                Due::Vote(Candidate { id: from, last: request.last, priority: request.priority })
+            }
+            _ => Due::Nothing,
+        };
         self.vote = (raft.term(), raft.voted_for());
         self.base = raft.log().base().index;
     }
 
-    /// Checks the step that `raft` has just made with `input`.
+    #[cold]
+    fn before_snapshot(&mut self, raft: &Core, last_index: LogIndex, size: u64) {
+        let (covered, mut bytes) = (raft.log().slice(raft.log().base().index.next()..=last_index), 0);
+        let fitting = covered.iter().rev().take_while(|entry| {
+            bytes += entry.size_bytes();
+            bytes <= TRAILING_BYTES
+        });
+        self.fitting_entries = fitting.count() as u64;
+        let usual = LogIndex(last_index.0.saturating_sub(self.config.trailing_entries));
+        let positions = raft.progress().map(|(id, progress)| {
+            transfer_to(raft, id).map_or(LogIndex(0), |(sent, _)| sent.last.index).max(progress.match_index())
+        });
+        let fits = |at: &LogIndex| *at < usual && size_bytes(raft.log().slice(at.next()..=usual)) <= size;
+        self.catching_up = positions.filter(fits).collect();
+    }
+
+    /// Checks the step that `raft` has just made.
     ///
     /// # Errors
     /// The promise that the step breaks.
-    pub(super) fn after_step(
-        &mut self,
-        raft: &Core,
-        input: &Input<Command>,
-        effects: &[Effect<Command>],
-    ) -> Result<(), String> {
+    #[inline(always)]
+    pub(super) fn after_step(&mut self, raft: &Core, effects: &[Effect<Command>]) -> Result<(), String> {
         if raft.term() != self.vote.0 {
             self.loads.clear();
         }
@@ -117,16 +155,24 @@ impl Limits {
                 _ => {}
             }
         }
-        match input {
-            Input::Propose { .. } | Input::ProposeAll { .. } => self.check_uncommitted(raft, effects),
-            Input::SnapshotTaken { last_index, .. } => self.check_compaction(*last_index, raft.log().base().index),
-            Input::DeadlineReached => check_snapshots_in_use(raft),
-            Input::ChangeMembership { .. } => check_change(effects),
-            Input::Receive { from, message } => self.check_priority(raft, *from, message, effects),
-            _ => Ok(()),
+        let grants = |effect: &Effect<Command>| match effect {
+            Effect::Send { message: Message::PreVoteReply(reply), .. } => reply.granted,
+            _ => false,
+        };
+        // The reply to a request for a vote waits for the disk, so look at the vote itself.
+        let has_voted = |id| raft.voted_for() == Some(id) && self.vote != (raft.term(), Some(id));
+        match self.due {
+            Due::Uncommitted => self.check_uncommitted(raft, effects),
+            Due::Compaction(last) => self.check_compaction(last, raft.log().base().index),
+            Due::SnapshotsInUse => check_snapshots_in_use(raft),
+            Due::Change => check_change(effects),
+            Due::PreVote(candidate) if effects.iter().any(grants) => self.check_priority(raft, candidate),
+            Due::Vote(candidate) if has_voted(candidate.id) => self.check_priority(raft, candidate),
+            Due::Nothing | Due::PreVote(_) | Due::Vote(_) => Ok(()),
         }
     }
 
+    #[inline(never)]
     fn check_window(&mut self, raft: &Core, to: NodeId, append: &AppendEntries<Command>) -> Result<(), String> {
         let Some(progress) = progress_of(raft, to).filter(|progress| matches!(progress.flow(), Flow::Replicate(_)))
         else {
@@ -211,28 +257,13 @@ impl Limits {
         Ok(())
     }
 
-    fn check_priority(
-        &self,
-        raft: &Core,
-        from: NodeId,
-        message: &Message<Command>,
-        effects: &[Effect<Command>],
-    ) -> Result<(), String> {
-        let grants = |effect: &Effect<Command>| match effect {
-            Effect::Send { message: Message::PreVoteReply(reply), .. } => reply.granted,
-            _ => false,
-        };
-        // The reply to a request for a vote waits for the disk, so look at the vote itself.
-        let has_voted = || raft.voted_for() == Some(from) && self.vote != (raft.term(), Some(from));
-        let (last, priority) = match message {
-            Message::PreVote(request) if effects.iter().any(grants) => (request.last, request.priority),
-            Message::RequestVote(request) if !request.is_transfer && has_voted() => (request.last, request.priority),
-            _ => return Ok(()),
-        };
+    /// The server has just supported `candidate`.
+    fn check_priority(&self, raft: &Core, candidate: Candidate) -> Result<(), String> {
+        let Candidate { id, last, priority } = candidate;
         let own = self.config.priority;
         if priority < own && last == raft.log().last_position() && raft.membership().is_voter(raft.id()) {
             return Err(format!(
-                "it has priority {own}, and supports {from:?} with an equal log and priority {priority}"
+                "it has priority {own}, and supports {id:?} with an equal log and priority {priority}"
             ));
         }
         Ok(())
@@ -302,8 +333,8 @@ mod tests {
             while let Some((id, input)) = inputs.pop_front() {
                 let ((raft, limits), mut effects) = (&mut servers[id.0 as usize - 1], Vec::new());
                 limits.before_step(raft, &input);
-                raft.step(now, input.clone(), &mut effects).unwrap();
-                limits.after_step(raft, &input, &effects)?;
+                raft.step(now, input, &mut effects).unwrap();
+                limits.after_step(raft, &effects)?;
                 inputs.extend(effects.into_iter().filter_map(|effect| match effect {
                     Effect::Send { to, message } => Some((to, Input::Receive { from: id, message })),
                     Effect::Persist(write) => Some((id, Input::Persisted { sequence: write.sequence })),

@@ -39,6 +39,7 @@ impl OpenReads {
 
     /// # Errors
     /// If a read is still open after both waits.
+    #[inline(always)]
     pub(super) fn after_step(&mut self, now: Time, effects: &[Effect<Command>]) -> Result<(), String> {
         for effect in effects {
             if let Effect::ReadOutcome { id, .. } = effect
@@ -47,7 +48,10 @@ impl OpenReads {
                 self.open.remove(place);
             }
         }
-        for read in self.open.iter_mut().filter(|read| self.is_deadline && read.until <= now) {
+        if !self.is_deadline {
+            return Ok(());
+        }
+        for read in self.open.iter_mut().filter(|read| read.until <= now) {
             if std::mem::replace(&mut read.is_second_wait, true) {
                 return Err("a read is still open after two election timeouts".to_owned());
             }

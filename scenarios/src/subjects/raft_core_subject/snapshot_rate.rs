@@ -32,6 +32,7 @@ impl SnapshotRate {
     ///
     /// # Errors
     /// If the step sends too much.
+    #[inline(always)]
     pub(super) fn after_step(&mut self, term: Term, now: Time, effects: &[Effect<Command>]) -> Result<(), String> {
         for effect in effects {
             match effect {
