@@ -157,11 +157,11 @@ impl Disk for RaftDisk {
         }
         if let Some(log) = &write.log {
             let kept = (log.first.0 - self.base.index.0) as usize - 1;
-            let before = self.entries.len();
-            if kept < before {
+            self.was_only_truncated = false;
+            if kept < self.entries.len() {
                 self.entries.truncate(kept);
+                self.was_only_truncated = log.entries.is_empty();
             }
-            self.was_only_truncated = log.entries.is_empty() && kept < before;
             self.entries.extend_from_slice(&log.entries);
         }
     }

@@ -1,50 +1,78 @@
 //! The driver of the core: it gives the core its inputs, and carries out its effects.
 
+use std::mem;
+
 use raft_core::{
-    Effect, FatalError, Input as CoreInput, LogIndex, MemberChange, Payload, Persist, ProposalId, ProposalOutcome,
-    ReadOutcome, RejectReason, Sequence, Snapshot, SnapshotWrite, Time,
+    AppendEntries, AppendEntriesReply, AppendOutcome, Effect, Entries, FatalError, Input as CoreInput, InputError,
+    LogIndex, MemberChange, Message, NodeId, Payload, Persist, ProposalId, ProposalOutcome, ReadOutcome, RejectReason,
+    Sequence, Snapshot, SnapshotWrite, Time,
 };
 use sim::plan::Operation;
-use sim::{Input, Outputs, RequestId, Response};
+use sim::{Outputs, RequestId, Response};
 
 use super::audit::CONFIGURED;
 use super::disk::identify;
-use super::features::Feature;
+use super::features::{Feature, skips_term};
 use super::ids::{OPERATION, core_id, proposal_id, read_id, request_id, sim_id};
 use super::late_answers::{self, Load};
 use super::members::{changes_between, membership};
 use super::shared_id::SHARED;
 use super::snapshot_faults::damage;
-use super::{RaftCore, Write, read_mode};
+use super::{RaftCore, Write, read_mode, refusals};
 use crate::kv::{Answer, Command, Verb};
 
 impl RaftCore {
-    /// Translates an input of the simulator to one of the core. `None` if the core need not know of it.
-    #[inline(always)]
-    pub(super) fn core_input(&mut self, now: Time, input: Input<Self>) -> Option<CoreInput<Command>> {
-        Some(match input {
-            Input::Receive { from, message } => CoreInput::Receive { from: core_id(from), message },
-            Input::Request { id, command } => match command.verb {
-                Verb::Read(path) => {
-                    self.reads.push((id, command.key));
-                    self.habits.tick_early(&self.raft, now, &mut self.inputs);
-                    CoreInput::Read { id: read_id(id), mode: read_mode(path) }
-                }
-                _ => return self.habits.propose(&self.raft, proposal_id(id), command, self.is_writing()),
-            },
-            Input::Operate { operation: Operation::TransferLeadership { to } } => {
-                CoreInput::TransferLeadership { to: core_id(to) }
-            }
-            Input::Operate { operation: Operation::ChangeMembership { voters, learners } } => {
+    /// Called when a client's command arrives.
+    #[inline(never)]
+    pub(super) fn request(&mut self, now: Time, id: RequestId, command: Command, out: &mut impl Outputs<Self>) {
+        if let Verb::Read(path) = command.verb {
+            self.reads.push((id, command.key));
+            self.habits.tick_early(&self.raft, now, &mut self.inputs);
+            return self.step_with(now, CoreInput::Read { id: read_id(id), mode: read_mode(path) }, out);
+        }
+        let is_writing = self.is_writing();
+        let Some(id) = self.habits.propose(&self.raft, proposal_id(id), command, is_writing) else {
+            return self.step_again(now, out);
+        };
+        self.features.on_plain_input();
+        self.step_core(now, CoreInput::Propose { id, command }, out);
+    }
+
+    /// Called when the operator asks for a change.
+    #[cold]
+    pub(super) fn operate(&mut self, now: Time, operation: Operation, out: &mut impl Outputs<Self>) {
+        let input = match operation {
+            Operation::TransferLeadership { to } => CoreInput::TransferLeadership { to: core_id(to) },
+            Operation::ChangeMembership { voters, learners } => {
                 let members = self.raft.membership();
                 let changes = changes_between(members, voters, learners, self.promotes);
                 let promotes = |learner| changes.contains(&MemberChange::AddVoterOnceCaughtUp(learner));
                 Feature::LearnerToPromote.count_if(self.is_leader() && members.learners().any(promotes));
                 CoreInput::ChangeMembership { id: OPERATION, changes }
             }
-            Input::Written => return self.written(now),
-            Input::DeadlineReached => CoreInput::DeadlineReached,
-        })
+        };
+        self.step_with(now, input, out);
+    }
+
+    /// Called at the deadline of the core, or of a late answer.
+    #[inline(never)]
+    pub(super) fn deadline_reached(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+        if self.habits.late.is_some() {
+            self.give_late_answers(now, out);
+        }
+        self.queue_batch();
+        self.habits.hint(&self.raft, self.last_reported, &mut self.inputs);
+        if self.habits.errs() {
+            refusals::check(&mut self.raft, now, self.last_asked, out);
+        }
+        self.step_with(now, CoreInput::DeadlineReached, out);
+    }
+
+    #[inline]
+    fn queue_batch(&mut self) {
+        if let Some(batch) = self.habits.take_batch() {
+            self.inputs.push_back(batch);
+        }
     }
 
     /// Whether the core waits for a write.
@@ -53,14 +81,24 @@ impl RaftCore {
         self.last_reported < self.last_asked
     }
 
-    /// The oldest write is durable. Returns the input that tells the core so, unless that is to be late.
-    #[inline]
-    fn written(&mut self, now: Time) -> Option<CoreInput<Command>> {
+    /// Called when the oldest write is durable. Tells the core so, unless that is to be late.
+    #[inline(always)]
+    pub(super) fn written(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+        self.queue_batch();
         if self.write_before_snapshot.take_if(|before| *before == self.last_durable).is_some() {
-            return if self.holds(late_answers::Answer::Snapshot, now) { None } else { self.report_snapshot() };
+            let input = if self.holds(late_answers::Answer::Snapshot, now) { None } else { self.report_snapshot() };
+            return match input {
+                Some(input) => self.step_with(now, input, out),
+                None => self.step_again(now, out),
+            };
         }
         self.last_durable.0 += 1;
-        (!self.holds(late_answers::Answer::Writes, now)).then(|| self.report_writes())
+        if self.holds(late_answers::Answer::Writes, now) {
+            return self.step_again(now, out);
+        }
+        let input = self.report_writes();
+        self.features.on_plain_input();
+        self.step_core(now, input, out);
     }
 
     #[inline]
@@ -70,7 +108,7 @@ impl RaftCore {
 
     /// Gives the core the late answers that are due.
     #[cold]
-    pub(super) fn give_late_answers(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+    fn give_late_answers(&mut self, now: Time, out: &mut impl Outputs<Self>) {
         while let Some(answer) = self.habits.late.as_mut().and_then(|late| late.pop_due(now)) {
             let input = match answer {
                 late_answers::Answer::Writes => {
@@ -116,16 +154,23 @@ impl RaftCore {
         CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data }
     }
 
-    /// Gives an input to the core, and carries out all effects.
+    /// [`step_core`](Self::step_core) for any input. The frequent ones have an inlined copy each.
+    #[inline(never)]
+    fn step_with(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
+        self.features.on_input(&self.raft, &input);
+        self.step_core(now, input, out);
+    }
+
+    /// Gives an input to the core, and carries out all effects. The caller has told `features` of the input: a borrow
+    /// of it here would make the compiler copy it.
     #[inline(always)]
     pub(super) fn step_core(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
-        self.features.on_input(&self.raft, &input);
         let stepped = match &mut self.audit {
             None => self.raft.step(now, input, &mut self.effects),
             Some(audit) => audit.step(&mut self.raft, now, input, &mut self.effects, out),
         };
         if let Err(error) = stepped {
-            out.refuse(error.to_string());
+            refuse(error, out);
         }
         if !self.effects.is_empty() || !self.inputs.is_empty() {
             self.carry_out_effects(now, out);
@@ -133,23 +178,47 @@ impl RaftCore {
     }
 
     /// Carries out the effects of a step in order, and gives the core the inputs that result from them.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn carry_out_effects(&mut self, now: Time, out: &mut impl Outputs<Self>) {
-        // Effects are popped from the end. That is faster than `drain` for the one or two effects of most steps.
-        self.effects.reverse();
-        while let Some(effect) = self.effects.last() {
-            // Before the effect is popped: a reference to the popped effect would cost a copy.
-            if !self.features.is_common(effect) {
-                self.features.on_rare_effect(&self.raft, effect, self.is_writing(), out);
+        // The frequent effects are read where they lie: a move would copy each several times.
+        let mut place = 0;
+        while let Some(effect) = self.effects.get_mut(place) {
+            match *effect {
+                Effect::Send { to, message: Message::AppendEntries(ref mut append) } => {
+                    self.features.on_append(to, append.prev.index, out);
+                    let entries = mem::replace(&mut append.entries, Entries::empty());
+                    out.send(sim_id(to), Message::AppendEntries(AppendEntries { entries, ..*append }));
+                }
+                Effect::Send {
+                    to,
+                    message:
+                        Message::AppendEntriesReply(AppendEntriesReply {
+                            term,
+                            round,
+                            outcome: AppendOutcome::Accepted { match_index },
+                        }),
+                } => {
+                    let outcome = AppendOutcome::Accepted { match_index };
+                    out.send(sim_id(to), Message::AppendEntriesReply(AppendEntriesReply { term, round, outcome }));
+                }
+                Effect::Send { to, message: Message::AppendEntriesReply(reply) } => self.send_reply(to, &reply, out),
+                Effect::Persist(Persist { sequence, term_and_vote, snapshot: None, ref mut log }) => {
+                    let log = log.take();
+                    self.persist(Persist { sequence, term_and_vote, snapshot: None, log }, out);
+                }
+                Effect::Apply { first, last } => self.apply(first, last),
+                Effect::ProposalOutcome { id, outcome: outcome @ ProposalOutcome::Committed { .. } }
+                    if id != OPERATION && id != SHARED =>
+                {
+                    self.end_proposal(id, outcome, out);
+                }
+                _ => self.carry_out_rare_effect(now, place, out),
             }
-            match self.effects.pop() {
-                Some(Effect::Send { to, message }) => out.send(sim_id(to), message),
-                Some(Effect::Persist(write)) => self.persist(write, out),
-                Some(Effect::Apply { first, last }) => self.apply(first, last),
-                Some(effect) => self.carry_out_rare_effect(now, effect, out),
-                None => {}
-            }
+            place += 1;
         }
+        // All that they owned has been taken out. Forgetting them empties the list, and `clear` would look at each.
+        mem::forget(self.effects.drain(..));
+        debug_assert!(self.effects.is_empty());
         if let Err(problem) = self.snapshots.delete_unneeded(&self.raft, self.last_durable) {
             out.violate(CONFIGURED.name, problem);
         }
@@ -163,16 +232,30 @@ impl RaftCore {
 
     /// Gives the core an input that resulted from carrying out an effect.
     #[cold]
-    pub(super) fn step_again(&mut self, now: Time, out: &mut impl Outputs<Self>) {
-        let Some(input) = self.inputs.pop_front().filter(|_| !self.has_stopped) else { return };
-        self.step_core(now, input, out);
+    fn step_again(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+        if let Some(input) = self.inputs.pop_front().filter(|_| !self.has_stopped) {
+            self.step_with(now, input, out);
+        }
     }
 
-    /// Carries out the effects that occur seldom. They are apart to keep `carry_out_effects` fast.
+    /// Sends a reply that acknowledges no entries.
     #[inline(never)]
-    fn carry_out_rare_effect(&mut self, now: Time, effect: Effect<Command>, out: &mut impl Outputs<Self>) {
-        match effect {
-            Effect::Send { .. } | Effect::Persist(_) | Effect::Apply { .. } => {}
+    fn send_reply(&self, to: NodeId, reply: &AppendEntriesReply, out: &mut impl Outputs<Self>) {
+        if skips_term(&self.raft, reply.outcome) {
+            out.exercised(Feature::HintSkipsTerm as u8);
+        }
+        out.send(sim_id(to), Message::AppendEntriesReply(*reply));
+    }
+
+    /// Takes the effect at `place`, and carries it out. This is apart to keep `carry_out_effects` fast.
+    #[inline(never)]
+    fn carry_out_rare_effect(&mut self, now: Time, place: usize, out: &mut impl Outputs<Self>) {
+        self.features.on_rare_effect(&self.raft, &self.effects[place], self.is_writing(), out);
+        let owns_nothing = Effect::Apply { first: LogIndex(0), last: LogIndex(0) };
+        match mem::replace(&mut self.effects[place], owns_nothing) {
+            Effect::Send { to, message } => out.send(sim_id(to), message),
+            Effect::Persist(write) => self.persist(write, out),
+            Effect::Apply { first, last } => self.apply(first, last),
             Effect::RestoreSnapshot(snapshot) => self.restore(&snapshot, out),
             Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
                 let load = Load { to, snapshot, offset, length };
@@ -197,17 +280,20 @@ impl RaftCore {
             Effect::FollowerLostLog { .. } => {}
             Effect::Fatal(FatalError::LogLost { .. }) if self.has_lost_entries => self.has_stopped = true,
             Effect::Fatal(error) => out.stop(error.to_string()),
-            Effect::MembershipChanged { .. } | Effect::RoleChanged { .. } => {
-                if let Effect::MembershipChanged { membership: members, .. } = &effect {
-                    self.membership = membership(members);
-                }
-                let is_deposed = !self.is_leader();
-                self.habits.late.iter_mut().for_each(|late| late.forget_transfers(is_deposed));
+            Effect::MembershipChanged { membership: members, .. } => {
+                self.membership = membership(&members);
+                self.forget_transfers();
             }
+            Effect::RoleChanged { .. } => self.forget_transfers(),
         }
     }
 
-    #[inline]
+    fn forget_transfers(&mut self) {
+        let is_deposed = !self.is_leader();
+        self.habits.late.iter_mut().for_each(|late| late.forget_transfers(is_deposed));
+    }
+
+    #[inline(always)]
     fn persist(&mut self, mut write: Persist<Command>, out: &mut impl Outputs<Self>) {
         let mut changed_from = write.log.as_ref().map(|log| log.first);
         if let Some(snapshot) = &mut write.snapshot {
@@ -257,7 +343,7 @@ impl RaftCore {
                 self.staged.truncate(*offset as usize);
                 self.staged.extend_from_slice(data);
                 is_complete.then(|| {
-                    let bytes = std::mem::take(&mut self.staged);
+                    let bytes = mem::take(&mut self.staged);
                     self.snapshots.put(snapshot.id(), bytes.into(), sequence);
                     snapshot.last.index.next()
                 })
@@ -266,7 +352,7 @@ impl RaftCore {
     }
 
     /// Applies committed entries to the map, and keeps the answers for [`response`](Self::response).
-    #[inline]
+    #[inline(never)]
     fn apply(&mut self, first: LogIndex, last: LogIndex) {
         self.answers.clear();
         self.answers_from = first;
@@ -336,4 +422,9 @@ impl RaftCore {
             _ => Response::NoEffect,
         })
     }
+}
+
+#[cold]
+fn refuse(error: InputError, out: &mut impl Outputs<RaftCore>) {
+    out.refuse(error.to_string());
 }

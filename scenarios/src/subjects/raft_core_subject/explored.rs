@@ -57,6 +57,7 @@ impl Explorable for RaftCore {
             trailing_entries: _,
             has_compacted: _,
             is_sticky: _,
+            has_heard_term: _,
         } = self;
         raft.fingerprint(into);
         (applied, reads, staged, has_lost_entries, has_stopped).hash(into);

@@ -188,13 +188,37 @@ impl FeatureTracker {
         }
     }
 
-    /// Called before each step of the core.
-    #[inline(always)]
+    /// Called before a step of the core. Each step follows this, [`Self::on_message`] or [`Self::on_plain_input`].
+    #[inline]
     pub(super) fn on_input(&mut self, raft: &Raft<Command, Choice>, input: &Input<Command>) {
-        self.is_deposed = false;
-        self.cause = Cause::Other;
-        if !is_common_input(input) {
-            self.cause = self.cause_of(raft, input);
+        self.on_plain_input();
+        match input {
+            Input::Receive { from, message } => self.on_message(raft, *from, message),
+            Input::Read { id, mode } => self.cause = self.read_began(raft, *id, *mode),
+            Input::ChangeMembership { .. } => self.cause = Cause::RequestedChange,
+            Input::TransferLeadership { .. } => self.requested_transfers += 1,
+            _ => {}
+        }
+    }
+
+    /// Called before a step whose effects alone tell the features, such as that of a completed write.
+    #[inline(always)]
+    pub(super) fn on_plain_input(&mut self) {
+        (self.is_deposed, self.cause) = (false, Cause::Other);
+    }
+
+    /// Called before the core gets `message`.
+    #[inline(always)]
+    pub(super) fn on_message(&mut self, raft: &Raft<Command, Choice>, from: NodeId, message: &Message<Command>) {
+        self.on_plain_input();
+        match message {
+            Message::AppendEntries(_) => {}
+            Message::AppendEntriesReply(reply) => {
+                if let AppendOutcome::Conflict { hint, .. } = reply.outcome {
+                    self.cause = Cause::RefusedAppend(from, hint.index);
+                }
+            }
+            _ => self.cause = self.cause_of(raft, from, message),
         }
     }
 
@@ -203,32 +227,20 @@ impl FeatureTracker {
         (self.is_deposed, self.cause) = (false, Cause::SnapshotChunk);
     }
 
-    /// Returns the cause of the effects that the step with this input will have.
+    /// Returns the cause of the effects that the step with this rare message will have.
     #[inline(never)]
-    fn cause_of(&mut self, raft: &Raft<Command, Choice>, input: &Input<Command>) -> Cause {
-        match input {
-            Input::Receive { message: Message::PreVote(request), .. }
-                if !self.checks_quorum && request.term > raft.term() =>
-            {
+    fn cause_of(&self, raft: &Raft<Command, Choice>, from: NodeId, message: &Message<Command>) -> Cause {
+        match message {
+            Message::PreVote(request) if !self.checks_quorum && request.term > raft.term() => {
                 self.vote_request(raft, request.last, request.priority)
             }
-            Input::Receive { from, message: Message::RequestVote(request) } => match older_log(raft, request) {
+            Message::RequestVote(request) => match older_log(raft, request) {
                 Some(how) => Cause::OlderLog(how, request.term),
-                None if request.is_transfer => Cause::Successor(*from),
+                None if request.is_transfer => Cause::Successor(from),
                 None if request.term > raft.term() => self.vote_request(raft, request.last, request.priority),
                 None => Cause::Other,
             },
-            Input::Receive { message: Message::InstallSnapshot(_), .. } => Cause::SnapshotChunk,
-            Input::Receive { from, message: Message::AppendEntriesReply(reply) } => match reply.outcome {
-                AppendOutcome::Conflict { hint, .. } => Cause::RefusedAppend(*from, hint.index),
-                _ => Cause::Other,
-            },
-            Input::Read { id, mode } => self.read_began(raft, *id, *mode),
-            Input::ChangeMembership { .. } => Cause::RequestedChange,
-            Input::TransferLeadership { .. } => {
-                self.requested_transfers += 1;
-                Cause::Other
-            }
+            Message::InstallSnapshot(_) => Cause::SnapshotChunk,
             _ => Cause::Other,
         }
     }
@@ -250,24 +262,22 @@ impl FeatureTracker {
         if is_equal_but_lower { Cause::LowerPriority } else { Cause::Other }
     }
 
-    /// Whether the effect is one of the frequent ones that belong to no feature.
+    /// Called before a leader sends `to` an append that follows the entry at `prev`.
     #[inline]
-    pub(super) fn is_common(&self, effect: &Effect<Command>) -> bool {
-        match effect {
-            Effect::Send { message: Message::AppendEntries(_), .. } => !matches!(self.cause, Cause::RefusedAppend(..)),
-            Effect::Send { message: Message::AppendEntriesReply(reply), .. } => {
-                !matches!(reply.outcome, AppendOutcome::Conflict { .. })
+    pub(super) fn on_append(&mut self, to: NodeId, prev: LogIndex, out: &mut impl Outputs<RaftCore>) {
+        // The first append that the leader sends because of the hint.
+        if let Cause::RefusedAppend(from, hint) = self.cause
+            && from == to
+        {
+            self.cause = Cause::Other;
+            if prev < hint {
+                out.exercised(Feature::LeaderSkipsTerm as u8);
             }
-            Effect::Send { message: Message::PreVote(_) | Message::RequestVote(_), .. } => true,
-            Effect::Persist(write) => write.snapshot.is_none(),
-            Effect::Apply { .. } => true,
-            Effect::ProposalOutcome { id, outcome: ProposalOutcome::Committed { .. } } => *id != OPERATION,
-            _ => false,
         }
     }
 
-    /// Called for every other effect, before it is carried out. `is_writing`: a write of the core is not durable yet.
-    #[inline(never)]
+    /// Called before each effect but the frequent ones. `is_writing`: a write of the core is not durable yet.
+    #[inline(always)]
     pub(super) fn on_rare_effect(
         &mut self,
         raft: &Raft<Command, Choice>,
@@ -301,29 +311,17 @@ impl FeatureTracker {
             } => Some(Feature::Backpressure),
             _ => None,
         };
-        for feature in feature.into_iter().chain(self.rare_state(raft, effect)) {
+        if let Some(feature) = feature {
             out.exercised(feature as u8);
+        }
+        if let Some(state) = self.rare_state(raft, effect) {
+            out.exercised(state as u8);
         }
     }
 
     /// The rare state that an effect shows, if any.
-    fn rare_state(&mut self, raft: &Raft<Command, Choice>, effect: &Effect<Command>) -> Option<Feature> {
+    fn rare_state(&self, raft: &Raft<Command, Choice>, effect: &Effect<Command>) -> Option<Feature> {
         match effect {
-            Effect::Send { message: Message::AppendEntriesReply(reply), .. } => match reply.outcome {
-                // The entries that the follower has after the hint are of a later term than the leader's entry.
-                AppendOutcome::Conflict { prev_index, hint, .. } => (hint.index.next() < prev_index
-                    && raft.log().entry(hint.index.next()).is_some())
-                .then_some(Feature::HintSkipsTerm),
-                _ => None,
-            },
-            Effect::Send { to, message: Message::AppendEntries(append) } => match self.cause {
-                // The first append that the leader sends because of the hint.
-                Cause::RefusedAppend(from, hint) if from == *to => {
-                    self.cause = Cause::Other;
-                    (append.prev.index < hint).then_some(Feature::LeaderSkipsTerm)
-                }
-                _ => None,
-            },
             Effect::Send { message: Message::RequestVoteReply(reply), .. } if !reply.granted => match self.cause {
                 // The server has just entered this term, so it has voted for no other candidate in it.
                 Cause::OlderLog(how, term) if term == reply.term => Some(how),
@@ -414,24 +412,17 @@ impl FeatureTracker {
     }
 }
 
+/// True if a follower refuses an append, and its entries after the hint are of a later term than the leader's entry.
+pub(super) fn skips_term(raft: &Raft<Command, Choice>, outcome: AppendOutcome) -> bool {
+    let AppendOutcome::Conflict { prev_index, hint, .. } = outcome else { return false };
+    hint.index.next() < prev_index && raft.log().entry(hint.index.next()).is_some()
+}
+
 /// The learners that become voters once they have caught up.
 fn promotable(membership: &Membership) -> NodeSet {
     let learners =
         membership.members().iter().filter(|member| member.role == MemberRole::Learner { is_promoted: true });
     learners.map(|member| sim_id(member.id)).fold(NodeSet::default(), NodeSet::with)
-}
-
-/// Whether the input is one of the common ones, for which the effects alone tell the features.
-#[inline(always)]
-fn is_common_input(input: &Input<Command>) -> bool {
-    match input {
-        Input::Receive { message: Message::AppendEntries(_), .. } => true,
-        Input::Receive { message: Message::AppendEntriesReply(reply), .. } => {
-            !matches!(reply.outcome, AppendOutcome::Conflict { .. })
-        }
-        Input::Propose { .. } | Input::Persisted { .. } | Input::DeadlineReached => true,
-        _ => false,
-    }
 }
 
 /// In what single way a candidate's log is behind this server's: it is shorter, or its last entry is from an earlier

@@ -82,7 +82,7 @@ impl Habits {
         errs
     }
 
-    /// Returns the input for a proposal, or `None` if it waits for the next batch.
+    /// Returns the id under which the core gets a proposal, or `None` if it waits for the next batch.
     #[inline]
     pub(super) fn propose(
         &mut self,
@@ -90,12 +90,12 @@ impl Habits {
         id: ProposalId,
         command: Command,
         is_writing: bool,
-    ) -> Option<Input<Command>> {
+    ) -> Option<ProposalId> {
         if self.batches && (is_writing || !self.batch.is_empty()) {
             self.batch.push((id, command));
             return None;
         }
-        Some(Input::Propose { id: self.shared_id.as_mut().map_or(id, |shared| shared.share(raft, id)), command })
+        Some(self.shared_id.as_mut().map_or(id, |shared| shared.share(raft, id)))
     }
 
     /// Called when a write is complete, and at each deadline.

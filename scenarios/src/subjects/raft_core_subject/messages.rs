@@ -5,6 +5,7 @@ use sim::NodeId;
 use sim::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
 /// What the sender of `message` is bound to from now on, even after a crash.
+#[inline(always)]
 pub(crate) fn claim_in<P>(from: NodeId, to: NodeId, message: &Message<P>) -> Option<Claim> {
     let promise = match message {
         Message::RequestVote(request) => Promise::Vote { term: request.term.0, candidate: from },
@@ -126,7 +127,7 @@ pub(crate) fn message_bytes<P: raft_core::Command>(message: &Message<P>) -> u64 
 }
 
 /// What an append has too much of. `most` are the most entries, and the most bytes of several entries.
-#[inline]
+#[inline(always)]
 pub(crate) fn over_limit<P: raft_core::Command>(most: (usize, u64), message: &Message<P>) -> Option<String> {
     let Message::AppendEntries(append) = message else { return None };
     // An entry that is larger than the limit is sent alone.

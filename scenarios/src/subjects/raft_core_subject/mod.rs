@@ -95,6 +95,8 @@ pub struct RaftCore {
     earlier_base: LogPosition,
     /// It may ignore vote requests.
     is_sticky: bool,
+    /// It has called `hears_term` since its start.
+    has_heard_term: bool,
     /// A snapshot that this node took, until the core has recorded it.
     new_snapshot: Option<Arc<TakenSnapshot>>,
     /// While the disk writes `new_snapshot`: the last write of the core before it.
@@ -120,7 +122,7 @@ pub struct RaftCore {
     /// The invalid settings that the core has accepted at its start, until they are reported.
     wrong_start: Option<String>,
     audit: Option<Box<Audit>>,
-    /// Effects of the current step that are still to be carried out, the next one last.
+    /// The effects of the current step. Empty between steps.
     effects: Vec<Effect<Command>>,
     /// Inputs that result from carrying out effects. The core gets them within the same step.
     inputs: VecDeque<CoreInput<Command>>,
@@ -131,7 +133,8 @@ impl raft_core::Command for Command {
     #[inline]
     fn size_bytes(&self) -> usize {
         const USUAL: usize = size_of::<Command>();
-        [USUAL, USUAL, 0, USUAL, 150, USUAL, 7, 600][self.request.number as usize % 8]
+        static SIZES: [usize; 8] = [USUAL, USUAL, 0, USUAL, 150, USUAL, 7, 600];
+        SIZES[self.request.number as usize % 8]
     }
 }
 
@@ -205,6 +208,7 @@ impl Subject for RaftCore {
             has_compacted: false,
             earlier_base: LogPosition::ORIGIN,
             is_sticky: config.check_quorum,
+            has_heard_term: false,
             new_snapshot: None,
             write_before_snapshot: None,
             last_asked: Sequence(0),
@@ -239,29 +243,24 @@ impl Subject for RaftCore {
         if !matches!(input, Input::Written) && self.is_snapshot_due() && self.new_snapshot.is_none() {
             self.take_snapshot(out);
         }
-        // Most inputs are messages. The `Option` of `core_input` would make the compiler copy them field by field.
-        if let Input::Receive { from, message } = input {
-            binding_term(&message, self.is_sticky).inspect(|term| out.hears_term(*term));
-            self.step_core(now, CoreInput::Receive { from: core_id(from), message }, out);
-            return;
-        }
-        if matches!(input, Input::DeadlineReached) && self.habits.late.is_some() {
-            self.give_late_answers(now, out);
-        }
-        if matches!(input, Input::Written | Input::DeadlineReached)
-            && let Some(batch) = self.habits.take_batch()
-        {
-            self.inputs.push_back(batch);
-        }
-        if matches!(input, Input::DeadlineReached) {
-            self.habits.hint(&self.raft, self.last_reported, &mut self.inputs);
-            if self.habits.errs() {
-                refusals::check(&mut self.raft, now, self.last_asked, out);
+        if let Input::Receive { from, message } = &input {
+            // Only a later term binds the node. The first call also tells the simulator that it reports terms.
+            if (message.term() > self.raft.term() || !self.has_heard_term)
+                && let Some(term) = binding_term(message, self.is_sticky)
+            {
+                self.has_heard_term = true;
+                out.hears_term(term);
             }
+            self.features.on_message(&self.raft, core_id(*from), message);
         }
-        match self.core_input(now, input) {
-            Some(input) => self.step_core(now, input, out),
-            None => self.step_again(now, out),
+        match input {
+            Input::Receive { from, message } => {
+                self.step_core(now, CoreInput::Receive { from: core_id(from), message }, out);
+            }
+            Input::Request { id, command } => self.request(now, id, command, out),
+            Input::Operate { operation } => self.operate(now, operation, out),
+            Input::Written => self.written(now, out),
+            Input::DeadlineReached => self.deadline_reached(now, out),
         }
     }
 
@@ -278,7 +277,7 @@ impl Subject for RaftCore {
         settings.lease_clock_drift_ppm.is_some()
     }
 
-    #[inline]
+    #[inline(always)]
     fn deadline_ns(&self) -> Option<u64> {
         let mut deadline = self.raft.next_deadline();
         if let Some(late) = self.habits.late.as_ref().filter(|_| !self.has_stopped) {
@@ -326,7 +325,7 @@ impl Subject for RaftCore {
         describe_message(message)
     }
 
-    #[inline]
+    #[inline(always)]
     fn claim(from: NodeId, to: NodeId, message: &Self::Message) -> Option<Claim> {
         claim_in(from, to, message)
     }
@@ -374,7 +373,7 @@ impl Subject for RaftCore {
         follows_leader_of(message)
     }
 
-    #[inline]
+    #[inline(always)]
     fn over_limit(settings: &Settings, message: &Self::Message) -> Option<String> {
         over_limit(settings.append, message)
     }
