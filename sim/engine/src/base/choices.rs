@@ -73,11 +73,13 @@ pub struct Choice {
     /// Can change the protocol's own random numbers from some event on. Used to find out what else could have happened.
     turn: Option<Turn>,
     /// Only in the stream of a plan: the settings that the user has chosen, which the nemesis must not draw.
+    #[doc(hidden)]
     pub fixed: Fixed,
 }
 
 /// What `--nodes`, `--faults` and `without` fix in the plans of a scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[doc(hidden)]
 pub struct Fixed {
     /// The size of each cluster, with its client hosts.
     pub nodes: Option<u8>,
@@ -91,6 +93,7 @@ pub struct Fixed {
 /// A switch that all nodes of a world share. Once it is set, it changes every random number that a protocol draws
 /// itself. It holds the salt, or 0 while it is not set.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct Turn(Arc<AtomicU64>);
 
 impl Turn {
@@ -182,6 +185,7 @@ impl Choice {
     }
 
     /// A hash of `number`, which changes once the [`Turn`] is set. Takes no number from the stream.
+    #[doc(hidden)]
     pub fn turned(&self, number: u64) -> u64 {
         let mixed = mix(number);
         self.turn.as_ref().map_or(mixed, |turn| turn.apply(mixed))
@@ -259,11 +263,13 @@ impl Choices {
     }
 
     /// Different streams, derived from the seed and `salt`. The same `salt` always gives the same ones.
+    #[doc(hidden)]
     pub fn rerolled(self, salt: u64) -> Self {
         let mixed = (self.seed ^ salt.rotate_left(32)).wrapping_add(salt).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         Self { seed: mixed ^ mixed >> 31, ..self }
     }
 
+    #[doc(hidden)]
     pub fn seed(self) -> u64 {
         self.seed
     }
@@ -275,11 +281,13 @@ impl Choices {
     }
 
     /// The stream from which the shrinker draws other plans. No run uses it.
+    #[doc(hidden)]
     pub fn other_plans(self) -> Choice {
         Choice::new(self.seed, Kind::Plan, [1, 0, 0])
     }
 
     /// The protocol's own random numbers, for this start of `node`. `turn` can change them later.
+    #[doc(hidden)]
     pub fn jitter(self, node: NodeId, incarnation: u32, turn: Option<Turn>) -> Choice {
         let place = [node.into(), incarnation as u16, (incarnation >> 16) as u16];
         let small_by = if self.has_small_jitter { SMALL_BY } else { 0 };

@@ -9,6 +9,7 @@ use super::logs;
 const WITHOUT: &str = " --without ";
 
 /// The name of a scenario and the names that it opts out of, as on the command line: `swarm --without one_vote`.
+#[doc(hidden)]
 pub fn label_of(scenario: &str, without: &[&str]) -> String {
     [&[scenario], without].concat().join(WITHOUT)
 }
@@ -26,16 +27,21 @@ pub struct Environment {
 
 const PREFIX: &str = "RAFT_SIM_";
 /// The tape that a property test replays. Only `strategies::check_plan` reads it.
+#[doc(hidden)]
 pub const TAPE: &str = "RAFT_SIM_TAPE";
 /// The seconds of real time that one step may take. Only the watchdog reads it.
 pub(super) const WATCHDOG: &str = "RAFT_SIM_WATCHDOG";
 /// With the value 1, a test or `fuzz` shrinks the run of `RAFT_SIM_SEED` too.
+#[doc(hidden)]
 pub const SHRINK: &str = "RAFT_SIM_SHRINK";
 /// With the value 0, tests neither store their failures nor try the stored ones.
+#[doc(hidden)]
 pub const REMEMBER: &str = "RAFT_SIM_REMEMBER";
 /// The number of processes on which tests run their seeds.
+#[doc(hidden)]
 pub const JOBS: &str = "RAFT_SIM_JOBS";
 /// A test tells each of its further processes with this which seeds to run.
+#[doc(hidden)]
 pub const WORKER: &str = "RAFT_SIM_WORKER";
 const KNOWN: [&str; 9] =
     ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", JOBS, "RAFT_SIM_ARTIFACTS", SHRINK, REMEMBER, TAPE, WATCHDOG, logs::VARIABLE];
@@ -92,12 +98,14 @@ impl Environment {
     /// Like [`folder`](Self::folder), but the folder's name also contains the name of the protocol. So the runs of
     /// different protocols and scenarios never share a folder.
     #[must_use]
+    #[doc(hidden)]
     pub fn run_folder(&self, subject: &str, scenario: &str, seed: u64) -> PathBuf {
         let all = self.artifacts.as_deref().unwrap_or(Path::new("target/raft-sim"));
         all.join(run_name(subject, scenario, seed))
     }
 
     /// The seed of `RAFT_SIM_SEED`, unless `RAFT_SIM_SHRINK` asks to shrink its run.
+    #[doc(hidden)]
     pub fn only_replayed(&self) -> Option<u64> {
         self.seed.filter(|_| std::env::var_os(SHRINK).is_none_or(|value| value != "1"))
     }
@@ -114,6 +122,7 @@ impl Environment {
 }
 
 /// The value of [`JOBS`].
+#[doc(hidden)]
 pub fn parse_jobs(value: &str) -> Result<usize, String> {
     const MOST: usize = 1_024;
     let jobs = value.trim().parse().ok().filter(|jobs| (1..=MOST).contains(jobs));
@@ -121,11 +130,13 @@ pub fn parse_jobs(value: &str) -> Result<usize, String> {
 }
 
 /// The name of the folder for a failing run. `scenario` may include the checkers that are switched off, as in a tape.
+#[doc(hidden)]
 pub fn run_name(subject: &str, scenario: &str, seed: u64) -> String {
     file_name(&format!("{subject}-{}-{seed:#x}", scenario.replace(WITHOUT, "-without-")))
 }
 
 /// `name` as the name of a file, on every system. Different names stay different.
+#[doc(hidden)]
 pub fn file_name(name: &str) -> String {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     // The name of a folder has two such parts, and file systems allow 255 bytes.
@@ -140,6 +151,7 @@ pub fn file_name(name: &str) -> String {
 }
 
 /// A 32-bit hash of `text`. File names contain it, so the algorithm must not change.
+#[doc(hidden)]
 pub fn short_hash(text: &str) -> u32 {
     text.bytes().fold(0, |hash, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte)))
 }
@@ -148,6 +160,7 @@ pub fn short_hash(text: &str) -> u32 {
 ///
 /// # Errors
 /// One line that says what is wrong with `text`.
+#[doc(hidden)]
 pub fn parse_seed(text: &str) -> Result<u64, String> {
     let parsed = match text.strip_prefix("0x").or(text.strip_prefix("0X")) {
         Some(digits) if !digits.starts_with('+') => u64::from_str_radix(digits, 16),

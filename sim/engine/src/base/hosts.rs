@@ -121,6 +121,7 @@ impl HostSet {
 
     /// The same set as a [`NodeSet`]. Only for the cluster of a Raft, which has at most [`MAX_NODES`] nodes.
     #[inline]
+    #[doc(hidden)]
     pub fn narrow(self) -> NodeSet {
         NodeSet(self.0 as u8)
     }

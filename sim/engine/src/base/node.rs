@@ -19,11 +19,13 @@ pub struct NodeId(#[serde(deserialize_with = "node_names::node")] pub u8);
 
 impl NodeId {
     #[inline(always)]
+    #[doc(hidden)]
     pub fn index(self) -> usize {
         self.0 as usize
     }
 
     /// The id of this node after `gone` has left the cluster and the later nodes have moved down by one.
+    #[doc(hidden)]
     pub fn renumbered_without(self, gone: Self) -> Self {
         Self(self.0 - u8::from(self > gone))
     }

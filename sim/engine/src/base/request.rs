@@ -29,6 +29,7 @@ impl RequestId {
     }
 
     /// The name of the request in timelines and tapes: `c1 #4` for the fourth request of the first client.
+    #[doc(hidden)]
     pub fn name(self) -> String {
         let (client, number) = self.shown();
         format!("c{client} #{number}")

@@ -22,6 +22,7 @@ pub enum MapCommand {
 
 impl MapCommand {
     /// The key, and the value of a put, as a client gets them.
+    #[doc(hidden)]
     pub fn texts(self) -> (String, Option<String>) {
         match self {
             Self::Get { key } => (key.to_string(), None),

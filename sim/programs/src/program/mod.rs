@@ -7,12 +7,15 @@ mod executor;
 mod exit;
 mod frames;
 #[cfg(all(feature = "io", feature = "tokio"))]
+#[doc(hidden)]
 pub mod hosts;
 mod inbox;
 #[cfg(feature = "io")]
+#[doc(hidden)]
 pub mod io;
 #[cfg(not(feature = "io"))]
 #[path = "no_io.rs"]
+#[doc(hidden)]
 pub mod io;
 mod local;
 #[cfg(all(feature = "io", feature = "tokio"))]

@@ -292,6 +292,7 @@ pub struct Error {
 
 impl Error {
     /// For a failure. Only its first line decides whether another run fails in the same way.
+    #[doc(hidden)]
     pub fn report(&self) -> String {
         let Self { text, debug, place } = self;
         let debug = debug.lines().next().filter(|debug| debug.trim_matches('"') != text);
@@ -299,6 +300,7 @@ impl Error {
         format!("{text}{}{debug}", place.map_or(String::new(), |place| format!(", {}", at(place))))
     }
 
+    #[doc(hidden)]
     pub fn of_host<E: Into<Self>>(error: E) -> Self {
         let (error, has_place) = (error.into(), type_name::<E>() == type_name::<Self>());
         Self { place: error.place.filter(|_| has_place), ..error }

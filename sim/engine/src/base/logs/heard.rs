@@ -47,6 +47,7 @@ impl Heard {
     }
 
     /// Like [`tell`](Self::tell), but only if the node's log lines are read for facts.
+    #[doc(hidden)]
     pub fn tell_listener(self) {
         if LISTENS.get() != Listening::Not {
             self.tell();

@@ -116,11 +116,13 @@ impl Event {
 }
 
 impl Step {
+    #[doc(hidden)]
     pub fn key(self) -> u64 {
         let (Self::Read { key } | Self::Append { key, .. }) = self;
         key
     }
 
+    #[doc(hidden)]
     pub fn is_read(self) -> bool {
         matches!(self, Self::Read { .. })
     }
@@ -137,6 +139,7 @@ impl Action {
     }
 
     /// True if `reply` is of a kind that this action can have.
+    #[doc(hidden)]
     pub fn fits(&self, reply: &Reply) -> bool {
         match (self, reply) {
             (Self::Transaction(steps), Reply::Lists(lists)) => {
@@ -158,12 +161,14 @@ impl Action {
 
 impl Reply {
     /// False if the call has had no effect.
+    #[doc(hidden)]
     pub fn is_ok(&self) -> bool {
         !matches!(self, Self::Failed | Self::Busy)
     }
 }
 
 impl Call {
+    #[doc(hidden)]
     pub fn new(client: u16, number: u32, action: Action, is_final: bool) -> Self {
         Self { client, number, action, is_final }
     }

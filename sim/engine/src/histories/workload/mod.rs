@@ -51,12 +51,17 @@
 
 mod calls;
 mod guarantees;
+#[doc(hidden)]
 pub mod names;
 
 use std::fmt;
 
-pub use self::calls::{Action, Call, Event, NIL, Reply, Step};
-pub use self::guarantees::{Guarantee, Kind, Rules};
+#[doc(hidden)]
+pub use self::calls::NIL;
+pub use self::calls::{Action, Call, Event, Reply, Step};
+pub use self::guarantees::Guarantee;
+#[doc(hidden)]
+pub use self::guarantees::{Kind, Rules};
 
 pub(crate) use self::guarantees::CHECKER;
 
@@ -66,6 +71,7 @@ pub(crate) use self::guarantees::CHECKER;
 /// The type parameters are the commands and answers of the subject. Leave them as they are.
 #[non_exhaustive]
 pub struct Workload<Command = Call, Answer = Reply> {
+    #[doc(hidden)]
     pub rules: Rules,
     pub(crate) command_of: fn(Call) -> Command,
     pub(crate) call_of: fn(&Command) -> Option<&Call>,

@@ -67,12 +67,14 @@ pub struct Failure {
     /// The code of the finding. Match on this field, never on a text. It is not serialized, since the signature names
     /// it.
     #[serde(skip)]
+    #[doc(hidden)]
     pub code: Code,
 }
 
 impl Failure {
     /// The failure that `finding` causes in `event`. `remark` is appended to the signature and to the first line of the
     /// detail.
+    #[doc(hidden)]
     pub fn of(finding: &Finding, remark: &str, event: u64, at_ns: u64) -> Self {
         let code = finding.code();
         let mut detail = finding.text();
@@ -89,12 +91,14 @@ impl Failure {
         }
     }
 
+    #[doc(hidden)]
     pub fn class(&self) -> Class {
         self.code.class()
     }
 
     /// The checker as reports name it. The failures of a `Test`'s scripts and assertions avoid the name `crash`, which
     /// to its author means an injected fault.
+    #[doc(hidden)]
     pub fn checker_in_words(&self) -> &str {
         match self.code {
             Code::ScriptStops => "script",
@@ -104,6 +108,7 @@ impl Failure {
     }
 
     /// The kind as reports name it.
+    #[doc(hidden)]
     pub fn kind_in_words(&self) -> String {
         match (self.code, self.class()) {
             (Code::ScriptStops, _) => "error".to_owned(),
@@ -116,6 +121,7 @@ impl Failure {
     }
 
     /// The detail in lines of `width` columns. The second and later lines are indented by `spaces`.
+    #[doc(hidden)]
     pub fn indented_detail(&self, spaces: usize, width: usize) -> String {
         let lines: Vec<String> =
             self.detail.trim_end().lines().map(|line| wrapped_within(line, spaces, width)).collect();
@@ -124,11 +130,13 @@ impl Failure {
 
     /// The checker, the kind and the detail. The detail begins on a new line if the first line would be too long.
     /// Further lines are indented by `spaces`.
+    #[doc(hidden)]
     pub fn with_detail(&self, spaces: usize) -> String {
         self.with_detail_within(spaces, WIDTH)
     }
 
     /// Like [`with_detail`](Self::with_detail), in lines of `width` columns.
+    #[doc(hidden)]
     pub fn with_detail_within(&self, spaces: usize, width: usize) -> String {
         let (head, detail) =
             (format!("{} ({}):", self.checker_in_words(), self.kind_in_words()), self.indented_detail(spaces, width));
@@ -140,17 +148,20 @@ impl Failure {
     }
 
     /// The paragraph that a failing test prints: the checker, the kind, the detail, and when the failure was found.
+    #[doc(hidden)]
     pub fn paragraph(&self) -> String {
         format!("  {}\n  {}", self.with_detail(2), self.moment())
     }
 
     /// The event and the virtual time at which the failure was found, as text.
+    #[doc(hidden)]
     pub fn moment(&self) -> String {
         format!("after event {}, at {} ms of virtual time", self.event, self.virtual_ms)
     }
 
     /// Returns a copy without the detail's line that names the opt-out, and that line if there is one. A report that
     /// must fit a screen may cut the detail, but always shows this line.
+    #[doc(hidden)]
     pub fn split_opt_out(&self) -> (Self, Option<&str>) {
         let (detail, line) = self.detail.rsplit_once('\n').filter(|(_, last)| last.contains(OPT_OUT)).unzip();
         let detail = detail.unwrap_or(&self.detail).to_owned();
@@ -158,6 +169,7 @@ impl Failure {
     }
 
     /// A copy with only the first line of its detail.
+    #[doc(hidden)]
     pub fn without_details(&self) -> Self {
         let detail = self.detail.lines().next().unwrap_or_default().to_owned();
         Self { detail, ..self.clone() }

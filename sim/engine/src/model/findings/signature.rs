@@ -133,6 +133,7 @@ impl Failure {
     }
 
     /// True if both failures come from the same line of code, which has panicked.
+    #[doc(hidden)]
     pub fn is_same_panic(&self, other: &Self) -> bool {
         self.place_of_panic().is_some_and(|place| Some(place) == other.place_of_panic())
     }
@@ -146,6 +147,7 @@ impl Failure {
 
     /// Returns a pattern that matches both this failure's signature and `other`, which may be a pattern itself. It
     /// keeps the words with which both begin and end, and has `[...]` in between.
+    #[doc(hidden)]
     pub fn pattern_with(&self, other: &str) -> String {
         let (own, other): (Vec<&str>, Vec<&str>) = (self.signature.split(' ').collect(), other.split(' ').collect());
         let first = own.iter().zip(&other).take_while(|(one, other)| one == other).count();

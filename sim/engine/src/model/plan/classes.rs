@@ -185,12 +185,14 @@ impl FaultClass {
 
     /// True if faults of this class need the state of a Raft: the simulator reads it to decide whether the cluster can
     /// survive the fault.
+    #[doc(hidden)]
     pub fn needs_raft(self) -> bool {
         !self.must_survive() || self == Self::Wipe
     }
 
     /// True if only programs with `sim::net` can have faults of this class. Such a class changes no plan of any other
     /// subject, and is no coverage goal.
+    #[doc(hidden)]
     pub fn needs_sockets(self) -> bool {
         self.family() == Some(Family::Connections)
     }

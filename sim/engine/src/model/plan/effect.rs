@@ -287,17 +287,20 @@ impl Effect {
     }
 
     /// The class by which `--faults` and `without` choose this effect. `None` if they leave it alone.
+    #[doc(hidden)]
     pub fn class(&self) -> Option<FaultClass> {
         let (class, _, _) = self.definition();
         class
     }
 
     /// False if nothing breaks.
+    #[doc(hidden)]
     pub fn is_fault(&self) -> bool {
         !matches!(self.definition(), (_, Target::Nothing, _))
     }
 
     /// True if it acts on the hosts of its fault.
+    #[doc(hidden)]
     pub fn has_hosts(&self) -> bool {
         matches!(self.definition(), (_, Target::Hosts, _))
     }
@@ -307,11 +310,13 @@ impl Effect {
         matches!(self.definition(), (_, _, Length::Timed))
     }
 
+    #[doc(hidden)]
     pub fn is_fast_forward(&self) -> bool {
         matches!(self, Self::FastForward { .. })
     }
 
     /// True if it closes links between hosts.
+    #[doc(hidden)]
     pub fn closes_links(&self) -> bool {
         matches!(self, Self::Partition { .. } | Self::OneWayPartition { .. } | Self::Cut { .. } | Self::Clog { .. })
     }
@@ -324,11 +329,13 @@ impl Effect {
 
     /// True if data that was durable is lost. Such an effect has one host, and the simulator refuses it where the
     /// cluster would not survive it.
+    #[doc(hidden)]
     pub fn loses_durable_data(&self) -> bool {
         self.class().is_some_and(FaultClass::needs_raft)
     }
 
     /// True if a clock differs by more than its drift afterwards, which breaks protocols that rely on clocks.
+    #[doc(hidden)]
     pub fn breaks_clocks(&self) -> bool {
         self.class().is_some_and(FaultClass::breaks_clocks)
     }

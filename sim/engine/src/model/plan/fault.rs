@@ -39,6 +39,7 @@ impl Fault {
     }
 
     /// A fault that lasts until something else ends it, such as a script.
+    #[doc(hidden)]
     pub fn lasting(hosts: HostSet, effect: Effect) -> Self {
         Self::new(hosts, effect, u64::MAX)
     }
@@ -51,6 +52,7 @@ impl Fault {
     }
 
     /// Changes the length, so that [`lasts_ns`](Self::lasts_ns) returns `lasts_ns` if that is possible.
+    #[doc(hidden)]
     pub fn set_lasts_ns(&mut self, lasts_ns: u64) {
         if self.effect.has_length() {
             self.for_ns = lasts_ns.saturating_sub(self.aftermath_ns());
@@ -63,6 +65,7 @@ impl Fault {
     }
 
     /// Calls `each` with the directions in which it closes links. `all` are the hosts of the cluster.
+    #[doc(hidden)]
     pub fn for_closed_links(&self, all: HostSet, each: &mut dyn FnMut(Direction)) {
         let from = self.hosts;
         match &self.effect {
@@ -78,6 +81,7 @@ impl Fault {
     }
 
     /// All hosts that it names, at either end of a link.
+    #[doc(hidden)]
     pub fn named(&self) -> HostSet {
         let mut named = self.hosts;
         self.for_closed_links(HostSet::NONE, &mut |Direction { from, to }| named = named.union(from).union(to));
@@ -86,6 +90,7 @@ impl Fault {
 
     /// The hosts that the fault mainly hits. For a fault that closes links, these are the smaller side of its first
     /// direction. For any other fault, they are `hosts`.
+    #[doc(hidden)]
     pub fn victims(&self, all: HostSet) -> HostSet {
         let mut victims = if self.effect.closes_links() { HostSet::NONE } else { self.hosts };
         self.for_closed_links(all, &mut |Direction { from, to }| {
@@ -97,12 +102,14 @@ impl Fault {
     }
 
     /// True if the fault's effect needs hosts or links, and has none.
+    #[doc(hidden)]
     pub fn hits_nobody(&self) -> bool {
         (self.effect.has_hosts() || self.effect.closes_links()) && self.victims(HostSet::all(u8::MAX)).is_empty()
     }
 
     /// Redirects the fault to `targets`, the hosts that `trigger` has chosen. A joint crash, and cuts other than an
     /// isolation or a single link, keep their hosts. `all` are the hosts of the cluster.
+    #[doc(hidden)]
     pub fn aim_at(&mut self, targets: HostSet, all: HostSet, trigger: &Trigger) {
         let others = all.difference(targets).difference(trigger.spared);
         let targets = targets.difference(trigger.spared);
@@ -145,6 +152,7 @@ impl Fault {
     }
 
     /// Replaces each set of hosts that it names by what `hosts_of` returns for that set.
+    #[doc(hidden)]
     pub fn map_hosts(&mut self, hosts_of: &dyn Fn(HostSet) -> HostSet) {
         self.hosts = hosts_of(self.hosts);
         match &mut self.effect {
@@ -175,11 +183,13 @@ impl Fault {
     }
 
     /// Removes `hosts` from the fault. The other hosts keep their ids.
+    #[doc(hidden)]
     pub fn leave_out(&mut self, hosts: HostSet) {
         self.renumber(&|host| (!hosts.contains(host)).then_some(host));
     }
 
     /// Adapts the fault to a cluster without the host `gone`: removes that host, and lowers each higher id by one.
+    #[doc(hidden)]
     pub fn remove_host(&mut self, gone: NodeId) {
         self.renumber(&|host| (host != gone).then(|| host.renumbered_without(gone)));
     }

@@ -17,11 +17,13 @@ pub struct HostRole {
 
 impl<Settings> Plan<Settings> {
     /// The number of nodes for which faults are drawn.
+    #[doc(hidden)]
     pub fn groups(&self) -> u8 {
         self.nodes.min(MAX_NODES as u8)
     }
 
     /// The number of groups that stand for the `client_hosts` hosts with the highest ids.
+    #[doc(hidden)]
     pub fn client_groups(&self, client_hosts: u8) -> u8 {
         if self.nodes > self.groups() { client_hosts.min(CLIENT_GROUPS) } else { client_hosts }
     }

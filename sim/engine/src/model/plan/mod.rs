@@ -15,6 +15,7 @@
 // | The JSON of steps | `json.rs` |
 
 mod classes;
+#[doc(hidden)]
 pub mod decisions;
 mod effect;
 mod error;
@@ -27,15 +28,18 @@ mod latency;
 mod limits;
 mod narrowing;
 mod operation;
+#[doc(hidden)]
 pub mod order;
 pub mod parts;
 mod recovery;
+#[doc(hidden)]
 pub mod short_plan;
 mod step;
 mod surroundings;
 pub(crate) mod text;
 mod triggers;
 mod validation;
+#[doc(hidden)]
 pub mod without;
 mod words;
 
@@ -44,29 +48,47 @@ use std::ops::Range;
 use serde::Serialize;
 
 pub(crate) use self::classes::class_of;
+#[doc(hidden)]
 pub use self::classes::{FaultClass, FaultCounts};
+#[doc(hidden)]
 pub use self::decisions::{Decision, Decisions, Jitter, Otherwise};
 pub(crate) use self::effect::{CutLinks, Direction};
+#[doc(hidden)]
 pub use self::effect::{Effect, HoldPoint, Shape, StartOrder, WriteError};
-pub use self::error::{LONGEST_NS, PlanError};
+#[doc(hidden)]
+pub use self::error::LONGEST_NS;
+pub use self::error::PlanError;
+#[doc(hidden)]
 pub use self::fault::Fault;
+#[doc(hidden)]
 pub use self::host_roles::HostRole;
 pub use self::latency::{LatencyShape, LinkLatency};
+#[doc(hidden)]
 pub use self::limits::{MAX_CLIENTS, MAX_EVENTS_BY_PRIORITY, MAX_PLANNED};
 pub use self::operation::{Operation, OperationClass, TimedOperation};
+#[doc(hidden)]
 pub use self::order::{Engine, Pct};
-pub use self::recovery::{AskedStages, Outside, RecoveryPhase, is_timely};
+#[doc(hidden)]
+pub use self::recovery::is_timely;
+pub use self::recovery::{AskedStages, Outside, RecoveryPhase};
+pub use self::step::Burst;
 pub(crate) use self::step::Entry;
-pub use self::step::{Action, Burst, Step};
-pub use self::surroundings::{Background, Clients, DiskPlan, Network};
+#[doc(hidden)]
+pub use self::step::{Action, Step};
+#[doc(hidden)]
+pub use self::surroundings::Background;
+pub use self::surroundings::{Clients, DiskPlan, Network};
 pub(crate) use self::triggers::Milestone;
+#[doc(hidden)]
 pub use self::triggers::{Aim, CallTrigger, Calls, MAX_KINDS, Moment, Trigger};
 pub(crate) use self::words::{ProcessRole, Wording, clocks_in_words};
+#[doc(hidden)]
 pub use classes::Family;
 
 use crate::base::{MAX_NODES, NodeId, NodeSet, sort_by_key};
 
 /// The factor by which a long run is extended to confirm that a size keeps growing.
+#[doc(hidden)]
 pub const PROLONGED: u64 = 4;
 
 /// Everything that a run is given, apart from its seed. Times are nanoseconds of virtual time since the cluster was
@@ -205,6 +227,7 @@ impl<Settings> Plan<Settings> {
     }
 
     /// Shortens the faults that would last beyond `end_ns` if they began at the time of their step.
+    #[doc(hidden)]
     pub fn end_faults_by(&mut self, end_ns: u64) {
         for step in &mut self.steps {
             let left_ns = end_ns.saturating_sub(step.at_ns);
@@ -225,11 +248,13 @@ impl<Settings> Plan<Settings> {
     }
 
     /// True if `is_meant` returns true for the effect of some fault.
+    #[doc(hidden)]
     pub fn has(&self, is_meant: fn(&Effect) -> bool) -> bool {
         self.steps.iter().any(|step| step.has(is_meant))
     }
 
     /// The number of faults that break something.
+    #[doc(hidden)]
     pub fn fault_count(&self) -> u64 {
         self.faults().filter(|fault| fault.effect.is_fault()).count() as u64
     }
@@ -239,12 +264,14 @@ impl<Settings> Plan<Settings> {
         step::for_entries(&self.steps, &self.bursts, each);
     }
 
+    #[doc(hidden)]
     pub fn entry_count(&self) -> usize {
         let of_step = |step: &Step| step.faults().len() + usize::from(step.waits_for_call());
         self.bursts.len() + self.steps.iter().map(of_step).sum::<usize>()
     }
 
     /// When each fault, wait and burst begins, and when it would end without a trigger.
+    #[doc(hidden)]
     pub fn spans_ns(&self) -> Vec<(u64, u64)> {
         let mut spans = Vec::new();
         self.for_entries(&mut |at_ns, entry| {
@@ -259,6 +286,7 @@ impl<Settings> Plan<Settings> {
 
     /// Maps the times of all steps, bursts and operations, and the plan's duration, through `moved`, which must be
     /// monotonic. Lengths follow from the mapped ends, but only shrink unless `may_grow` is true.
+    #[doc(hidden)]
     pub fn retime(&mut self, moved: &dyn Fn(u64) -> u64, may_grow: bool) {
         let length = |at_ns: u64, for_ns: u64| {
             let new_ns = moved(at_ns.saturating_add(for_ns)).saturating_sub(moved(at_ns));
@@ -280,6 +308,7 @@ impl<Settings> Plan<Settings> {
     }
 
     /// Keeps the steps and bursts for whose `at_ns` `is_kept` returns true.
+    #[doc(hidden)]
     pub fn retain_times(&mut self, is_kept: &dyn Fn(u64) -> bool) {
         self.steps.retain(|step| is_kept(step.at_ns));
         self.bursts.retain(|burst| is_kept(burst.at_ns));
@@ -288,6 +317,7 @@ impl<Settings> Plan<Settings> {
     /// Calls `is_kept` once for each entry, first for those of the steps and then for the bursts, and removes the
     /// entries for which it returns false. If a wait for a call is removed, its faults are injected at the time of
     /// their step.
+    #[doc(hidden)]
     pub fn retain_entries(&mut self, is_kept: &mut dyn FnMut() -> bool) {
         for mut step in std::mem::take(&mut self.steps) {
             let loses_wait = step.waits_for_call() && !is_kept();
@@ -303,6 +333,7 @@ impl<Settings> Plan<Settings> {
 
     /// Sorts the bursts by time, and places each before the first step that does not begin earlier. A tape then lists
     /// steps and bursts in the order of time.
+    #[doc(hidden)]
     pub fn order_bursts(&mut self) {
         sort_by_key(&mut self.bursts, |burst| burst.at_ns);
         for burst in &mut self.bursts {
@@ -312,6 +343,7 @@ impl<Settings> Plan<Settings> {
 
     /// Removes `gone` from a cluster of at least two, with everything that hits only this node. The nodes after it get
     /// the next lower numbers.
+    #[doc(hidden)]
     pub fn remove_node(&mut self, gone: NodeId) {
         let (before, mut pair) = (usize::from(self.nodes), 0..);
         self.links.retain(|_| pair.next().is_none_or(|pair| ![pair / before, pair % before].contains(&gone.index())));
@@ -337,12 +369,14 @@ impl<Settings> Plan<Settings> {
     }
 
     /// Switches off something that lasts for the whole run.
+    #[doc(hidden)]
     pub fn remove(&mut self, background: Background) {
         background.remove_from(&mut self.network, &mut self.disk, &mut self.links, &mut self.clock_drift_ppm);
     }
 
     /// Keeps only the steps and bursts that begin within `period`, and repeats them so that they occur `times` times in
     /// a row. Cuts each fault at the end of its period, and extends the plan by the added periods.
+    #[doc(hidden)]
     pub fn repeat(&mut self, times: u32, period: &Range<u64>) {
         self.retain_times(&|at_ns| period.contains(&at_ns));
         let (mut steps, bursts) = (std::mem::take(&mut self.steps), std::mem::take(&mut self.bursts));
@@ -362,6 +396,7 @@ impl<Settings> Plan<Settings> {
     }
 
     /// Makes a long run [`PROLONGED`] times as long, by repeating the steps of its second half.
+    #[doc(hidden)]
     pub fn prolong(&mut self) {
         let half_ns = self.duration_ns / 2;
         for place in 0..self.steps.len() {

@@ -7,6 +7,7 @@ use crate::model::plan::{Background, Effect, Fault, FaultClass, Outside, Plan, T
 
 impl<Settings> Plan<Settings> {
     /// Removes each fault whose class is not among `classes`. Effects without a class, such as fault points, stay.
+    #[doc(hidden)]
     pub fn keep_only(&mut self, classes: &[FaultClass]) {
         let is_kept = |any_of: &[FaultClass]| any_of.is_empty() || any_of.iter().any(|class| classes.contains(class));
         self.retain_steps(&mut |step| {
@@ -39,6 +40,7 @@ impl<Settings> Plan<Settings> {
 
 impl Outside {
     /// True if opting out of `names` removes this state.
+    #[doc(hidden)]
     pub fn is_removed_by(self, names: &[&str]) -> bool {
         let name = match self {
             Self::Deaf => Some(DEAF_SERVERS),

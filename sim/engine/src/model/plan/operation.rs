@@ -63,6 +63,7 @@ impl fmt::Display for Operation {
 
 impl Operation {
     /// Adapts the operation to a cluster without the node `gone`, in which each higher id is lower by one.
+    #[doc(hidden)]
     pub fn renumber_without(&mut self, gone: NodeId) {
         let sets = |nodes: NodeSet| nodes.renumbered_without(gone);
         match self {

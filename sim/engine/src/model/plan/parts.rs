@@ -51,6 +51,7 @@ impl Part {
         })
     }
 
+    #[doc(hidden)]
     pub fn all_of<Settings: Clone>(plan: &Plan<Settings>) -> Vec<Self> {
         let properties = [
             (plan.network.loss_ppm > 0, Self::Loss),
@@ -83,6 +84,7 @@ impl Part {
     }
 
     /// `plan` without this part.
+    #[doc(hidden)]
     pub fn removed_from<Settings: Clone>(&self, plan: &Plan<Settings>) -> Plan<Settings> {
         let mut plan = plan.clone();
         match self {
@@ -101,6 +103,7 @@ impl Part {
     }
 
     /// The time in milliseconds at which the part takes effect. `None` for one that lasts for the whole run.
+    #[doc(hidden)]
     pub fn starts_ms(&self) -> Option<u64> {
         match self {
             Self::Step(Step { at_ns, .. })
@@ -117,6 +120,7 @@ impl Part {
         self.in_words(plan, Wording::of_kinds(kinds))
     }
 
+    #[doc(hidden)]
     pub fn in_words<Settings>(&self, plan: &Plan<Settings>, wording: Wording<'_>) -> String {
         let ppm = |what: &str, ppm: u32| format!("{what} {}.{:02} % of all messages", ppm / 10_000, ppm / 100 % 100);
         match self {

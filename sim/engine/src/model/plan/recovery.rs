@@ -111,6 +111,7 @@ impl RecoveryPhase {
 impl<Settings> Plan<Settings> {
     /// Gives the plan a recovery phase that applies to any protocol. `timeout_ns` are the protocol's timeouts, if they
     /// are known. `bound_ns` is `None` for the default.
+    #[doc(hidden)]
     pub fn check_liveness(&mut self, timeout_ns: Option<(u64, u64)>, bound_ns: Option<u64>) {
         // If the timeouts are unknown, estimate them: the fault phase of a nemesis lasts for at least ten timeouts.
         let longest_ns = (self.duration_ns / 10).clamp(2, LONGEST_NS / 64);
@@ -121,6 +122,7 @@ impl<Settings> Plan<Settings> {
     }
 
     /// Undoes [`ask_for_stages`](Self::ask_for_stages).
+    #[doc(hidden)]
     pub fn ask_for_no_stages(&mut self) {
         if let Some(recovery) = &mut self.recovery {
             recovery.asks_for = AskedStages::default();
@@ -131,6 +133,7 @@ impl<Settings> Plan<Settings> {
     /// does not decide how many runs of a short test have them. `classes` are the fault classes of the scenario.
     /// `reads_facts` is true if the subject's log lines are searched for Raft facts. Only the run shows whether such a
     /// subject logs facts, exposes its state, or does neither.
+    #[doc(hidden)]
     pub fn ask_for_stages(&mut self, turn: u64, reads_facts: bool, classes: &[FaultClass]) {
         use FaultClass::{Crash, Isolation, Partition, Pause, ProcessCrash};
         let Some(recovery) = &mut self.recovery else { return };

@@ -29,6 +29,7 @@ pub enum Action {
 }
 
 impl Step {
+    #[doc(hidden)]
     pub fn of_action(at_ns: u64, action: Action) -> Self {
         Self { at_ns, action }
     }
@@ -106,6 +107,7 @@ impl Step {
 
     /// Removes the faults for which `keep` returns false. Returns false if the caller must remove the whole step. A
     /// wait for a call stays, even without faults.
+    #[doc(hidden)]
     pub fn retain_faults(&mut self, keep: &mut dyn FnMut(&mut Fault) -> bool) -> bool {
         match &mut self.action {
             Action::Now(fault) | Action::OnMoment(_, fault) => keep(fault),
@@ -116,6 +118,7 @@ impl Step {
         }
     }
 
+    #[doc(hidden)]
     pub fn waits_for_call(&self) -> bool {
         matches!(self.action, Action::OnCall(..))
     }
@@ -140,6 +143,7 @@ pub struct Burst {
 
 impl Burst {
     /// A burst that comes before all steps of its plan.
+    #[doc(hidden)]
     pub fn new(at_ns: u64, for_ns: u64, think_ns: u64) -> Self {
         Self { at_ns, for_ns, think_ns, after_steps: 0 }
     }

@@ -65,6 +65,7 @@ impl Network {
     }
 
     /// The same latencies without loss, duplication, delay and stale messages.
+    #[doc(hidden)]
     pub fn calm(self) -> Self {
         Self { loss_ppm: 0, duplication_ppm: 0, reordering_ppm: 0, stale_ppm: 0, ..self }
     }

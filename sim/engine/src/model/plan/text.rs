@@ -8,6 +8,7 @@ use crate::model::plan::{Engine, Pct, Plan, clocks_in_words};
 
 impl<Settings: Debug> Plan<Settings> {
     /// The settings, network, disks, clocks and clients, as rows of a table.
+    #[doc(hidden)]
     pub fn surroundings_in_words(&self, width: usize) -> String {
         let row = |name, words: &str| row_within(name, words, width);
         [

@@ -50,6 +50,7 @@ impl Without {
 impl FaultClass {
     /// True if opting out of `names` removes this class. Opting out of `crash` also removes the classes that are
     /// special cases of a crash.
+    #[doc(hidden)]
     pub fn is_removed_by(self, names: &[&str]) -> bool {
         let is_crash = matches!(self, Self::CrashInWrite | Self::ShuffledRestart | Self::RollingUpgrade);
         names.contains(&self.name()) || is_crash && names.contains(&Self::Crash.name())

@@ -60,11 +60,14 @@ mod warnings;
 
 pub use crate::base::checker_names::About;
 pub use crate::simulator::world::recovery::{CALM, CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
+#[doc(hidden)]
 pub use about::{all_of, rule_of};
+#[doc(hidden)]
 pub use definition::{Definition, Part};
 pub use hung_disks::HUNG_DISKS;
 pub use later_terms::LATER_TERMS;
 pub use leader_duties::LEADER_DUTIES;
+#[doc(hidden)]
 pub use opting_out::to_switch_off;
 pub use stranded_requests::STRANDED_REQUESTS;
 

@@ -141,13 +141,17 @@ pub struct Deployment {
     /// continue its earlier runs.
     pub wrapped_programs: Vec<String>,
     /// The patterns that find Raft facts in log lines. `None` unless the servers must log such facts.
+    #[doc(hidden)]
     pub raft_patterns: Option<AnyPatterns>,
     /// The stages that the keys of a stored cluster file opt out of.
+    #[doc(hidden)]
     pub skipped_stages: Vec<&'static str>,
     /// True if clients ask only some of the servers.
+    #[doc(hidden)]
     pub has_unasked_servers: bool,
     /// The threshold for a livelock: the number of packets and syncs beyond those that elapsed time, requests and
     /// applied entries explain. `None` if the run does not look for livelocks.
+    #[doc(hidden)]
     pub needless_messages: Option<u64>,
 }
 

@@ -1,10 +1,12 @@
 //! What you write to test a protocol: the trait [`Subject`], and the types that its functions take and return.
 
+#[doc(hidden)]
 pub mod adapter;
 mod claim;
 mod condition;
 mod default_invariant;
 mod disk;
+#[doc(hidden)]
 pub mod explorable;
 mod input;
 mod machine;
@@ -14,14 +16,17 @@ mod options;
 mod output;
 mod platform;
 pub(crate) mod replayed;
+#[doc(hidden)]
 pub mod segments;
 #[doc(hidden)]
 pub mod servers;
 pub(crate) mod synchronous;
+#[doc(hidden)]
 pub mod system;
 mod within;
 
 // What the files of this layer and of higher ones import.
+#[doc(hidden)]
 pub use self::adapter::{
     Adapter, AnyAdapter, AnyNode, AnyPlan, AnySettings, Command, Searched, SearchedSubject, SubjectInfo,
 };
@@ -29,6 +34,7 @@ pub(crate) use self::adapter::{
     AnyDisk, AnyInput, ConditionKind, DiskChange, DiskState, Driver, ElectionRules, Handle, Invariant, Leadership,
     SearchedAdapter, Shown,
 };
+#[doc(hidden)]
 pub use self::explorable::Explorable;
 
 use std::any::Any;
@@ -44,21 +50,34 @@ use crate::histories::linearizability::{Access, Op, Outcome, Verdict};
 use crate::histories::workload::Workload;
 use crate::model::plan::WriteError;
 
-pub use claim::{Candidacy, Claim, ImplicitClaim, LeadershipMessage, Promise, Silence};
+#[doc(hidden)]
+pub use claim::ImplicitClaim;
+pub use claim::{Candidacy, Claim, LeadershipMessage, Promise, Silence};
+#[doc(hidden)]
+pub use condition::assert_draws_nothing;
 pub(crate) use condition::has_values;
-pub use condition::{ClusterState, Condition, NoClients, assert_draws_nothing};
+pub use condition::{ClusterState, Condition, NoClients};
+#[doc(hidden)]
 pub use default_invariant::{check_invariant_is_asked, has_own_invariant, was_called as note_default_invariant};
 pub use disk::Disk;
-pub use input::{Input, RequestId, Setup, ShownClient};
+#[doc(hidden)]
+pub use input::ShownClient;
+pub use input::{Input, RequestId, Setup};
+#[doc(hidden)]
 pub use machine::TapePaths;
 #[doc(hidden)]
 pub use machine::{Deployment, Machine, MachineEvent, count_exit, note_asked_server, note_on_request, sometimes_named};
+#[doc(hidden)]
 pub use names::kind_of;
 pub(crate) use names::name_of;
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
-pub use options::{Options, Sign};
+pub use options::Options;
+#[doc(hidden)]
+pub use options::Sign;
 pub use output::{ChangeOutcome, Outputs, Response};
+#[doc(hidden)]
 pub use platform::Platform;
+#[doc(hidden)]
 pub use system::{Layout, System, find_hosts};
 pub use within::PassedOn;
 pub(crate) use within::delegate_to_inner;
@@ -66,12 +85,15 @@ pub(crate) use within::delegate_to_inner;
 /// The minimum number of task polls that a node may spend without a break before the recovery phase reports that it
 /// never comes to rest. The node may be doing a long but finite job. A failing test makes about ten such runs, so a
 /// larger number would delay its report by minutes in a debug build.
+#[doc(hidden)]
 pub const POLLS_TO_REST: u32 = 1_000_000;
 
 /// The patterns that turn log lines into facts of Raft. Only the crate `sim-histories` knows their type.
+#[doc(hidden)]
 pub type AnyPatterns = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
 
 /// The default of [`Subject::command_digest`].
+#[doc(hidden)]
 pub fn digest_of<Command: Debug, Answer>(workload: Option<Workload<Command, Answer>>, command: &Command) -> u64 {
     match workload.and_then(|workload| (workload.call_of)(command)) {
         Some(call) => call.digest(),

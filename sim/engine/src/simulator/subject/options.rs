@@ -13,63 +13,86 @@ use crate::model::plan::without::Without;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Options {
+    #[doc(hidden)]
     pub uses_tokio: bool,
     /// True if all tasks of a node may end without failing the run.
+    #[doc(hidden)]
     pub may_end: bool,
     pub is_on_one_thread: bool,
+    #[doc(hidden)]
     pub allows_held_tasks: bool,
     pub has_shutdowns: bool,
+    #[doc(hidden)]
     pub empty_when_idle: &'static [&'static str],
     pub(crate) outpaces_stale_voters: bool,
     pub(crate) keeps_next_above_match: bool,
     pub(crate) relays_reads: bool,
+    #[doc(hidden)]
     pub has_raft_facts: bool,
     pub definitions: &'static [(&'static str, &'static str)],
     /// The length of a tick in nanoseconds. `None` if nodes report none.
+    #[doc(hidden)]
     pub tick_ns: Option<u64>,
     pub without: Without,
     pub(crate) only_members_campaign: bool,
     pub(crate) leads_without_vote: bool,
     pub(crate) redirects_joint_changes: bool,
     pub(crate) learns_commits_while_leading: bool,
+    #[doc(hidden)]
     pub has_invariant: bool,
     pub shows_decided: bool,
+    #[doc(hidden)]
     pub has_limits: bool,
     pub ends_requests: bool,
     pub(crate) reads_when_idle: bool,
+    #[doc(hidden)]
     pub is_paced: bool,
     pub(crate) progresses_under_load: bool,
+    #[doc(hidden)]
     pub writes_may_overtake: bool,
     pub(crate) applies_only_durable: bool,
     pub(crate) leads_only_by_durable_votes: bool,
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer on any input other than its deadline.
+    #[doc(hidden)]
     pub has_exact_timer: bool,
     /// True if some plans have a busy operator, who asks for many more operations than usual.
+    #[doc(hidden)]
     pub has_busy_operator: bool,
     /// The message type of snapshots, as an index into `MESSAGE_KINDS`. If it is set, some plans lose a snapshot.
+    #[doc(hidden)]
     pub snapshot_kind: Option<u8>,
     /// False if operators ask for no learners.
+    #[doc(hidden)]
     pub has_learners: bool,
     /// True if each request of an operator changes at most one member.
+    #[doc(hidden)]
     pub changes_one_member: bool,
     /// True if a configuration takes effect when its entry is applied.
+    #[doc(hidden)]
     pub applies_members: bool,
     /// False if a follower may refuse a request without naming its leader.
+    #[doc(hidden)]
     pub has_leader_hints: bool,
     /// True if clients only put and get, and each committed put takes effect.
+    #[doc(hidden)]
     pub has_plain_puts: bool,
     /// True if the checkers assume that a node uses PreVote once it has sent its first request for a pre-vote.
+    #[doc(hidden)]
     pub infers_pre_vote: bool,
     /// Features that a campaign must exercise if the Raft is connected to the simulator correctly.
+    #[doc(hidden)]
     pub signs: &'static [Sign],
     /// True if the checkers see a node before [`after_start`](super::Subject::after_start) too.
+    #[doc(hidden)]
     pub shows_start: bool,
     /// True if the applied index 0 means that nothing is applied. If false, 0 may also mean that the subject does not
     /// report the index.
+    #[doc(hidden)]
     pub shows_applied_index: bool,
     /// `None` if every finding fails its run. Otherwise findings that can cost only time are warnings, and so are the
     /// findings of the checkers in this list.
+    #[doc(hidden)]
     pub advice: Option<&'static [&'static str]>,
 }
 

@@ -86,6 +86,7 @@ thread_local! {
 }
 
 impl System {
+    #[doc(hidden)]
     pub fn new(layout: Layout) -> Self {
         let system = Self(Arc::new(layout));
         KNOWN.with_borrow_mut(|known| {
@@ -96,6 +97,7 @@ impl System {
     }
 
     /// From now on, this thread reads tapes only for the systems that it makes later.
+    #[doc(hidden)]
     pub fn forget_all() {
         KNOWN.take();
     }

@@ -36,14 +36,17 @@ pub struct Record {
     pub sent: Vec<Sent>,
     /// What else a page shows.
     #[serde(skip)]
+    #[doc(hidden)]
     pub details: Details,
     /// The hash of the run after the event.
     #[serde(skip)]
+    #[doc(hidden)]
     pub hash: u64,
 }
 
 impl Record {
     /// The request that the event is about, if it is about one.
+    #[doc(hidden)]
     pub fn request(&self) -> Option<RequestId> {
         match self.what {
             What::Ask(Request { client, number, .. })
@@ -361,6 +364,7 @@ fn serialize_shown<T: fmt::Display, S: Serializer>(value: &T, serializer: S) -> 
 }
 
 impl StateChange {
+    #[doc(hidden)]
     pub fn none(node: NodeId) -> Self {
         Self {
             node,
@@ -411,6 +415,7 @@ impl StateChange {
 
     /// True if the log entry at `index` was added, replaced or removed.
     #[must_use]
+    #[doc(hidden)]
     pub fn changes_entry(&self, index: u64) -> bool {
         self.log_from.is_some_and(|from| from <= index) && self.log_reach().is_some_and(|last| index <= last)
     }
@@ -440,6 +445,7 @@ impl Change {
 impl Record {
     /// The change in the visible state of `node`, if there is one.
     #[must_use]
+    #[doc(hidden)]
     pub fn state_change(&self, node: NodeId) -> Option<&StateChange> {
         self.changes.iter().find_map(|change| match change {
             Change::State(state) if state.node == node => Some(state),
@@ -483,6 +489,7 @@ impl fmt::Display for Message {
 
 impl What {
     /// True for the start or end of a fault, an operator's request, and the end of all faults.
+    #[doc(hidden)]
     pub fn is_turning_point(&self) -> bool {
         matches!(self, Self::Fault { .. } | Self::FaultEnds { .. } | Self::Operation { .. } | Self::Heals)
     }

@@ -76,6 +76,7 @@ impl Totals {
     }
 
     /// Calls `visit` for every count, with its key `[group, name]` and its value. `features` are those of the subject.
+    #[doc(hidden)]
     pub fn for_each_count(&mut self, features: &[&'static str], mut visit: impl FnMut([&str; 2], &mut u64)) {
         let plain = [
             ("events", &mut self.events),
@@ -105,16 +106,21 @@ pub struct FeatureCounts {
     /// The features whose [`sometimes`](crate::sometimes) assertion was reached, whether it was met or not.
     asserted: Vec<usize>,
     /// The assertions of real servers, which are no features.
+    #[doc(hidden)]
     pub named: Named,
     /// The goals of a cluster file. Each counts at most once in a run.
+    #[doc(hidden)]
     pub goals: Named,
     /// How often real servers have ended, by cause.
+    #[doc(hidden)]
     pub exits: Named,
     /// This field and the following ones belong in [`Totals`]. But all fields of that type are public, so a new one
     /// would break users' code.
     #[serde(skip)]
+    #[doc(hidden)]
     pub evidence: Evidence,
     pub advice: Vec<Advice>,
+    #[doc(hidden)]
     pub stages: StageCounts,
     pub raft_facts: Option<Box<FactCounts>>,
 }
@@ -135,6 +141,7 @@ impl FeatureCounts {
     }
 
     /// True if a `sometimes` assertion of the feature with this index was reached.
+    #[doc(hidden)]
     pub fn is_asserted(&self, feature: usize) -> bool {
         self.asserted.contains(&feature)
     }

@@ -3,7 +3,7 @@
 use crate::base::{HostSet, NodeId};
 use crate::model::plan::{Clients, Decision, Engine, Plan};
 use crate::simulator::trace::{History, Mark, MarkCounts, Record, Totals};
-use crate::simulator::world::{Cluster, Observer, Simulator};
+use crate::simulator::world::{Cluster, Simulator};
 
 impl Simulator {
     /// The requests of all clients, and their replies.

@@ -9,7 +9,7 @@ use crate::model::plan::{Entry, Fault, Operation};
 use crate::simulator::subject::{AnyAdapter, RequestId};
 use crate::simulator::texts::{Caption, TurningPoint};
 use crate::simulator::trace::{ShownFault, Source, What};
-use crate::simulator::world::{Checked, ClientRequest, Event, HeldMessage, NEVER, Observer, Owner, Simulator};
+use crate::simulator::world::{Checked, ClientRequest, Event, HeldMessage, NEVER, Owner, Simulator};
 
 /// A subject with many keys needs many draws for a command on one of them.
 const MAX_DRAWS: u32 = 100_000;

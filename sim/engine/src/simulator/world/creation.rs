@@ -12,7 +12,7 @@ use crate::simulator::trace::history::NewClients;
 use crate::simulator::trace::{EventBegins, FeatureCounts, History, Trace};
 use crate::simulator::world::{
     Alarms, Ambushes, ByPriority, Checkers, Client, Cluster, DamageBudget, EARLY_NS, Event, FactReader, Growth, Host,
-    Links, Observer, Simulator, TapedRun, Unfinished, View,
+    Links, Simulator, TapedRun, Unfinished, View,
 };
 
 /// Makes the parts of a run that the crate `sim-histories` implements.

@@ -12,7 +12,7 @@ use crate::simulator::context::{LinkSetting, Order, ProcessFaults, RunContext, S
 use crate::simulator::subject::{AnyAdapter, AnyInput, AnyNode, Layout};
 use crate::simulator::texts::{Caption, Detail, Note};
 use crate::simulator::trace::{Source, What};
-use crate::simulator::world::{Checked, FOR_GOOD, Observer, Owner, Simulator};
+use crate::simulator::world::{Checked, FOR_GOOD, Owner, Simulator};
 
 /// A host is not idle if it has a timer within this time. That is how long a thread may take to start.
 const SOON_NS: u64 = 1_000_000;

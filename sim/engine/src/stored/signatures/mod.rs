@@ -20,6 +20,7 @@ const REMARKS: [&str; 2] = [" (in a first start)", " (in the set-up)"];
 impl Failure {
     /// True if the failure has this signature, or had it in an earlier release. A failure that such a release has
     /// stored also answers to today's signature.
+    #[doc(hidden)]
     pub fn has_signature(&self, signature: &str) -> bool {
         if self.fits_signature(signature) {
             return true;
@@ -33,6 +34,7 @@ impl Failure {
     }
 
     /// The warning for a stored signature that only earlier releases gave to this failure.
+    #[doc(hidden)]
     pub fn renamed_from(&self, stored: &str) -> Option<String> {
         let is_old = self.signature != stored && !self.fits_pattern(stored) && self.has_signature(stored);
         let is_own_current = Signature::parse(&self.signature).is_some();

@@ -162,6 +162,7 @@ impl Decision {
     }
 
     /// Checks that a run of `nodes` nodes can have this decision with this value.
+    #[doc(hidden)]
     pub fn check(&self, value: u64, nodes: u8, longest_ns: u64) -> Result<(), String> {
         let (places, most) = match self {
             Self::Timer { node, .. } | Self::Disk { node, .. } => (vec![*node], longest_ns),

@@ -85,6 +85,7 @@ impl PartialEq for CachedOps {
 impl History {
     /// `None` while the request is open. Then its outcome, unless it was refused.
     #[allow(clippy::option_option)]
+    #[doc(hidden)]
     pub fn end_of(&self, id: RequestId) -> Option<Option<Outcome>> {
         let entry = self.recorder.get(Interface::Keys, id).filter(|entry| entry.has_ended())?;
         Some(ClientOp::of(entry)?.returned.map(|(_, outcome)| outcome))

@@ -16,18 +16,23 @@ mod keys;
 mod model;
 mod puzzle;
 mod recorder;
+#[doc(hidden)]
 pub mod reports;
 mod workload;
 
 use serde::Serialize;
 
+#[doc(hidden)]
 pub use self::clients::{Counted, NewClients, Progress, WorkloadClients};
 pub use self::keys::ClientOp;
 use self::keys::{AtAnswers, CachedOps};
+#[doc(hidden)]
 pub use self::puzzle::Puzzle;
 use self::recorder::{Input, Interface, Recorder};
+#[doc(hidden)]
 pub use self::reports::ShownRequest;
 pub(crate) use self::workload::WORKLOAD;
+#[doc(hidden)]
 pub use self::workload::WorkloadVerdict;
 use crate::base::NodeId;
 use crate::histories::linearizability::Access;
@@ -35,6 +40,7 @@ use crate::model::findings::{Checked, Finding};
 use crate::simulator::subject::{AnyAdapter, Command, Handle, RequestId, Response, SubjectInfo};
 
 /// The name of the checker for a whole history.
+#[doc(hidden)]
 pub const NAME: &str = "linearizability";
 /// The number of fitting operations that a violation shows before the one that does not fit.
 pub(crate) const SHOWN: usize = 3;
@@ -64,15 +70,18 @@ pub struct History {
     /// How often clients have sent a request again.
     repeats: u64,
     at_answers: AtAnswers,
+    #[doc(hidden)]
     pub ops: CachedOps,
     /// What reports show for values that no client wrote.
     pub(crate) texts: Vec<(crate::histories::linearizability::Value, String)>,
     /// `None` unless the subject has a workload.
+    #[doc(hidden)]
     pub workload: Option<Box<dyn WorkloadClients>>,
 }
 
 impl History {
     /// An empty history.
+    #[doc(hidden)]
     pub fn new(workload: Option<Box<dyn WorkloadClients>>) -> Self {
         Self { workload, ..Self::default() }
     }

@@ -49,11 +49,13 @@ impl History {
         self.repeats
     }
 
+    #[doc(hidden)]
     pub fn request_counts(&self) -> RequestCounts {
         [self.asked_and_answered(), self.reads(), self.writes()]
     }
 
     /// The number of operations on keys and of writes of a workload, and how many of them were carried out.
+    #[doc(hidden)]
     pub fn asked_and_answered(&self) -> (usize, usize) {
         let gets = self.ops().iter().filter(|op| op.access.verb == Verb::Get);
         counted(&mut gets.map(|op| op.returned.is_some()), self.writes())
@@ -77,17 +79,20 @@ impl History {
     }
 
     /// The calls of the workload in the format of elle-cli. `None` unless the subject has a workload.
+    #[doc(hidden)]
     pub fn calls_as_json(&self) -> Option<Vec<String>> {
         self.workload.as_ref().map(|clients| clients.json_lines())
     }
 
     /// The operations on keys that may have had an effect, in the order in which they were first sent, each with its
     /// first arrival.
+    #[doc(hidden)]
     pub fn effective_ops(&self) -> impl Iterator<Item = (ClientOp, Stamp)> {
         self.recorder.entries().filter_map(|entry| ClientOp::of(entry).zip(entry.effective_from()))
     }
 
     /// The promise to clients that `failure` has broken. `None` if it is not about the history.
+    #[doc(hidden)]
     pub fn broken_promise(&self, failure: &Failure) -> Option<String> {
         match &self.workload {
             Some(clients) if failure.code == Code::Anomaly => Some(clients.rules().in_words()),
@@ -96,16 +101,19 @@ impl History {
     }
 
     /// The operations on the key that `failure` is about, if it is about one.
+    #[doc(hidden)]
     pub fn puzzle_of(&self, failure: &Failure) -> Option<Puzzle> {
         (failure.code == Code::NoOrder).then(|| self.puzzle()).flatten()
     }
 
     /// The whole [explanation](Self::explanation), if `failure` is about a key.
+    #[doc(hidden)]
     pub fn explanation_of(&self, failure: &Failure) -> Option<String> {
         (failure.code == Code::NoOrder).then(|| self.explanation()).flatten()
     }
 
     /// The requests that `failure` is about, the one at fault first. Of a workload, at most `most_calls`.
+    #[doc(hidden)]
     pub fn requests_of(&self, failure: &Failure, most_calls: usize) -> Vec<ShownRequest> {
         if let Some(puzzle) = self.puzzle_of(failure) {
             return puzzle.main_calls().into_iter().map(ShownRequest::on_key).collect();

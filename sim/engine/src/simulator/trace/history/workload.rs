@@ -63,6 +63,7 @@ impl History {
 
     /// Records that an attempt of `call` arrives at `node`.
     #[inline(never)]
+    #[doc(hidden)]
     pub fn add_call(&mut self, call: &Call, node: NodeId, now: Stamp) {
         let (Some(clients), id) = (&mut self.workload, RequestId { client: call.client, number: call.number }) else {
             return;
@@ -95,6 +96,7 @@ impl History {
         Some((matches!(reply, Reply::Failed), self.replied(id, reply, now)))
     }
 
+    #[doc(hidden)]
     pub fn replied(&mut self, id: RequestId, reply: Reply, now: Stamp) -> Result<Progress, String> {
         let (Some(clients), Some(entry)) = (&mut self.workload, self.recorder.find(Interface::Workload, id)) else {
             return Ok(Progress::None);

@@ -8,7 +8,7 @@ use crate::model::plan::{FaultClass, WriteError};
 use crate::simulator::subject::{AnyAdapter, AnyInput, Handle};
 use crate::simulator::texts::{Caption, Note};
 use crate::simulator::trace::{STALLED_WRITE, Source, What};
-use crate::simulator::world::{Checked, Observer, Simulator};
+use crate::simulator::world::{Checked, Simulator};
 
 impl Simulator {
     // ---- Writes that start and complete ----

@@ -15,7 +15,7 @@ use crate::base::{Choice, Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope, c
 use crate::model::findings::Finding;
 use crate::simulator::context::{RunContext, Stall};
 use crate::simulator::subject::{AnyAdapter, AnyNode, AnySettings, Setup, SubjectInfo};
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::Simulator;
 
 /// The largest number of real paths that a report names.
 const MAX_PATHS: usize = 8;

@@ -6,7 +6,7 @@ use crate::base::NodeId;
 use crate::model::plan::Moment;
 use crate::simulator::subject::{AnyAdapter, AnyNode, LogEntry, Observation, Role, Shown};
 use crate::simulator::trace::{Change, LogDetails, Source, StateChange};
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::Simulator;
 
 /// Everything that a node shows, and the end of its log.
 struct State {

@@ -2,7 +2,7 @@
 
 use super::TapedRun;
 use crate::base::Choices;
-use crate::simulator::world::{Arrivals, Client, Observer, Simulator};
+use crate::simulator::world::{Arrivals, Client, Simulator};
 
 /// The events that may happen although the tape says that only the events it names do.
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,7 @@ use super::ResponseKind;
 use super::prober::MAX_DRAWS;
 use crate::base::NodeId;
 use crate::simulator::subject::{AnyAdapter, Command, RequestId};
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::Simulator;
 
 /// The maximum number of draws for a *recalled* goal: one that was seen during the faults, and may be rare.
 pub(super) const DRAWS_FOR_RECALLED: u32 = 4_096;

@@ -38,7 +38,7 @@ use self::runner::Runner;
 use self::stages::{Condition, Served};
 use crate::base::{Choice, HostSet, Kind, NodeId};
 use crate::model::plan::RecoveryPhase;
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::Simulator;
 
 /// The state that the stages share. It keeps its default value until the faults end.
 #[derive(Clone, Debug, Default)]

@@ -8,7 +8,7 @@ use std::hash::Hasher;
 
 use crate::base::{Fingerprint, HostSet, NodeId, NodeSet, unordered};
 use crate::simulator::subject::{AnyAdapter, Role};
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::Simulator;
 
 /// An abstract state of a cluster. A subject has at most 2^20 of them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

@@ -4,7 +4,7 @@
 use crate::base::{About, Membership, NodeId, PerNode};
 use crate::model::findings::Finding;
 use crate::model::plan::Operation;
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::Simulator;
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs
 /// [`log_membership`](crate::Subject::log_membership).

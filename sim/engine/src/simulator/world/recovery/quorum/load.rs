@@ -6,8 +6,8 @@
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::world::Simulator;
 use crate::simulator::world::recovery::Draw;
-use crate::simulator::world::{Observer, Simulator};
 
 /// By default, there is load only during a promotion, and while a leader's disk hangs. In this many of a million cases,
 /// it is the other way round. Both are needed, because a write can also repair what is stuck.

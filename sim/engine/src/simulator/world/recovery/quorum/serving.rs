@@ -4,8 +4,8 @@
 use crate::base::{About, NodeId, NodeSet};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, Command, RequestId, Response};
+use crate::simulator::world::Simulator;
 use crate::simulator::world::recovery::prober::{MAX_DRAWS, TIMEOUTS_OF_AN_ATTEMPT};
-use crate::simulator::world::{Observer, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
 ///

@@ -4,7 +4,7 @@ use super::Quorum;
 use crate::base::{About, Choice};
 use crate::model::findings::Finding;
 use crate::simulator::context::is_small;
-use crate::simulator::world::{Observer, Simulator};
+use crate::simulator::world::Simulator;
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
 ///

@@ -2,8 +2,8 @@
 
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, ConditionKind};
+use crate::simulator::world::Simulator;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
-use crate::simulator::world::{Observer, Simulator};
 
 /// The check waits until no node is in the middle of a step, but is postponed at most this many times.
 const MAX_DELAYS: u8 = 100;

@@ -12,7 +12,7 @@ use crate::simulator::subject::{AnyAdapter, RequestId, Response};
 use crate::simulator::texts::TurningPoint;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::recovery::{Draw, Reply, Traffic};
-use crate::simulator::world::{FOR_GOOD, Observer, Simulator};
+use crate::simulator::world::{FOR_GOOD, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
 ///

@@ -5,8 +5,8 @@ use super::condition::Converge;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AnyAdapter, MachineEvent};
 use crate::simulator::texts::TurningPoint;
+use crate::simulator::world::Simulator;
 use crate::simulator::world::recovery::runner::Poll;
-use crate::simulator::world::{Observer, Simulator};
 
 pub(super) fn begin(sim: &mut Simulator, adapter: &mut dyn AnyAdapter) -> Poll {
     debug_assert!(sim.recovery.stopped.is_empty(), "the user's checks expect all servers");

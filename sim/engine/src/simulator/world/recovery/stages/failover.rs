@@ -9,7 +9,7 @@ use crate::simulator::subject::AnyAdapter;
 use crate::simulator::texts::{Miss, TurningPoint};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::recovery::{Draw, Reply, ResponseKind};
-use crate::simulator::world::{Checked, FOR_GOOD, Observer, Simulator};
+use crate::simulator::world::{Checked, FOR_GOOD, Simulator};
 
 /// In this many of a million runs, the leader is among the servers that stop.
 const LEADER_PPM: u32 = 800_000;

@@ -6,8 +6,8 @@ use crate::base::HostSet;
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyAdapter;
 use crate::simulator::texts::Miss;
+use crate::simulator::world::Simulator;
 use crate::simulator::world::recovery::runner::{Poll, Stage};
-use crate::simulator::world::{Observer, Simulator};
 
 #[derive(Clone, Debug)]
 struct Follow;

@@ -15,7 +15,7 @@ use crate::simulator::texts::{Hindrance, TurningPoint};
 use crate::simulator::world::recovery::quorum::{MAX_UNCOMMITTED, Queue, SPEEDS};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
 use crate::simulator::world::recovery::{Draw, Traffic};
-use crate::simulator::world::{Arrivals, Observer, Simulator};
+use crate::simulator::world::{Arrivals, Simulator};
 
 /// The range of the time that the obstacle lasts, in longest election timeouts. The last outage is not cut short.
 const LENGTH: (u64, u64) = (4, 16);

@@ -7,9 +7,9 @@ use super::StageId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::AnyAdapter;
 use crate::simulator::texts::Miss;
+use crate::simulator::world::Simulator;
 use crate::simulator::world::recovery::quorum::{Load, MAX_UNCOMMITTED, Newcomer};
 use crate::simulator::world::recovery::runner::{Poll, Stage};
-use crate::simulator::world::{Observer, Simulator};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Settle {

@@ -8,9 +8,9 @@
 //! - At that rate, the run would have more events at its deadline than a tape can hold.
 
 use crate::simulator::texts::Detail;
+use crate::simulator::world::Simulator;
 use crate::simulator::world::length::MAX_TAPED;
 use crate::simulator::world::recovery::bounds::SETTLES_WITHIN;
-use crate::simulator::world::{Observer, Simulator};
 
 /// With more events than this in a millisecond, a healthy quorum counts as busy.
 const BUSY_EVENTS_PER_MS: u64 = 20;

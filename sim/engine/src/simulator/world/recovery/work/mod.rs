@@ -27,7 +27,7 @@ use crate::model::findings::Finding;
 use crate::simulator::context::RunContext;
 use crate::simulator::texts::{Detail, TurningPoint, frequent_lines};
 use crate::simulator::trace::advice::Advice;
-use crate::simulator::world::{Observer, Says, Simulator, Statement};
+use crate::simulator::world::{Says, Simulator, Statement};
 
 /// The bucket is checked after this many events.
 const CHECKED_EVERY: u64 = 500;
