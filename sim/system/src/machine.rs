@@ -57,8 +57,8 @@ pub(crate) fn with_inlined<T, R>(key: &'static LocalKey<T>, action: impl FnOnce(
     result
 }
 
-// The simulator changes machines several times in each event. `#[inline]` compiles these functions as a part of `sim`,
-// which users optimise.
+// The simulator changes machines several times in each event. `#[inline]` compiles these functions as a part of
+// `sim-engine`.
 impl Machine {
     /// A machine whose clocks show `now_ns`. Its entropy depends on `seed` and `place` alone.
     #[inline]
