@@ -5,9 +5,9 @@
 #![forbid(unsafe_code)]
 
 // These two know nothing of the event loop, so the command `check` uses them on files too.
-pub mod raft_facts;
-
 pub mod workload;
+
+pub mod raft_facts;
 
 mod log_facts;
 

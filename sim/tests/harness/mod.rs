@@ -37,6 +37,7 @@ mod ticks;
 mod toy;
 mod traces;
 mod verdicts;
+mod workers;
 
 use sim::faults::{Effect, Fault, Step};
 use sim::{Campaign, Clients, DiskPlan, FailureKind, Network, NodeSet, Plan, Scenario, run_plan, run_seed};

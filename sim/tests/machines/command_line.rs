@@ -78,8 +78,8 @@ fn a_clean_seed_of_a_machine_runs_once_unless_it_is_in_the_sample() {
     assert_eq!(runs("--subject machine --count 7"), 7);
     assert_eq!(runs("--subject machine --count 72"), 72 + 2);
     assert!(printed("replay 0 --subject machine".split(' ')).contains("runs: 1\n"));
-    // All four seeds are sampled, and three of them are recorded twice to compare their events.
-    assert!(runs("--subject ordinary --seeds 1..5") >= 4 + 4 + 3 * 2);
+    // The runs of the sample are those of the campaign. Three seeds are recorded twice more, to compare their events.
+    assert_eq!(runs("--subject ordinary --seeds 1..5"), 4 + 3 * 2);
 }
 
 #[test]

@@ -57,36 +57,37 @@
 pub mod runtime;
 mod version;
 
-// The modules that are shared with `sim-openraft`.
-#[path = "../../src/directory.rs"]
+// The modules that are shared with `sim-openraft`. Their files here are symbolic links, which `cargo package` follows.
+// A checkout on Windows may have no such links.
+#[cfg_attr(windows, path = "../../src/directory.rs")]
 mod directory;
-#[path = "../../src/disk.rs"]
+#[cfg_attr(windows, path = "../../src/disk.rs")]
 mod disk;
-#[path = "../../src/files.rs"]
+#[cfg_attr(windows, path = "../../src/files.rs")]
 mod files;
-#[path = "../../src/host.rs"]
+#[cfg_attr(windows, path = "../../src/host.rs")]
 mod host;
-#[path = "../../src/log.rs"]
+#[cfg_attr(windows, path = "../../src/log.rs")]
 mod log;
-#[path = "../../src/log_store.rs"]
+#[cfg_attr(windows, path = "../../src/log_store.rs")]
 mod log_store;
-#[path = "../../src/message.rs"]
+#[cfg_attr(windows, path = "../../src/message.rs")]
 mod message;
-#[path = "../../src/network.rs"]
+#[cfg_attr(windows, path = "../../src/network.rs")]
 mod network;
-#[path = "../../src/own_log_store.rs"]
+#[cfg_attr(windows, path = "../../src/own_log_store.rs")]
 mod own_log_store;
-#[path = "../../src/program.rs"]
+#[cfg_attr(windows, path = "../../src/program.rs")]
 mod program;
-#[path = "../../src/service.rs"]
+#[cfg_attr(windows, path = "../../src/service.rs")]
 mod service;
-#[path = "../../src/stalls.rs"]
+#[cfg_attr(windows, path = "../../src/stalls.rs")]
 mod stalls;
-#[path = "../../src/state_machine.rs"]
+#[cfg_attr(windows, path = "../../src/state_machine.rs")]
 mod state_machine;
-#[path = "../../src/types.rs"]
+#[cfg_attr(windows, path = "../../src/types.rs")]
 mod types;
-#[path = "../../src/view.rs"]
+#[cfg_attr(windows, path = "../../src/view.rs")]
 mod view;
 
 pub use files::{File, Files};

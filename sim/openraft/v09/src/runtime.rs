@@ -2,9 +2,9 @@
 //!
 //! Unlike with `openraft::TokioRuntime`, the seed decides the election timeouts and the order of openraft's tasks.
 
-#[path = "../../src/runtime/futures.rs"]
+#[cfg_attr(windows, path = "../../src/runtime/futures.rs")]
 mod futures;
-#[path = "../../src/runtime/instant.rs"]
+#[cfg_attr(windows, path = "../../src/runtime/instant.rs")]
 mod instant;
 
 use std::convert::Infallible;

@@ -47,7 +47,7 @@ impl Simulator {
         let nodes = plan.nodes;
         plan.members = plan.members.intersection(plan.subject().servers(nodes));
         let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
-        let history = History::new(plan.subject().workload.map(plugins.clients));
+        let history = History::of(plan.subject(), plugins.clients);
         let mut entries = Vec::with_capacity(plan.entry_count());
         plan.for_entries(&mut |_, entry| entries.push(entry));
         let ends_ns = match ready_within {

@@ -80,7 +80,11 @@ pub struct History {
 }
 
 impl History {
-    /// An empty history.
+    /// The empty history of a run of `subject`.
+    pub(crate) fn of(subject: &SubjectInfo, clients: NewClients) -> Self {
+        Self::new(subject.workload.map(clients))
+    }
+
     #[doc(hidden)]
     pub fn new(workload: Option<Box<dyn WorkloadClients>>) -> Self {
         Self { workload, ..Self::default() }

@@ -1,0 +1,1 @@
+../../kvstore/full_version.rs

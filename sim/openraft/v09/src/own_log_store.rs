@@ -1,0 +1,1 @@
+../../src/own_log_store.rs
