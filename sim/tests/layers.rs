@@ -79,7 +79,7 @@ fn check_layers(sources: &Path) {
                 open.extend(entries(&path).into_iter().map(|path| (path, depth + 1)));
                 continue;
             }
-            if path.ends_with("tests.rs") {
+            if path.ends_with("tests.rs") || path.parent().is_some_and(|folder| folder.ends_with("checks/tests")) {
                 continue;
             }
             let code = fs::read_to_string(&path).expect("a source file");

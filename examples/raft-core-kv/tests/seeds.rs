@@ -31,5 +31,5 @@ impl Application for Kv {
 
 #[test]
 fn the_store_survives_faults() {
-    sim_raft_core::check::<Kv>(100);
+    sim_raft_core::check::<Kv>(1_000);
 }

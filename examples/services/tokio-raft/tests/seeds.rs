@@ -23,7 +23,7 @@ fn cluster(serve: impl AsyncFn(u8) -> io::Result<()> + Send + Sync + 'static) ->
 
 #[test]
 fn the_rules_of_raft_hold() {
-    cluster(serve).check(10);
+    cluster(serve).check(100);
 }
 
 /// The planted bug: a server that starts finds its term and its log, but no vote.

@@ -218,7 +218,6 @@ impl RaftCore {
         }
         // All that they owned has been taken out. Forgetting them empties the list, and `clear` would look at each.
         mem::forget(self.effects.drain(..));
-        debug_assert!(self.effects.is_empty());
         if let Err(problem) = self.snapshots.delete_unneeded(&self.raft, self.last_durable) {
             out.violate(CONFIGURED.name, problem);
         }

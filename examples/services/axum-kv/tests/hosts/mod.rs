@@ -30,7 +30,7 @@ fn reads_return_the_newest_value() {
             async |client, key, value| client.put(key.parse()?, value.parse()?).await,
             async |client, key| client.get(key.parse()?).await.map(|value| value.map(|value| value.to_string())),
         )
-        .check(20);
+        .check(200);
 }
 
 /// A script causes the fault. The seed still decides the latencies, and what the power failure leaves on the disk.

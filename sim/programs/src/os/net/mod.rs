@@ -451,6 +451,12 @@ impl Network {
         self.sockets.changed.clear();
     }
 
+    /// A number that stays the same as long as no socket changes.
+    #[cfg(feature = "io")]
+    pub(crate) fn changes(&self) -> u64 {
+        self.sockets.changes
+    }
+
     /// What a socket is ready for.
     #[must_use]
     pub fn readiness(&self, id: SocketId) -> Readiness {

@@ -14,6 +14,8 @@ pub(super) struct Table {
     timers: BTreeSet<(u64, SocketId)>,
     /// The sockets that may have changed since this was cleared.
     pub(super) changed: BTreeSet<SocketId>,
+    /// How often a socket may have changed.
+    pub(super) changes: u64,
 }
 
 impl Deref for Table {
@@ -45,6 +47,7 @@ impl Table {
         }
         self.pending.insert(id);
         self.changed.insert(id);
+        self.changes += 1;
         socket
     }
 

@@ -52,6 +52,8 @@ pub(super) struct Sockets {
     /// How many of the unread bytes of a stream a `peek` has shown. They have arrived, so no read stops short of them.
     peeked: Vec<(SocketId, usize)>,
     waiting: Vec<(SocketId, Direction, Waker)>,
+    /// The [changes](Network::changes) of the network when none of those sockets was ready. `None` after a new wait.
+    none_ready_at: Option<u64>,
     retired: Vec<Waker>,
     /// Decides how many bytes each read or write moves.
     pieces: Choice,
@@ -73,6 +75,7 @@ impl Sockets {
             unheard: Vec::new(),
             peeked: Vec::new(),
             waiting: Vec::new(),
+            none_ready_at: None,
             retired: Vec::new(),
             pieces,
             pieces_ppm,
@@ -134,6 +137,9 @@ impl Sockets {
 
     /// Wakes the tasks whose sockets are ready. Returns true if there was one.
     fn wake(&mut self) -> bool {
+        if self.none_ready_at.replace(self.network.changes()) == Some(self.network.changes()) {
+            return false;
+        }
         let ready = self.waiting.extract_if(.., |(id, direction, _)| direction.is_in(self.network.readiness(*id)));
         ready.map(|(_, _, waker)| waker.wake()).count() > 0
     }
@@ -141,6 +147,7 @@ impl Sockets {
     pub(super) fn wait(&mut self, id: SocketId, direction: Direction, waker: &Waker) {
         waits::note(&|| self.describe_wait(id, direction));
         if !self.waiting.iter().any(|known| (known.0, known.1) == (id, direction) && known.2.will_wake(waker)) {
+            self.none_ready_at = None;
             self.waiting.push((id, direction, waker.clone()));
         }
     }
