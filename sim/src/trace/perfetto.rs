@@ -4,6 +4,8 @@
 //! process "clients", with a slice for each request, and more threads if their requests overlap. Messages are flows
 //! between threads. Terms, commit indexes and log lengths are counters.
 
+use std::fmt::{self, Write};
+
 use litemap::LiteMap;
 use serde_json::{Value, json};
 
@@ -21,12 +23,15 @@ pub(crate) fn perfetto(nodes: u8, records: &[Record]) -> String {
     events.extend(NodeId::all(nodes).map(|node| name("thread_name", CLUSTER, node.index(), &node.to_string())));
     events.extend(NodeId::all(nodes).flat_map(|node| roles(records, node)));
     events.extend(requests(records));
+    let events = Vec::from_iter(events.iter().map(Value::to_string)).join(",");
+    // The following events are most of the trace. As values, they would take ten times the time and the memory.
+    let mut text = format!(r#"{{"displayTimeUnit":"ms","traceEvents":[{events}"#);
     for record in records {
-        events.extend(flow(records, record));
-        events.extend(instant(record));
-        events.extend(counters(record));
+        let _ = add_flow(&mut text, records, record);
+        text.extend(instant(record).map(|event| format!(",{event}")));
+        let _ = add_counters(&mut text, record);
     }
-    json!({ "displayTimeUnit": "ms", "traceEvents": events }).to_string()
+    text + "]}"
 }
 
 /// Converts to microseconds, the unit of the format. Rounds down, which is precise enough for simulated events.
@@ -147,28 +152,20 @@ fn take_lane(lanes: &mut Vec<Lane>, client: u16, at_ns: u64, events: &mut Vec<Va
 
 /// The two ends of the arrow for a message that has arrived. A flow connects slices, so each end gets a slice of no
 /// length. Without it, the arrow would connect the slices of the two roles.
-fn flow(records: &[Record], record: &Record) -> Vec<Value> {
-    let What::Delivery(message) = &record.what else { return Vec::new() };
-    let Some(sent) = record.cause.and_then(|cause| records.get(cause as usize)) else { return Vec::new() };
-    let end = |phase: &str, node: NodeId, at_ns: u64| {
-        json!({
-            "ph": phase, "bp": "e", "name": message.message, "cat": "message", "id": record.event,
-            "pid": CLUSTER, "tid": node.index(), "ts": us(at_ns), "args": { "says": message.says },
-        })
-    };
-    let slice = |verb: &str, node: NodeId, record: &Record| {
-        json!({
-            "ph": "X", "name": format!("{verb} {}", message.message), "cat": "message", "pid": CLUSTER,
-            "tid": node.index(), "ts": us(record.at_ns), "dur": 0,
-            "args": { "event": record.event, "says": message.says, "changes": record.changes_in_words() },
-        })
-    };
-    vec![
-        slice("send", message.from, sent),
-        end("s", message.from, sent.at_ns),
-        slice("receive", message.to, record),
-        end("f", message.to, record.at_ns),
-    ]
+fn add_flow(text: &mut String, records: &[Record], record: &Record) -> fmt::Result {
+    let What::Delivery(message) = &record.what else { return Ok(()) };
+    let Some(sent) = record.cause.and_then(|cause| records.get(cause as usize)) else { return Ok(()) };
+    let (id, name, says) = (record.event, json!(message.message), json!(message.says));
+    for (verb, phase, node, end) in [("send", 's', message.from, sent), ("receive", 'f', message.to, record)] {
+        let (event, thread, at_us) = (end.event, node.index(), us(end.at_ns));
+        let (title, changes) = (json!(format!("{verb} {}", message.message)), json!(end.changes_in_words()));
+        let place = format_args!(r#""pid":{CLUSTER},"tid":{thread},"ts":{at_us}"#);
+        write!(text, r#",{{"args":{{"changes":{changes},"event":{event},"says":{says}}},"cat":"message","#)?;
+        write!(text, r#""dur":0,"name":{title},"ph":"X",{place}}}"#)?;
+        write!(text, r#",{{"args":{{"says":{says}}},"bp":"e","cat":"message","#)?;
+        write!(text, r#""id":{id},"name":{name},"ph":"{phase}",{place}}}"#)?;
+    }
+    Ok(())
 }
 
 /// A mark for an event that is no message and no request.
@@ -184,17 +181,14 @@ fn instant(record: &Record) -> Option<Value> {
 }
 
 /// The terms, commit indexes and log lengths that have changed.
-fn counters(record: &Record) -> Vec<Value> {
-    let mut counters = Vec::new();
+fn add_counters(text: &mut String, record: &Record) -> fmt::Result {
     for change in &record.changes {
         let Change::State(state) = change else { continue };
         for (name, value) in [("term", state.term), ("commit", state.commit_index), ("log", state.last_index)] {
             let Some(value) = value else { continue };
-            let title = format!("{} {name}", state.node);
-            counters.push(json!({
-                "ph": "C", "name": title, "pid": CLUSTER, "ts": us(record.at_ns), "args": { name: value },
-            }));
+            let (title, at_us) = (json!(format!("{} {name}", state.node)), us(record.at_ns));
+            write!(text, r#",{{"args":{{"{name}":{value}}},"name":{title},"ph":"C","pid":{CLUSTER},"ts":{at_us}}}"#)?;
         }
     }
-    counters
+    Ok(())
 }

@@ -84,7 +84,8 @@ fn users_test() {
     }
     let mut scenario = scenario(rare);
     if is_set("KNOWN") {
-        scenario = scenario.with_known_failures(&["crash/panics: panic: the rare bug at sim/tests/harness/workers.rs:#"]);
+        scenario =
+            scenario.with_known_failures(&["crash/panics: panic: the rare bug at sim/tests/harness/workers.rs:#"]);
     }
     let report = sim::check(&scenario, SEEDS);
     assert!(!is_set("ASSERTS") || RARE_RUNS.load(Ordering::Relaxed) == 0, "a rare run was made");

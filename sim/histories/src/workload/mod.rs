@@ -17,7 +17,7 @@ pub use self::files::{json_members, read_event, read_reply};
 pub(crate) use self::history::Moment;
 pub use self::history::{History, Op};
 pub(crate) use self::in_run::clients;
-pub(crate) use self::report::Report;
+pub use self::report::Report;
 
 /// Actions, replies and their parts are `non_exhaustive` for users, and so for this crate too.
 const NO_OTHER_VARIANT: &str = "a new variant of `calls.rs` in sim-engine needs an arm here";
