@@ -20,6 +20,8 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 CLIENTS = 10
+# Exit codes of raft-sim.
+FAILURES, INCONCLUSIVE = (1, 3, 4), 6
 Entry = dict[str, Any]
 
 
@@ -30,8 +32,7 @@ class Case:
     sizes: tuple[int, int]
     # Prepares an input of a size in the current folder, and returns the command.
     command: Callable[[int], list[str]]
-    # True if the command reports a failure of the protocol.
-    fails: bool = False
+    exit_codes: tuple[int, ...] = (0,)
 
 
 def operations(workload: str, calls: int) -> Iterator[tuple[Entry, Entry]]:
@@ -148,7 +149,7 @@ def cases_of_program(program: str) -> list[Case]:
         def command(nodes: int) -> list[str]:
             return call(f"{verb} {failing_run(nodes)} --jobs 1")
 
-        return Case(verb, "nodes", (3, 7), command, fails=True)
+        return Case(verb, "nodes", (3, 7), command, FAILURES)
 
     redis = ROOT / "examples/real-servers/redis.toml"
     return [
@@ -163,7 +164,7 @@ def cases_of_program(program: str) -> list[Case]:
         *map(replay, ["", "--trace full", "--trace json", "--trace perfetto", "--trace shiviz", "--html run.html"]),
         by_size("shrink"),
         by_size("explain"),
-        Case("regress", "variations", (100, 2_000), regress),
+        Case("regress", "variations", (100, 2_000), regress, (INCONCLUSIVE,)),
         *map(check, ["register", "set", "log", "queue", "list-append", "lock"]),
         Case("check --raft facts", "facts", (20_000, 400_000), lambda size: call(f"check --raft facts {facts(size)}")),
     ]
@@ -238,7 +239,7 @@ def measure(case: Case, size: int, work: Path) -> tuple[float, int]:
         with open("output", "w") as output:
             process = subprocess.Popen(command, stdout=output, stderr=output)
             _, status, usage = os.wait4(process.pid, 0)
-        if os.waitstatus_to_exitcode(status) not in ([1, 3, 4] if case.fails else [0]):
+        if os.waitstatus_to_exitcode(status) not in case.exit_codes:
             sys.exit(f"error: `{' '.join(command)}` has another exit code:\n{Path('output').read_text()[-2000:]}")
         os.chdir(work)
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss // 1024

@@ -1,7 +1,11 @@
 //! The event loop and the checkers of the crate `sim`: what every run executes, and so what must be optimised.
 //!
 //! Depend on `sim`, which exports what users need. All else here may change with each release.
-#![allow(missing_docs, reason = "most items are public only for the other crates of the simulator")]
+#![allow(
+    missing_docs,
+    clippy::new_without_default,
+    reason = "most items are public only for the other crates of the simulator"
+)]
 #![forbid(unsafe_code)]
 
 // The groups, from the lowest to the highest. Each imports only lower ones, and so do the layers inside a group.

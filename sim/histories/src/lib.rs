@@ -1,7 +1,11 @@
 //! The parts of the crate `sim` that check recorded histories: the calls of a workload, and Raft's facts in log lines.
 //!
 //! Depend on `sim`, which exports what users need. All else here may change with each release.
-#![allow(missing_docs, reason = "most items are public only for the other crates of the simulator")]
+#![allow(
+    missing_docs,
+    clippy::new_without_default,
+    reason = "most items are public only for the other crates of the simulator"
+)]
 #![forbid(unsafe_code)]
 
 // These two know nothing of the event loop, so the command `check` uses them on files too.

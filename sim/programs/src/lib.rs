@@ -2,7 +2,11 @@
 //! files.
 //!
 //! Depend on `sim`, which exports what users need. All else here may change with each release.
-#![allow(missing_docs, reason = "most items are public only for the other crates of the simulator")]
+#![allow(
+    missing_docs,
+    clippy::new_without_default,
+    reason = "most items are public only for the other crates of the simulator"
+)]
 #![forbid(unsafe_code)]
 
 #[cfg(feature = "os")]

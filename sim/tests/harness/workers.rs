@@ -1,4 +1,5 @@
 //! A long test runs its seeds on several processes, with the same result. Each test here runs `users_test`.
+#![expect(clippy::disallowed_methods, reason = "the variables choose the case of the test")]
 
 use std::cell::Cell;
 use std::process::{self, Command};

@@ -27,7 +27,7 @@ trait Exposed: Sized {
     /// How the author of `subject` shows it. `None` if its adapter offers no way.
     fn how(self, subject: &SubjectInfo) -> Option<String>;
     /// True if only a Raft can show it.
-    fn is_of_raft(self) -> bool;
+    fn is_of_raft(&self) -> bool;
     /// True if only a protocol with clients can show it.
     fn needs_clients(self) -> bool;
     /// The function or field by which a subject shows it.
@@ -51,7 +51,7 @@ impl Exposed for Part {
         })
     }
 
-    fn is_of_raft(self) -> bool {
+    fn is_of_raft(&self) -> bool {
         !matches!(
             self,
             Self::Decided

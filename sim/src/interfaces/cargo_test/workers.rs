@@ -6,6 +6,7 @@
 //!
 //! **A worker can only vouch for seeds that pass.** The test itself runs every other seed, in the usual order. So it
 //! reports the same failure as on one process, and a worker that ends early only costs time.
+#![expect(clippy::disallowed_methods, reason = "no run depends on the process that makes it")]
 
 use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Write};

@@ -19,8 +19,6 @@ use sim_engine::simulator::world::search::abstraction::State;
 use sim_engine::simulator::world::{Bounds, Move, Position};
 use sim_histories::PLUGINS;
 
-/// A state of a search, judged by all checkers.
-
 /// The number of states in a part.
 const PART: usize = 512;
 /// The number of parts that each thread expands, on average, before their successors are added.
