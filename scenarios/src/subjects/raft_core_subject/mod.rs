@@ -239,28 +239,21 @@ impl Subject for RaftCore {
             return;
         }
         let now = self.core_time(now_ns);
-        // Not in the step that applied the last entry: the checkers must see an entry before compaction removes it.
-        if !matches!(input, Input::Written) && self.is_snapshot_due() && self.new_snapshot.is_none() {
-            self.take_snapshot(out);
-        }
-        if let Input::Receive { from, message } = &input {
-            // Only a later term binds the node. The first call also tells the simulator that it reports terms.
-            if (message.term() > self.raft.term() || !self.has_heard_term)
-                && let Some(term) = binding_term(message, self.is_sticky)
-            {
-                self.has_heard_term = true;
-                out.hears_term(term);
-            }
-            self.features.on_message(&self.raft, core_id(*from), message);
-        }
         match input {
-            Input::Receive { from, message } => {
-                self.step_core(now, CoreInput::Receive { from: core_id(from), message }, out);
+            Input::Receive { from, message } => self.receive(now, core_id(from), message, out),
+            Input::Request { id, command } => {
+                self.take_due_snapshot(out);
+                self.request(now, id, command, out);
             }
-            Input::Request { id, command } => self.request(now, id, command, out),
-            Input::Operate { operation } => self.operate(now, operation, out),
+            Input::Operate { operation } => {
+                self.take_due_snapshot(out);
+                self.operate(now, operation, out);
+            }
             Input::Written => self.written(now, out),
-            Input::DeadlineReached => self.deadline_reached(now, out),
+            Input::DeadlineReached => {
+                self.take_due_snapshot(out);
+                self.deadline_reached(now, out);
+            }
         }
     }
 
@@ -448,6 +441,29 @@ fn start_core(
 }
 
 impl RaftCore {
+    /// Called at the start of each step, except those for writes. The step that applied the last entry must not take
+    /// the snapshot: the checkers must see an entry before compaction removes it.
+    #[inline(always)]
+    fn take_due_snapshot(&mut self, out: &mut impl Outputs<Self>) {
+        if self.is_snapshot_due() && self.new_snapshot.is_none() {
+            self.take_snapshot(out);
+        }
+    }
+
+    #[inline(always)]
+    fn receive(&mut self, now: Time, from: raft_core::NodeId, message: Message<Command>, out: &mut impl Outputs<Self>) {
+        self.take_due_snapshot(out);
+        // Only a later term binds the node. The first call also tells the simulator that it reports terms.
+        if (message.term() > self.raft.term() || !self.has_heard_term)
+            && let Some(term) = binding_term(&message, self.is_sticky)
+        {
+            self.has_heard_term = true;
+            out.hears_term(term);
+        }
+        self.features.on_message(&self.raft, from, &message);
+        self.step_core(now, CoreInput::Receive { from, message }, out);
+    }
+
     /// What the core's clock shows when the machine's shows `now_ns`.
     #[inline]
     fn core_time(&self, now_ns: u64) -> Time {
