@@ -404,8 +404,10 @@ impl Program {
         count += "or what RAFT_SIM_SEED or RAFT_SIM_SEEDS says";
         parser = parser.mut_subcommand("fuzz", |verb| verb.mut_arg("count", |arg| with_default(arg, &count)));
         parser = parser.mut_subcommand("replay", self.replay_options);
+        let first_scenario = self.protocols.first().and_then(|protocol| protocol.scenarios().into_iter().next());
+        let default_scenario = first_scenario.map_or("", |scenario| scenario.name);
         for verb in WITH_SCENARIO {
-            parser = parser.mut_subcommand(verb, |verb| self.with_target(verb));
+            parser = parser.mut_subcommand(verb, |verb| self.with_target(verb, default_scenario));
         }
         // A tape has its settings. It may only need to be told where its programs are.
         for option in self.files.iter().filter(|option| option.subject.is_some()) {
@@ -430,9 +432,8 @@ impl Program {
     }
 
     /// Adds the options of this program to a command that takes a scenario, and names the default scenario.
-    fn with_target(&self, mut verb: Command) -> Command {
-        let default = self.protocols.first().and_then(|protocol| protocol.scenarios().into_iter().next());
-        verb = verb.mut_arg("scenario", |arg| with_default(arg, default.map_or("", |scenario| scenario.name)));
+    fn with_target(&self, mut verb: Command, default_scenario: &str) -> Command {
+        verb = verb.mut_arg("scenario", |arg| with_default(arg, default_scenario));
         for option in &self.files {
             // A program may have had an option before `sim` got one of the same name. That of `sim` makes room.
             if let Some((_, id)) = LATER_OPTIONS.iter().find(|(name, _)| *name == option.name)
