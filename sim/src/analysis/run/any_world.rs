@@ -35,7 +35,7 @@ pub(crate) fn add_work(events: u64) {
 }
 
 /// A [`World`](crate::run::World) without its nodes. They are in an adapter, which each step borrows.
-pub(crate) struct AnyWorld(Simulator);
+pub(crate) struct AnyWorld(Box<Simulator>);
 
 // Not derived: a derived function is compiled again in each crate that calls it.
 impl Clone for AnyWorld {
@@ -85,7 +85,7 @@ impl AnyWorld {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
     pub(crate) fn new(plan: AnyPlan, seed: u64) -> Result<Self, PlanError> {
         let checkers = checkers_of(&plan)?;
-        Simulator::new(plan, seed, checkers, PLUGINS).map(Self)
+        Simulator::new(plan, seed, checkers, PLUGINS).map(Box::new).map(Self)
     }
 
     /// Like `new`, but `decisions` from a tape override the random choices that they name.
@@ -101,7 +101,7 @@ impl AnyWorld {
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
         let checkers = checkers_of(&plan)?;
-        Simulator::taped(plan, seed, decisions, timetable, checkers, PLUGINS).map(Self)
+        Simulator::taped(plan, seed, decisions, timetable, checkers, PLUGINS).map(Box::new).map(Self)
     }
 
     /// Turns off all checkers. Call it before the first event.
