@@ -62,11 +62,24 @@ impl<T> Blocks<T> {
 
     /// Adds clones of `items` at the end. It copies each item less often than `extend` does.
     #[inline]
-    pub fn extend_from_slice(&mut self, mut items: &[T])
+    pub fn extend_from_slice(&mut self, items: &[T])
     where
         T: Clone,
     {
         self.len += items.len();
+        if let Some(last) = self.blocks.last_mut()
+            && items.len() <= BLOCK - last.len()
+        {
+            return last.extend_from_slice(items);
+        }
+        self.extend_into_new_blocks(items);
+    }
+
+    #[cold]
+    fn extend_into_new_blocks(&mut self, mut items: &[T])
+    where
+        T: Clone,
+    {
         while !items.is_empty() {
             let block = self.open_block();
             let (fitting, rest) = items.split_at(items.len().min(BLOCK - block.len()));
@@ -157,6 +170,17 @@ impl<T> Extend<T> for Blocks<T> {
             self.push(item);
         }
     }
+}
+
+/// Like `Vec::push`, for a list that must be a slice and grows during a whole run. Its capacity quadruples, so a run
+/// copies a third as many items. It stays a power of two, like that of other lists, so that the allocator can reuse
+/// their pages.
+#[inline(always)]
+pub(crate) fn push_to_long_list<T>(list: &mut Vec<T>, item: T) {
+    if list.len() == list.capacity() {
+        list.reserve((3 * list.len()).max(64));
+    }
+    list.push(item);
 }
 
 #[cfg(test)]

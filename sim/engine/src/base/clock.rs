@@ -1,5 +1,9 @@
 //! The clock of a node. It may run fast or slow, be set to another time, or stop.
 
+use std::ops::{Index, IndexMut};
+
+use super::{NodeId, PerHost};
+
 /// A deadline that is further away than this, 12 hours, stands for "never". Programs write that as a day, a year or
 /// `Duration::MAX`, which tokio turns into 30 years.
 pub const HORIZON_NS: u64 = 12 * 3_600 * 1_000_000_000;
@@ -15,8 +19,8 @@ pub(crate) struct Clock {
     frozen_ns: Option<u64>,
     /// The latest time that the clock showed before it was set back.
     highest_ns: u64,
-    /// True if the clock does not drift, and was never set or stopped. It shows the world's time then.
-    is_exact: bool,
+    /// True once the clock has been set or stopped.
+    is_disturbed: bool,
 }
 
 const ONE: u64 = 1 << 32;
@@ -26,13 +30,13 @@ impl Clock {
     pub(crate) fn new(drift_ppm: i32) -> Self {
         let rate = i128::from(ONE) * (1_000_000 + i128::from(drift_ppm)) / 1_000_000;
         let rate = u64::try_from(rate).unwrap_or(ONE).max(1);
-        Self { rate, offset_ns: 0, frozen_ns: None, highest_ns: 0, is_exact: rate == ONE }
+        Self { rate, offset_ns: 0, frozen_ns: None, highest_ns: 0, is_disturbed: false }
     }
 
-    #[inline]
+    #[inline(never)]
     pub(crate) fn local_ns(&self, world_ns: u64) -> u64 {
-        if self.is_exact {
-            return world_ns;
+        if !self.is_disturbed {
+            return self.running_ns(world_ns);
         }
         match self.frozen_ns {
             Some(frozen_ns) => frozen_ns,
@@ -42,26 +46,32 @@ impl Clock {
 
     #[inline]
     fn running_ns(self, world_ns: u64) -> u64 {
-        if self.rate == ONE {
-            return world_ns;
-        }
         u64::try_from((u128::from(world_ns) * u128::from(self.rate)) >> 32).unwrap_or(u64::MAX)
     }
 
     /// The earliest world time at which this clock shows at least `local_ns`. `u64::MAX` if the clock is stopped before
     /// that.
-    #[inline]
+    #[inline(never)]
     pub(crate) fn world_ns(&self, local_ns: u64) -> u64 {
-        if self.is_exact {
-            return local_ns;
+        let mut running_ns = local_ns;
+        if self.is_disturbed {
+            if self.frozen_ns.is_some_and(|frozen_ns| frozen_ns < local_ns) {
+                return u64::MAX;
+            }
+            running_ns = local_ns.saturating_sub_signed(self.offset_ns);
         }
-        if self.frozen_ns.is_some_and(|frozen_ns| frozen_ns < local_ns) {
-            return u64::MAX;
+        // The result is `running_ns * ONE / rate`, rounded up. Its difference from `running_ns` needs only 64 bits,
+        // unless the time is very late.
+        match running_ns.checked_mul(self.rate.abs_diff(ONE)) {
+            Some(drift) if self.rate >= ONE => running_ns - drift / self.rate,
+            Some(drift) => running_ns.saturating_add(drift.div_ceil(self.rate)),
+            None => self.late_world_ns(running_ns),
         }
-        let running_ns = local_ns.saturating_sub_signed(self.offset_ns);
-        if self.rate == ONE {
-            return running_ns;
-        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn late_world_ns(&self, running_ns: u64) -> u64 {
         u64::try_from((u128::from(running_ns) << 32).div_ceil(u128::from(self.rate))).unwrap_or(u64::MAX)
     }
 
@@ -69,7 +79,7 @@ impl Clock {
     /// run.
     pub(crate) fn step(&mut self, world_ns: u64, by_ns: i64) {
         let now_ns = self.local_ns(world_ns);
-        self.is_exact = false;
+        self.is_disturbed = true;
         self.highest_ns = self.highest_ns.max(now_ns);
         let by_ns = by_ns.max(i64::try_from(now_ns).map_or(i64::MIN, |now_ns| -now_ns));
         self.offset_ns = self.offset_ns.saturating_add(by_ns);
@@ -78,7 +88,7 @@ impl Clock {
 
     /// Stops the clock.
     pub(crate) fn freeze(&mut self, world_ns: u64) {
-        self.is_exact = false;
+        self.is_disturbed = true;
         self.frozen_ns = Some(self.local_ns(world_ns));
     }
 
@@ -93,6 +103,47 @@ impl Clock {
     /// back waits for this long.
     pub(crate) fn lag_ns(self, world_ns: u64) -> u64 {
         self.highest_ns.saturating_sub(self.local_ns(world_ns))
+    }
+}
+
+/// The clocks of all hosts.
+#[derive(Clone, Debug)]
+pub(crate) struct Clocks {
+    each: PerHost<Clock>,
+    /// True only if all clocks show the world's time. An event converts several times, and then looks up no clock.
+    are_exact: bool,
+}
+
+impl Clocks {
+    pub(crate) fn new(each: PerHost<Clock>) -> Self {
+        Self { are_exact: each.0.iter().all(|clock| clock.rate == ONE && !clock.is_disturbed), each }
+    }
+
+    /// [`Clock::local_ns`] of the clock of `node`.
+    #[inline]
+    pub(crate) fn local_ns(&self, node: NodeId, world_ns: u64) -> u64 {
+        if self.are_exact { world_ns } else { self.each[node].local_ns(world_ns) }
+    }
+
+    /// [`Clock::world_ns`] of the clock of `node`.
+    #[inline]
+    pub(crate) fn world_ns(&self, node: NodeId, local_ns: u64) -> u64 {
+        if self.are_exact { local_ns } else { self.each[node].world_ns(local_ns) }
+    }
+}
+
+impl Index<NodeId> for Clocks {
+    type Output = Clock;
+
+    fn index(&self, node: NodeId) -> &Clock {
+        &self.each[node]
+    }
+}
+
+impl IndexMut<NodeId> for Clocks {
+    fn index_mut(&mut self, node: NodeId) -> &mut Clock {
+        self.are_exact = false;
+        &mut self.each[node]
     }
 }
 
@@ -121,6 +172,12 @@ mod tests {
             let world = clock.world_ns(local);
             prop_assert!(clock.local_ns(world) >= local);
             prop_assert!(clock.local_ns(world - 1) < local);
+        }
+
+        #[test]
+        fn early_times_are_converted_like_late_ones(drift in -100_000i32..100_000, local in 0u64..1 << 35) {
+            let clock = Clock::new(drift);
+            prop_assert_eq!(clock.world_ns(local), clock.late_world_ns(local));
         }
     }
 

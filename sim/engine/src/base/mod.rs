@@ -34,13 +34,14 @@ pub(crate) mod wrapping;
 
 // What the files of this layer and of higher ones import.
 pub(crate) use self::blocks::Blocks;
+pub(crate) use self::blocks::push_to_long_list;
 pub use self::caller::Caller;
 pub(crate) use self::checker_names::RUNAWAY;
 pub use self::checker_names::{About, GROWTH, NO_BACKOFF};
 pub use self::choices::{Choice, Choices, Fixed};
 pub(crate) use self::choices::{Kind, LazyChoice, Turn};
-pub(crate) use self::clock::Clock;
 pub use self::clock::in_ms;
+pub(crate) use self::clock::{Clock, Clocks};
 pub use self::environment::{Environment, file_name, label_of, parse_seed, run_name, short_hash};
 pub use self::escaping::{one_line, quoted, visible};
 pub(crate) use self::fingerprint::unordered;

@@ -21,14 +21,15 @@ const NONE: u32 = u32::MAX;
 #[derive(Clone, Debug)]
 pub struct Queue<T> {
     slots: Vec<Slot<T>>,
+    /// The first free slot, or the number of slots.
     free: u32,
-    /// The first and the last slot in the sorted list of each bucket.
+    /// The first and the last slot in the sorted list of each occupied bucket.
     buckets: [(u32, u32); BUCKETS as usize],
     /// A bit for each bucket that is not empty.
     occupied: u64,
     /// The bucket of the last event that was taken out. The calendar covers `BUCKETS` buckets from here on.
     base: u64,
-    near: usize,
+    len: usize,
     far: BinaryHeap<Far>,
     /// The earliest time in the heap. `u64::MAX` if it is empty.
     far_ns: u64,
@@ -80,11 +81,11 @@ impl<T> Queue<T> {
     pub fn new() -> Self {
         Self {
             slots: Vec::with_capacity(64),
-            free: NONE,
+            free: 0,
             buckets: [(NONE, NONE); BUCKETS as usize],
             occupied: 0,
             base: 0,
-            near: 0,
+            len: 0,
             far: BinaryHeap::new(),
             far_ns: u64::MAX,
             pushed_far: 0,
@@ -94,7 +95,7 @@ impl<T> Queue<T> {
     /// The number of events in the queue.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.near + self.far.len()
+        self.len
     }
 
     /// True if the queue is empty.
@@ -105,17 +106,18 @@ impl<T> Queue<T> {
 
     /// Adds `item` at time `at_ns`, after all events with the same time.
     pub fn push(&mut self, at_ns: u64, item: T) {
-        self.push_inlined(at_ns, item);
+        self.push_inlined(at_ns, || item);
     }
 
     /// Like [`push`](Self::push), for messages, which are most events. Inlining builds `item` directly in its slot.
     #[inline(always)]
-    pub(crate) fn push_inlined(&mut self, at_ns: u64, item: T) {
-        let slot = self.fill_slot(Slot { at_ns, next: NONE, item: Some(item) });
+    pub(crate) fn push_inlined(&mut self, at_ns: u64, item: impl FnOnce() -> T) {
+        let slot = self.fill_slot(at_ns, item);
+        self.len += 1;
         let bucket = at_ns >> BUCKET_BITS;
         debug_assert!(bucket >= self.base, "an event in the past");
         if bucket < self.base + BUCKETS {
-            self.link(bucket, slot);
+            self.link(at_ns, slot);
         } else {
             self.push_far(at_ns, slot);
         }
@@ -132,7 +134,7 @@ impl<T> Queue<T> {
     /// The time of the next event. `None` if the queue is empty.
     #[must_use]
     pub(crate) fn peek_ns(&self) -> Option<u64> {
-        if self.near > 0 {
+        if self.occupied != 0 {
             let bucket = self.first_occupied();
             return Some(self.slots[self.buckets[bucket].0 as usize].at_ns);
         }
@@ -141,35 +143,35 @@ impl<T> Queue<T> {
 
     /// Takes out the next event, together with its time.
     pub fn pop(&mut self) -> Option<(u64, T)> {
-        self.pop_until(u64::MAX)
+        let (at_ns, item) = self.pop_until(u64::MAX)?;
+        Some((at_ns, item.take()?))
     }
 
-    /// Takes out the next event, together with its time. `None` if it is later than `last_ns`.
+    /// Removes the next event from the order, unless it is later than `last_ns`. Returns its time and its slot, from
+    /// which the caller must take it. So the caller can read its fields without a copy of the whole.
     #[inline(always)]
-    pub(crate) fn pop_until(&mut self, last_ns: u64) -> Option<(u64, T)> {
-        if self.near == 0 {
+    pub(crate) fn pop_until(&mut self, last_ns: u64) -> Option<(u64, &mut Option<T>)> {
+        if self.occupied == 0 {
             if self.far_ns > last_ns || self.far.is_empty() {
                 return None;
             }
             self.advance(self.far_ns >> BUCKET_BITS);
         }
         let bucket = self.first_occupied();
-        let (head, tail) = self.buckets[bucket];
+        let (head, _) = self.buckets[bucket];
         let slot = &mut self.slots[head as usize];
         let at_ns = slot.at_ns;
         if at_ns > last_ns {
             return None;
         }
-        let item = slot.item.take();
         self.buckets[bucket].0 = slot.next;
+        // No branch: the processor cannot predict whether the bucket is empty now.
+        self.occupied &= !(u64::from(slot.next == NONE) << bucket);
         slot.next = self.free;
         self.free = head;
-        self.near -= 1;
-        if head == tail {
-            self.occupied &= !(1 << bucket);
-        }
+        self.len -= 1;
         self.advance(at_ns >> BUCKET_BITS);
-        item.map(|item| (at_ns, item))
+        Some((at_ns, &mut self.slots[head as usize].item))
     }
 
     /// Takes out all events in order. Afterwards, times may begin at 0 again.
@@ -199,21 +201,29 @@ impl<T> Queue<T> {
                 break;
             }
             self.far.pop();
-            self.link(bucket, slot);
+            self.link(at_ns, slot);
         }
     }
 
-    /// Stores `slot` in a free element of `slots`, or in a new one, and returns its index.
+    /// Stores `item` in a free slot, and returns the index of the slot.
     #[inline(always)]
-    fn fill_slot(&mut self, slot: Slot<T>) -> u32 {
-        if self.free == NONE {
-            self.slots.push(slot);
-            return (self.slots.len() - 1) as u32;
-        }
+    fn fill_slot(&mut self, at_ns: u64, item: impl FnOnce() -> T) -> u32 {
         let place = self.free;
-        self.free = self.slots[place as usize].next;
-        self.slots[place as usize] = slot;
+        let slot = match self.slots.get_mut(place as usize) {
+            Some(slot) => slot,
+            None => self.add_slot(),
+        };
+        let next_free = std::mem::replace(&mut slot.next, NONE);
+        slot.at_ns = at_ns;
+        // A free slot has no item. Code that drops one would make the compiler build the new item on the stack.
+        std::mem::forget(slot.item.replace(item()));
+        self.free = next_free;
         place
+    }
+
+    #[cold]
+    fn add_slot(&mut self) -> &mut Slot<T> {
+        self.slots.push_mut(Slot { at_ns: 0, next: self.free + 1, item: None })
     }
 
     /// Adds a slot to the sorted list of its bucket, after those with the same time.
@@ -221,31 +231,38 @@ impl<T> Queue<T> {
     /// Events leave the heap as soon as the calendar covers their bucket. So they are in the bucket before any event
     /// that is pushed later.
     #[inline(always)]
-    fn link(&mut self, bucket: u64, slot: u32) {
-        let bucket = (bucket % BUCKETS) as usize;
-        let at_ns = self.slots[slot as usize].at_ns;
-        let (head, tail) = self.buckets[bucket];
-        let mut previous = NONE;
-        let mut next = head;
-        if head != NONE && self.slots[tail as usize].at_ns <= at_ns {
-            // This is the usual case in a full bucket, when many events have the same time. It needs no search.
-            (previous, next) = (tail, NONE);
+    fn link(&mut self, at_ns: u64, slot: u32) {
+        let bucket = ((at_ns >> BUCKET_BITS) % BUCKETS) as usize;
+        if self.occupied & 1 << bucket == 0 {
+            self.occupied |= 1 << bucket;
+            self.buckets[bucket] = (slot, slot);
+        } else {
+            self.link_among_others(at_ns, slot, bucket);
         }
-        while next != NONE && self.slots[next as usize].at_ns <= at_ns {
+    }
+
+    #[inline(never)]
+    fn link_among_others(&mut self, at_ns: u64, slot: u32, bucket: usize) {
+        let (head, tail) = &mut self.buckets[bucket];
+        let last = &mut self.slots[*tail as usize];
+        if last.at_ns <= at_ns {
+            // This is the usual case in a full bucket, when many events have the same time. It needs no search.
+            last.next = slot;
+            *tail = slot;
+            return;
+        }
+        let mut previous = NONE;
+        let mut next = *head;
+        while self.slots[next as usize].at_ns <= at_ns {
             previous = next;
             next = self.slots[next as usize].next;
         }
         self.slots[slot as usize].next = next;
         if previous == NONE {
-            self.buckets[bucket].0 = slot;
+            *head = slot;
         } else {
             self.slots[previous as usize].next = slot;
         }
-        if next == NONE {
-            self.buckets[bucket].1 = slot;
-        }
-        self.occupied |= 1 << bucket;
-        self.near += 1;
     }
 
     /// The first bucket at or after `base` that is not empty. There must be one.

@@ -518,7 +518,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         }
     };
     add(Part::State, view.shows_roles);
-    add(Part::Disks, cluster.shows_disks(adapter));
+    add(Part::Disks, adapter.shows_disks());
     add(Part::Decided, subject.options.shows_decided);
     add(Part::Membership, !view.configurations.is_empty());
     add(Part::Invariant, subject.options.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)));
@@ -549,7 +549,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         if let Some(subject) = cluster.node(adapter, node) {
             add(Part::Sizes, !subject.sizes().is_empty());
             add(Part::Digest, subject.state_digest().is_some());
-            add(Part::Progress, !subject.observe_progress(&PerNode::default(), &mut Vec::new()).is_empty());
+            add(Part::Progress, !subject.observe_progress(&PerNode::default(), &mut Default::default()).is_empty());
             add(Part::Leases, !subject.lease_vouchers(cluster.local_ns(node)).is_empty());
         }
     }

@@ -20,7 +20,7 @@ pub struct Value {
 }
 
 const MODULUS: u64 = (1 << 61) - 1;
-/// Any large number below the modulus.
+/// Any large number below 2^60.
 const BASE: u64 = 0x0E37_79B9_7F4A_7C15;
 
 impl Value {
@@ -29,9 +29,15 @@ impl Value {
 
     /// The digest of `bytes`.
     #[must_use]
+    #[inline(never)]
     pub fn of(bytes: &[u8]) -> Self {
-        // The byte plus one, so that zeros count too.
-        let hash = bytes.iter().fold(0, |hash, byte| add(multiply(hash, BASE), u64::from(*byte) + 1));
+        let mut hash = 0;
+        for byte in bytes {
+            // The byte plus one, so that zeros count too. The hash is only partly reduced, and stays below 2^62.
+            let sum = u128::from(hash) * u128::from(BASE) + u128::from(u64::from(*byte) + 1);
+            hash = (sum as u64 & MODULUS) + (sum >> 61) as u64;
+        }
+        let hash = add(hash & MODULUS, hash >> 61);
         Self { hash, length_and_one: NonZeroU32::MIN.saturating_add(bytes.len() as u32) }
     }
 

@@ -61,32 +61,26 @@ impl<State: Clone + Ord> Ops<State> {
         let output = |place: u32| history[place as usize].output().filter(|_| has_returned(place));
         let footprint = |place: &u32| model.footprint(&history[*place as usize].input, output(*place));
         let footprints: Vec<Option<Footprint<State>>> = places.iter().map(footprint).collect();
-        let mut states = Vec::with_capacity(2 * places.len() + 1);
-        states.push(model.initial());
-        for Footprint { needs, leaves } in footprints.iter().flatten() {
-            states.extend(needs.clone());
-            states.extend(leaves.clone());
-        }
-        states.sort_unstable();
-        states.dedup();
-        let id = |state: &State| states.binary_search(state).map_or(NONE, |id| id as u32);
-        let list = places.iter().zip(&footprints).map(|(place, footprint)| {
+        let (states, ids) = number_states(model.initial(), &footprints);
+        let mut list = Vec::with_capacity(places.len());
+        for ((place, footprint), &[needs, leaves]) in places.iter().zip(&footprints).zip(&ids) {
             let op = &history[*place as usize];
             let (needs, leaves) = match footprint {
                 None if output(*place).is_some_and(|output| model.changes_nothing(&op.input, output)) => {
                     (NO_FOOTPRINT, NONE)
                 }
                 None => (NO_FOOTPRINT, NO_FOOTPRINT),
-                Some(Footprint { needs, leaves }) => {
-                    (needs.as_ref().map_or(NONE, id), leaves.as_ref().map_or(NONE, id))
-                }
+                Some(_) => (needs, leaves),
             };
             let ended = if has_returned(*place) { op.ended().saturating_add(1) } else { u64::MAX };
-            Seen { index: *place, called: op.called + 1, ended, needs, leaves }
-        });
-        let list = list.filter(|op| op.is_known() || !op.is_read()).collect();
+            let seen = Seen { index: *place, called: op.called + 1, ended, needs, leaves };
+            if seen.is_known() || !seen.is_read() {
+                list.push(seen);
+            }
+        }
         let is_exact = footprints.iter().all(Option::is_some);
-        let mut ops = Self { list, initial: id(&model.initial()), states, is_exact };
+        let [initial, _] = ids[footprints.len()];
+        let mut ops = Self { list, initial, states, is_exact };
         if is_exact {
             ops.drop_unseen();
         }
@@ -150,6 +144,35 @@ impl<State: Clone + Ord> Ops<State> {
         producers[self.initial as usize] += 1;
         producers.iter().all(|count| *count <= 1)
     }
+}
+
+/// Returns the distinct states in ascending order, and the numbers of the states that each footprint needs and leaves.
+/// One more pair follows those of the footprints, and begins with the number of `initial`.
+fn number_states<State: Clone + Ord>(
+    initial: State,
+    footprints: &[Option<Footprint<State>>],
+) -> (Vec<State>, Vec<[u32; 2]>) {
+    let mut ids = vec![[NONE; 2]; footprints.len() + 1];
+    // Each state with its position in the flattened `ids`. So no state must be searched for after the sort.
+    let mut named = Vec::with_capacity(footprints.len() + 1);
+    named.push((initial, 2 * footprints.len()));
+    for (place, footprint) in footprints.iter().enumerate() {
+        let Some(Footprint { needs, leaves }) = footprint else { continue };
+        for (position, state) in [(2 * place, needs), (2 * place + 1, leaves)] {
+            if let Some(state) = state {
+                named.push((state.clone(), position));
+            }
+        }
+    }
+    named.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    let mut states = Vec::with_capacity(named.len());
+    for (state, position) in named {
+        if states.last() != Some(&state) {
+            states.push(state);
+        }
+        ids.as_flattened_mut()[position] = states.len() as u32 - 1;
+    }
+    (states, ids)
 }
 
 /// Gives numbers to the states that are found during the search.

@@ -107,6 +107,10 @@ impl Acknowledged {
     /// Removes and returns a request that now has an answer.
     fn remove_open(&mut self, id: RequestId) -> Option<OpenRequest> {
         let open = self.open.get_mut(usize::from(id.client))?;
+        // Most requests end in the order in which they were made.
+        if open.front()?.number == id.number {
+            return open.pop_front();
+        }
         let position = open.binary_search_by_key(&id.number, |open| open.number).ok()?;
         open.remove(position)
     }

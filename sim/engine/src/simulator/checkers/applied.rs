@@ -2,7 +2,7 @@
 //! [declares it](crate::Options::applies_only_durable), a node applies only entries that are on its own disk.
 
 use super::{Definition, Part};
-use crate::base::NodeId;
+use crate::base::{NodeId, push_to_long_list};
 use crate::model::findings::Finding;
 use crate::simulator::subject::{AppliedDigest, LogEntry};
 use crate::simulator::world::facts::Change;
@@ -44,7 +44,7 @@ impl Applied {
     pub(super) fn record_committed(&mut self, entry: LogEntry) {
         let mut digest = self.after.last().copied().unwrap_or_default();
         digest.give(entry.digest);
-        self.after.push(digest);
+        push_to_long_list(&mut self.after, digest);
     }
 
     /// Checks that the state machine of `node` was given exactly the committed log up to `index`. `digest` is the

@@ -13,7 +13,7 @@
 use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
-use crate::simulator::subject::{AnyDisk, DiskChange, Role};
+use crate::simulator::subject::{AnyDisk, DiskChange};
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::view::{CommittedLog, LoneCommit};
 use crate::simulator::world::{Checked, Cluster, Observer, Start};
@@ -166,31 +166,12 @@ fn not_durable(index: u64, membership: Membership, holding: NodeSet) -> Box<Find
     }
 }
 
-impl Observer for Durability {
-    fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
-        self.nodes = cluster.plan.nodes;
-        Ok(())
-    }
-
-    #[inline(always)]
-    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Checked {
-        match change.log_from {
-            Some(first) => self.check_disk_changed(node, first, change.disk, &cluster.view.committed),
-            None => Ok(()),
-        }
-    }
-
-    fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
-        let in_force = cluster.view.current_memberships(NodeSet::all(cluster.plan.nodes));
-        self.check_disk_gone(node, disk, &in_force, &cluster.view.committed)
-    }
-
-    #[inline]
-    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
+impl Durability {
+    /// Checks that the entry which a node has just committed is on a quorum of the disks.
+    #[inline(never)]
+    fn check_decided_commit(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
-        // A follower that only repeats a known commit says nothing new about the disks.
-        let decides_commit = change.moves_commit && (change.commits_first || now.role == Role::Leader);
-        if !decides_commit || !cluster.shows_disks(change.adapter) {
+        if !change.adapter.shows_disks() {
             return Ok(());
         }
         let latest = now.membership.unwrap_or(cluster.view.everyone);
@@ -212,6 +193,31 @@ impl Observer for Durability {
         under.extend(logged);
         under.extend(configurations.base(change.node));
         self.check_committed(now.commit_index, &under)
+    }
+}
+
+impl Observer for Durability {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
+        self.nodes = cluster.plan.nodes;
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Checked {
+        match change.log_from {
+            Some(first) => self.check_disk_changed(node, first, change.disk, &cluster.view.committed),
+            None => Ok(()),
+        }
+    }
+
+    fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
+        let in_force = cluster.view.current_memberships(NodeSet::all(cluster.plan.nodes));
+        self.check_disk_gone(node, disk, &in_force, &cluster.view.committed)
+    }
+
+    #[inline(always)]
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
+        if change.decides_commit() { self.check_decided_commit(cluster, change) } else { Ok(()) }
     }
 
     fn lone_commit_written(&mut self, cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked {

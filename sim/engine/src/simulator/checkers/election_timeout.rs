@@ -289,6 +289,8 @@ pub(super) struct Checker {
     transfer_terms: PerNode<Option<u64>>,
     /// True once a disk has shown a term and vote.
     sees_disks: bool,
+    /// False if the subject's options leave nothing to do for [`record_step`](Self::record_step).
+    records_steps: bool,
     /// By node: true during a step that handles a deadline.
     is_woken: PerNode<bool>,
     /// By node: true if its term and vote were durable at its last deadline.
@@ -422,6 +424,33 @@ impl Checker {
         }
     }
 
+    /// Records what a step of `node` means for its timer, as far as that depends on the subject's options. Returns the
+    /// node's deadline by its timers.
+    #[inline(never)]
+    fn record_step(
+        &mut self,
+        cluster: &Cluster,
+        node: NodeId,
+        mut deadline_ns: Option<u64>,
+        is_woken: bool,
+    ) -> Option<u64> {
+        let options = &cluster.subject.options;
+        // With an exact timer and without warnings, every mistake fails the run, so its cause need not be known.
+        if !options.has_exact_timer || options.advice.is_some() {
+            self.record_possible_restart(cluster, node, deadline_ns, is_woken);
+        }
+        // If configurations take effect when they are applied, a node may wait until it has applied all its commits.
+        if options.applies_members && cluster.seen(node).applied_index < cluster.seen(node).commit_index {
+            self.timeouts.may_wait(node, cluster.timer_ns(node));
+        }
+        // A node that counts ticks measures time by them. So its next deadline is one tick away, whenever it comes.
+        if let Some(tick_ns) = options.tick_ns {
+            self.first_tick_ns[node] = None;
+            deadline_ns = deadline_ns.map(|_| cluster.timer_ns(node).saturating_add(tick_ns));
+        }
+        deadline_ns
+    }
+
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
     #[cold]
     fn check_not_too_late(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
@@ -457,6 +486,11 @@ impl Checker {
 
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
+        let options = &cluster.subject.options;
+        self.records_steps = !options.has_exact_timer
+            || options.advice.is_some()
+            || options.applies_members
+            || options.tick_ns.is_some();
         let node = start.node;
         self.is_woken[node] = false;
         self.first_tick_ns[node] = None;
@@ -514,22 +548,11 @@ impl Observer for Checker {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_ended(&mut self, cluster: &Cluster, node: NodeId, mut deadline_ns: Option<u64>) -> Checked {
-        let options = &cluster.subject.options;
         let is_woken = std::mem::take(&mut self.is_woken[node]);
-        // With an exact timer and without warnings, every mistake fails the run, so its cause need not be known.
-        if !options.has_exact_timer || options.advice.is_some() {
-            self.record_possible_restart(cluster, node, deadline_ns, is_woken);
-        }
-        // If configurations take effect when they are applied, a node may wait until it has applied all its commits.
-        if options.applies_members && cluster.seen(node).applied_index < cluster.seen(node).commit_index {
-            self.timeouts.may_wait(node, cluster.timer_ns(node));
-        }
-        // A node that counts ticks measures time by them. So its next deadline is one tick away, whenever it comes.
-        if let Some(tick_ns) = options.tick_ns {
-            self.first_tick_ns[node] = None;
-            deadline_ns = deadline_ns.map(|_| cluster.timer_ns(node).saturating_add(tick_ns));
+        if self.records_steps {
+            deadline_ns = self.record_step(cluster, node, deadline_ns, is_woken);
         }
         if self.timeouts.may_sleep(node, deadline_ns.unwrap_or(u64::MAX)) {
             return Ok(());

@@ -54,6 +54,7 @@ impl Hash for Checker {
 
 impl Leader {
     /// Starts a new interval for these members.
+    #[inline(never)]
     fn begin_interval(&mut self, cluster: &Cluster, members: NodeSet) {
         for member in cluster.members(members) {
             self.sent_ns[member] = cluster.now_ns;
@@ -66,7 +67,7 @@ impl Leader {
         let longest_waiting = cluster.members(self.members).min_by_key(|member| self.sent_ns[*member]);
         let Some(member) = longest_waiting else { return Ok(()) };
         let Some(interval_ns) = cluster.rules[node].heartbeat_ns else { return Ok(()) };
-        let sent_ns = cluster.clocks[node].local_ns(self.sent_ns[member]);
+        let sent_ns = cluster.clocks.local_ns(node, self.sent_ns[member]);
         let tolerance_ns = interval_ns / TOLERANCE_DIVISOR + cluster.early_ns;
         self.safe_ns = sent_ns.saturating_add(interval_ns).saturating_add(tolerance_ns);
         if self.deadline_ns <= self.safe_ns.max(cluster.local_ns(node)) {
@@ -128,7 +129,7 @@ impl Observer for Checker {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
         let Some(leaders) = &mut self.leaders else { return Ok(()) };
         if !self.leading.contains(node) {

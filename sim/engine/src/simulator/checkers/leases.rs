@@ -76,12 +76,12 @@ impl Observer for Checker {
         if !answered.is_read || !is_timed || cluster.seen(leader).role != Role::Leader {
             return Ok(());
         }
-        let vouchers_at = |world_ns| answered.subject.lease_vouchers(cluster.clocks[leader].local_ns(world_ns));
+        let vouchers_at = |world_ns| answered.subject.lease_vouchers(cluster.clocks.local_ns(leader, world_ns));
         for voter in cluster.members(vouchers_at(cluster.now_ns)).filter(|voter| *voter != leader) {
             let Some(stickiness_ns) = cluster.stickiness_ns(voter) else { continue };
             let Some(until_ns) = cluster.view.leader_contacts.lasts_until(voter, stickiness_ns) else { continue };
             // Convert the end of the stickiness from the voter's clock to the simulator's time.
-            let over_ns = cluster.clocks[voter].world_ns(until_ns).max(cluster.now_ns);
+            let over_ns = cluster.clocks.world_ns(voter, until_ns).max(cluster.now_ns);
             check_outlasts(leader, voter, vouchers_at(over_ns))?;
         }
         Ok(())

@@ -135,7 +135,7 @@ impl Observer for Checker {
     #[inline]
     fn delivered(&mut self, cluster: &Cluster, envelope: &Envelope) {
         if let Some(relays) = &mut self.relays {
-            relays.delivered(cluster, envelope);
+            relays.delivered(cluster, envelope.from, envelope.to);
         }
     }
 

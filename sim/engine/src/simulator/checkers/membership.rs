@@ -144,6 +144,7 @@ impl Configurations {
     ///
     /// # Errors
     /// If the last configuration in its log is another one.
+    #[inline(never)]
     pub(super) fn check_used(&self, node: NodeId, shown: Membership) -> Checked {
         match self.in_force(node) {
             Some(last) if last != shown => Err(Finding::UsesOtherConfiguration { node, used: shown, last }.boxed()),
@@ -157,6 +158,7 @@ impl Configurations {
 ///
 /// # Errors
 /// If the node is a learner, or is no voter although `only_members` is true.
+#[inline(never)]
 pub(super) fn check_may_campaign(node: NodeId, membership: Membership, only_members: bool) -> Checked {
     if membership.is_learner(node) {
         return Err(Finding::LearnerCampaigns { node, membership }.boxed());
@@ -170,6 +172,7 @@ pub(super) fn check_may_campaign(node: NodeId, membership: Membership, only_memb
 /// For a Raft whose changes take effect when they are applied. Checks that `node` uses the last configuration that it
 /// has applied, or a later one that is committed.
 #[cold]
+#[inline(never)]
 fn check_applied(configurations: &Configurations, node: NodeId, now: &Observation) -> Checked {
     // A node that joins may start without any member.
     let Some(used) = now.membership.filter(|used| !used.voters.is_empty()) else { return Ok(()) };
@@ -193,6 +196,7 @@ fn is_campaigning(node: &Observation) -> bool {
 ///
 /// # Errors
 /// If the two differ.
+#[inline(never)]
 pub(super) fn check_same_configuration(
     node: NodeId,
     index: u64,
@@ -271,6 +275,35 @@ impl Checker {
     }
 }
 
+/// Checks the `membership` in `entry`, which a node appends at `index` and which no log has had before.
+#[inline(never)]
+fn check_new_configuration(
+    cluster: &Cluster,
+    change: &Change,
+    index: u64,
+    entry: LogEntry,
+    membership: Membership,
+) -> Checked {
+    let configurations = &cluster.view.configurations;
+    if change.now.role == Role::Leader && change.term() == entry.term {
+        let position = (index, entry.term);
+        let log = &cluster.view.nodes[change.node].log;
+        let (committed, mut committed_term) = committed_position(change.now, log, position);
+        // In two cases the leader need not commit an entry of its term first. A change that waits to be applied is
+        // itself such an entry. And in term 1, no earlier leader can have begun another change.
+        if cluster.subject.options.applies_members || entry.term == 1 {
+            committed_term = entry.term;
+        }
+        configurations.check_proposed(change.node, position, membership, (committed, committed_term))?;
+    }
+    if cluster.subject.options.redirects_joint_changes
+        && configurations.in_force(change.node).is_some_and(|before| keeps_one_half(before, membership))
+    {
+        return Ok(());
+    }
+    configurations.check_appended(change.node, index, membership)
+}
+
 impl Observer for Checker {
     #[inline]
     fn woken(&mut self, cluster: &Cluster, node: NodeId) {
@@ -309,7 +342,7 @@ impl Observer for Checker {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
         let &Appended { index, entry, known, membership, .. } = appended;
         let configurations = &cluster.view.configurations;
@@ -320,26 +353,10 @@ impl Observer for Checker {
             };
         }
         let Some(membership) = membership else { return Ok(()) };
-        if change.now.role == Role::Leader && change.term() == entry.term {
-            let position = (index, entry.term);
-            let log = &cluster.view.nodes[change.node].log;
-            let (committed, mut committed_term) = committed_position(change.now, log, position);
-            // In two cases the leader need not commit an entry of its term first. A change that waits to be applied is
-            // itself such an entry. And in term 1, no earlier leader can have begun another change.
-            if cluster.subject.options.applies_members || entry.term == 1 {
-                committed_term = entry.term;
-            }
-            configurations.check_proposed(change.node, position, membership, (committed, committed_term))?;
-        }
-        if cluster.subject.options.redirects_joint_changes
-            && configurations.in_force(change.node).is_some_and(|before| keeps_one_half(before, membership))
-        {
-            return Ok(());
-        }
-        configurations.check_appended(change.node, index, membership)
+        check_new_configuration(cluster, change, index, entry, membership)
     }
 
-    #[inline]
+    #[inline(always)]
     fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Some(membership) = change.now.membership else { return Ok(()) };
         let node = change.node;
@@ -375,7 +392,7 @@ impl Observer for Checker {
         configurations.check_committed(index, entry.term)
     }
 
-    #[inline]
+    #[inline(always)]
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, now, moves_commit, applies, is_elected, .. } = *change;
         if cluster.subject.options.applies_members && (applies || change.reconfigures) {

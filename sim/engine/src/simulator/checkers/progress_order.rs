@@ -8,6 +8,7 @@ use std::hash::{Hash, Hasher};
 use super::{Definition, Part};
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
+use crate::simulator::subject::adapter::NewProgress;
 use crate::simulator::subject::{AnyNode, Observation};
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::view::Acknowledgements;
@@ -90,14 +91,21 @@ pub(super) fn check_next(leader: NodeId, follower: NodeId, matched: u64, next: u
 }
 
 /// Remembers what every leader knows about its followers.
-#[derive(Clone, PartialEq, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Checker {
     /// `None` for a node that has not led since its start, so that `explore` has less to compare and hash.
     leaders: PerNode<Option<Box<ProgressOrder>>>,
-    /// A reused buffer: each follower whose progress has changed in the current step, with its match and next index.
-    changed: Vec<(NodeId, u64, u64)>,
+    /// A reused buffer.
+    changed: NewProgress,
     /// By leader: the nodes whose progress it tracks.
     followers: PerNode<NodeSet>,
+}
+
+/// Ignores the buffer.
+impl PartialEq for Checker {
+    fn eq(&self, other: &Self) -> bool {
+        self.leaders == other.leaders && self.followers == other.followers
+    }
 }
 
 /// `explore` compares states by this hash. It ignores the buffer.
@@ -120,11 +128,11 @@ impl Observer for Checker {
         if order.term != term {
             *order = ProgressOrder { term, ..ProgressOrder::default() };
         }
-        self.changed.clear();
         let followers = subject.observe_progress(&order.followers, &mut self.changed);
-        for &(follower, match_index, next_index) in &self.changed {
+        let members = now.membership.map(Membership::members);
+        for &(follower, match_index, next_index) in self.changed.followers() {
             // The leader may keep anything about a node that has left the configuration.
-            if now.membership.is_some_and(|membership| !membership.members().contains(follower)) {
+            if members.is_some_and(|members| !members.contains(follower)) {
                 continue;
             }
             let (known, _) = order.followers[follower];

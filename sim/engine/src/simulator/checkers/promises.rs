@@ -81,7 +81,7 @@ pub(super) fn check_promise(
 pub(super) struct Checker;
 
 impl Observer for Checker {
-    #[inline]
+    #[inline(always)]
     fn acknowledged(
         &mut self,
         cluster: &Cluster,

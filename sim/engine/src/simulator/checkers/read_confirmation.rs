@@ -59,11 +59,18 @@ impl Confirmations {
     /// until it arrives.
     #[inline(never)]
     pub(super) fn record_sent(&mut self, slot: u32, from: NodeId, to: NodeId, now: u64) {
-        let slot = slot as usize;
-        if slot >= self.in_flight.len() {
-            self.in_flight.resize(slot + 1, (0, 0));
+        let sent = (now, self.received[from.index()][to.index()]);
+        match self.in_flight.get_mut(slot as usize) {
+            Some(in_flight) => *in_flight = sent,
+            None => self.add_slot(slot, sent),
         }
-        self.in_flight[slot] = (now, self.received[from.index()][to.index()]);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn add_slot(&mut self, slot: u32, sent: (u64, u64)) {
+        self.in_flight.resize(slot as usize, (0, 0));
+        self.in_flight.push(sent);
     }
 
     /// Called when the message that `slot` identifies arrives.

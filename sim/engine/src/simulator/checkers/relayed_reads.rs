@@ -9,7 +9,7 @@ use litemap::LiteMap;
 use crate::base::{HostSet, NodeId, PerNode};
 use crate::histories::linearizability::{Outcome, Value, Verb};
 use crate::simulator::subject::{RequestId, Response, Role};
-use crate::simulator::world::{Answered, Arrival, Cluster, Envelope, Question};
+use crate::simulator::world::{Answered, Arrival, Cluster, Question};
 
 /// Remembers the open reads, and the commands of clients.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -62,7 +62,7 @@ impl Relays {
 
     /// Called when a message arrives. A read stops waiting once a correct answer can have reached its node.
     #[inline(never)]
-    pub(super) fn delivered(&mut self, cluster: &Cluster, &Envelope { from, to, .. }: &Envelope) {
+    pub(super) fn delivered(&mut self, cluster: &Cluster, from: NodeId, to: NodeId) {
         self.waiting.retain_mut(|read| {
             let sender = cluster.seen(from);
             let has_applied = sender.applied_index.max(self.applied_earlier[from]) >= read.committed;

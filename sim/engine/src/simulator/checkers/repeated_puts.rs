@@ -84,7 +84,7 @@ impl Checker {
 
     /// Called when a node has the state `digest` after the entry at `applied`. Checks that no copy has changed the
     /// state.
-    #[cold]
+    #[inline(never)]
     fn compare_states(&mut self, applied: u64, digest: Option<u64>) -> Checked {
         for copy in &mut self.copies {
             debug_assert!(copy.first < copy.index, "a copy follows its original");
@@ -126,7 +126,7 @@ impl Observer for Checker {
         self.latest = (0, None);
     }
 
-    #[inline]
+    #[inline(always)]
     fn applied(&mut self, cluster: &Cluster, _: NodeId, index: u64, subject: &dyn AnyNode) -> Checked {
         let (highest_applied, _) = self.latest;
         if !cluster.subject.options.has_plain_puts || (index <= highest_applied && self.copies.is_empty()) {

@@ -11,7 +11,7 @@ use crate::base::{Aside, Choices, NodeId, NodeSet, PerNode, ignore_panic};
 use crate::model::findings::Finding;
 use crate::model::plan::Effect;
 use crate::simulator::context::RunContext;
-use crate::simulator::subject::{AnyAdapter, AnyNode, Claim, Promise, Role};
+use crate::simulator::subject::{AnyAdapter, AnyNode, Claim, Promise};
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::{Checked, Cluster, Observer};
 
@@ -26,15 +26,11 @@ pub(super) struct Checker {
     held: PerNode<u64>,
 }
 
-impl Observer for Checker {
-    #[inline]
-    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
+impl Checker {
+    /// Checks that a quorum of the nodes would still have the entry that a node has just committed after a crash.
+    #[inline(never)]
+    fn check_decided_commit(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
-        // A follower that only repeats a known commit says nothing new about the disks.
-        let decides_commit = change.moves_commit && (change.commits_first || now.role == Role::Leader);
-        if !decides_commit || !is_needed(cluster, change.adapter) {
-            return Ok(());
-        }
         let latest = now.membership.unwrap_or(cluster.view.everyone);
         let under = [latest, before.membership.unwrap_or(latest)];
         // A lone voter that crashes shows at once what it has lost.
@@ -67,6 +63,17 @@ impl Observer for Checker {
         let voters = latest.voters.len() as u64;
         Err(Finding::LostInCrash { index: now.commit_index, holders, voters }.boxed())
     }
+}
+
+impl Observer for Checker {
+    #[inline(always)]
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
+        if change.decides_commit() && is_needed(cluster, change.adapter) {
+            self.check_decided_commit(cluster, change)
+        } else {
+            Ok(())
+        }
+    }
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
@@ -84,7 +91,7 @@ impl Observer for Checker {
 
 /// True if nodes may restart, and only a copy of a node can read its disk.
 fn is_needed(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
-    !cluster.is_searched && !cluster.shows_disks(adapter) && (cluster.plan.disk.loses || cluster.plan.has(loses_memory))
+    !cluster.is_searched && !adapter.shows_disks() && (cluster.plan.disk.loses || cluster.plan.has(loses_memory))
 }
 
 /// True if a node starts again from its disk after this effect.

@@ -35,6 +35,7 @@ impl SameState {
     ///
     /// # Errors
     /// If another node had another state after the same entries, or the node itself had one before a crash.
+    #[inline(never)]
     pub(super) fn check_shown(&mut self, node: NodeId, index: u64, digest: u64) -> Checked {
         let (first, by) = *self.after.entry(index).or_insert((digest, node));
         if first == digest {
@@ -54,6 +55,7 @@ impl Observer for SameState {
         self.after.retain(|index, _| *index <= last);
     }
 
+    #[inline(always)]
     fn applied(&mut self, _: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked {
         match subject.state_digest() {
             Some(digest) => self.check_shown(node, index, digest),

@@ -12,6 +12,8 @@ pub(crate) struct FaultPoints {
     /// For each group, one bit for each of its next calls, the lowest first: 1 if that call of `buggify` returns true.
     /// Empty while no group is enabled.
     next_calls: Vec<u64>,
+    /// The fault points that the run has reached while some were enabled, each with its group.
+    groups: Vec<(&'static str, usize)>,
     /// One bit for each group whose knobs are small.
     pub(super) small_knobs: u64,
     /// The small knobs that a timeline has named.
@@ -31,6 +33,14 @@ impl FaultPoints {
         self.next_calls.resize(GROUPS, 0);
         let enabled = self.next_calls.iter_mut().enumerate().filter(|(group, _)| groups >> group & 1 == 1);
         enabled.for_each(|(_, next_calls)| *next_calls = calls);
+    }
+
+    /// Like [`group_of`], but hashes each name only once.
+    fn group_of(&mut self, name: &'static str) -> usize {
+        match self.groups.iter().find(|(known, _)| std::ptr::eq(*known, name)) {
+            Some((_, group)) => *group,
+            None => self.groups.push_mut((name, group_of(name))).1,
+        }
     }
 
     /// Disables all fault points, so that `buggify` returns false.
@@ -59,7 +69,8 @@ pub fn buggify(name: &'static str) -> bool {
         if fault_points.next_calls.is_empty() {
             return false;
         }
-        let calls = &mut fault_points.next_calls[group_of(name)];
+        let group = fault_points.group_of(name);
+        let calls = &mut fault_points.next_calls[group];
         let fires = std::mem::replace(calls, *calls >> 1) & 1 == 1;
         if let Some(remarks) = remarks.as_mut().filter(|_| fires) {
             remarks.push(Remark { kind: RemarkKind::Fault, says: format!("BUGGIFY {name}") });

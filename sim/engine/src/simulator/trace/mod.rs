@@ -32,7 +32,7 @@ use causes::Causes;
 use record::Found;
 
 use crate::base::logs::{self, Route};
-use crate::base::{HostSet, Names, NodeId};
+use crate::base::{HostSet, Names, NodeId, push_to_long_list};
 use crate::model::findings::Finding;
 use crate::simulator::context::{Remark, RemarkKind};
 
@@ -307,17 +307,20 @@ impl Recorder {
             return;
         }
         (self.event_begins)(event, at_ns);
-        self.records.push(Record {
-            event,
-            at_ns,
-            node,
-            what,
-            cause,
-            changes: Vec::new(),
-            sent: Vec::new(),
-            details: Details::default(),
-            hash: 0,
-        });
+        push_to_long_list(
+            &mut self.records,
+            Record {
+                event,
+                at_ns,
+                node,
+                what,
+                cause,
+                changes: Vec::new(),
+                sent: Vec::new(),
+                details: Details::default(),
+                hash: 0,
+            },
+        );
     }
 
     #[cold]

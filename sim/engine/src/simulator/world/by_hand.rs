@@ -117,13 +117,13 @@ impl Simulator {
         match chosen {
             HandMove::Wake(node) => self.wake_up(adapter, now_ns, node),
             HandMove::Deliver(Parcel { message: HeldMessage { from, to, kind, letter }, .. }) => {
-                self.execute_rare(adapter, Event::Deliver { from, to, kind, letter })
+                self.execute(adapter, Event::Deliver { from, to, kind, letter })
             }
             HandMove::Lose(parcel) => {
                 self.drop_message(adapter, parcel.message, "by the story");
                 Ok(())
             }
-            HandMove::Finish(event) => self.execute_rare(adapter, event),
+            HandMove::Finish(event) => self.execute(adapter, event),
             HandMove::Ask(to, request) => {
                 if let Some(taped) = &mut self.taped {
                     taped.asks(now_ns, request.id, 0, to, to.0 + 1);

@@ -4,7 +4,7 @@ use super::network::connections::Connections;
 use super::nodes::statements::Stated;
 use super::recovery::{Recovery, Responders};
 use super::script::Script;
-use crate::base::{Choices, Clock, HostSet, NodeId, PerHost, PerNode, Queue, Turn};
+use crate::base::{Choices, Clock, Clocks, HostSet, NodeId, PerHost, PerNode, Queue, Turn};
 use crate::model::plan::{Clients, Effect, FaultClass, FaultCounts, LONGEST_NS, PlanError};
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyPlan;
@@ -101,6 +101,7 @@ impl Simulator {
             torn_writes_found: 0,
             pause_after: 0,
             is_started: false,
+            is_plain: false,
             failure: None,
             by_priority: ByPriority::new(plan.engine, nodes, choices),
             turn: None,
@@ -108,6 +109,8 @@ impl Simulator {
             taped,
             observer,
         };
+        let Self { taped, script, stated, origin_ns, .. } = &simulator;
+        simulator.is_plain = taped.is_none() && script.is_none() && stated.is_none() && origin_ns.is_some();
         let drifting = simulator.cluster.plan.clock_drift_ppm.iter().filter(|drift| **drift != 0).count();
         simulator.counts[FaultClass::ClockDrift] = drifting as u64;
         match simulator.origin_ns {
@@ -151,6 +154,7 @@ impl Simulator {
     pub fn record(&mut self, event_begins: EventBegins) {
         self.trace = Trace::recording(event_begins);
         self.context.record();
+        self.is_plain = false;
     }
 
     /// The trace: its hash, its records, and the state for capturing the log lines of nodes.
@@ -189,7 +193,7 @@ fn new_cluster(plan: AnyPlan, early_ns: u64) -> Cluster {
         now_ns: 0,
         subject: plan.subject().clone(),
         running: HostSet::NONE,
-        clocks: PerHost::from_fn(plan.nodes, |node| Clock::new(drift_ppm(node))),
+        clocks: Clocks::new(PerHost::from_fn(plan.nodes, |node| Clock::new(drift_ppm(node)))),
         rules: PerNode::default(),
         view: View::new(plan.nodes, plan.subject()),
         keeps_time: !plan.has(Effect::breaks_clocks),

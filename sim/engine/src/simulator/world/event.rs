@@ -8,7 +8,9 @@ use crate::simulator::subject::{Command, RequestId, Response};
 use crate::simulator::world::Letter;
 
 /// Something that happens in a run, apart from a node's deadline.
+// With a tag of its own, the kind of an event need not be decoded from a field.
 #[derive(Clone, Debug)]
+#[repr(u8)]
 pub enum Event {
     /// A message arrives. `kind` is its type, an index into [`Subject::MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     Deliver { from: NodeId, to: NodeId, kind: u8, letter: Letter },
@@ -83,15 +85,19 @@ impl Event {
         }
     }
 
+    /// The [`trace_tag`](Self::trace_tag) of a [`Deliver`](Self::Deliver).
+    #[inline]
+    pub(super) fn delivery_tag(from: NodeId, to: NodeId, kind: u8) -> u64 {
+        1 << 32 | u64::from(from.0) << 16 | u64::from(to.0) << 8 | u64::from(kind)
+    }
+
     /// The number that stands for the event in the trace hash, in addition to its time and its effects.
     ///
     /// The bits from 32 up number the kind of event, and the lower bits hold its main fields. Fields may overlap, since
     /// nothing decodes a tag. Changing a tag changes the trace hashes.
     pub(super) fn trace_tag(&self) -> u64 {
         match self {
-            Self::Deliver { from, to, kind, .. } => {
-                1 << 32 | u64::from(from.0) << 16 | u64::from(to.0) << 8 | u64::from(*kind)
-            }
+            Self::Deliver { from, to, kind, .. } => Self::delivery_tag(*from, *to, *kind),
             Self::Written { node, incarnation, .. } => 2 << 32 | u64::from(node.0) << 24 | u64::from(*incarnation),
             Self::Request { to, request, .. } => 3 << 32 | u64::from(to.0) << 24 | u64::from(request.id.client),
             Self::Response { id, .. } => 4 << 32 | u64::from(id.client) << 16 | u64::from(id.number),

@@ -221,21 +221,42 @@ impl<'a> Change<'a> {
         before: &'a Observation,
         now: &'a Observation,
     ) -> Self {
-        let applied = |seen: &Observation| (seen.applied_index, seen.applied, seen.snapshot_index);
         let is_new_term = before.term_and_vote.term != now.term_and_vote.term;
+        Self {
+            is_elected: now.role == Role::Leader && (before.role != Role::Leader || is_new_term),
+            reconfigures: before.membership != now.membership,
+            ..Self::of_indexes(adapter, node, before, now)
+        }
+    }
+
+    /// Like [`new`](Self::new), for a node that keeps its role, term and configuration.
+    #[inline]
+    pub(crate) fn of_indexes(
+        adapter: &'a dyn AnyAdapter,
+        node: NodeId,
+        before: &'a Observation,
+        now: &'a Observation,
+    ) -> Self {
+        let applied = |seen: &Observation| (seen.applied_index, seen.applied, seen.snapshot_index);
         Self {
             adapter,
             node,
-            is_elected: now.role == Role::Leader && (before.role != Role::Leader || is_new_term),
+            is_elected: false,
             resumes: false,
             moves_commit: before.commit_index != now.commit_index,
             applies: applied(before) != applied(now),
-            reconfigures: before.membership != now.membership,
+            reconfigures: false,
             commits_first: false,
             commits_alone: false,
             before,
             now,
         }
+    }
+
+    /// True if the step says something new about the disks. A follower that only repeats a known commit does not.
+    #[inline]
+    pub(crate) fn decides_commit(&self) -> bool {
+        self.moves_commit && (self.commits_first || self.now.role == Role::Leader)
     }
 
     pub(crate) fn term(&self) -> u64 {

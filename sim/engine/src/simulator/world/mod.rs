@@ -179,6 +179,9 @@ pub struct Simulator {
     /// The number of events after which [`run_until`](Self::run_until) returns.
     pause_after: u64,
     is_started: bool,
+    /// False if the run is recorded or searched, plays a tape, has a script, reads facts from log lines, or begins with
+    /// a wait for its cluster. The hot paths test this one flag instead of each of those.
+    is_plain: bool,
     failure: Option<Box<Failure>>,
     /// `None` unless the run plays a tape. Such a run is recorded too.
     taped: Option<Box<TapedRun>>,
@@ -283,11 +286,22 @@ impl Simulator {
         let (alarm_ns, sleeper) = self.alarms.next();
         // If a message and a deadline are due at the same instant, the message comes first.
         let until_ns = alarm_ns.min(self.ends_ns - 1);
-        let result = if let Some((at_ns, event)) = self.queue.pop_until(until_ns) {
+        let result = if let Some((at_ns, slot)) = self.queue.pop_until(until_ns) {
             self.trace.events += 1;
             self.cluster.now_ns = at_ns;
             self.trace.fold(at_ns);
-            self.execute::<true>(adapter, event)
+            match *slot {
+                // Most events are these. They skip the dispatch in `execute`.
+                Some(Event::Deliver { from, to, kind, ref letter }) if self.is_plain && self.paused.is_empty() => {
+                    let Letter { ref message, generation, stance } = *letter;
+                    let letter = Letter { message: message.clone(), generation, stance };
+                    // A delivery has nothing to drop.
+                    std::mem::forget(slot.take());
+                    self.trace.fold(Event::delivery_tag(from, to, kind));
+                    self.deliver_inlined::<true>(adapter, from, to, kind, letter)
+                }
+                _ => slot.take().map_or(Ok(()), |event| self.execute(adapter, event)),
+            }
         } else if alarm_ns >= self.ends_ns {
             return self.end_phase(adapter);
         } else {
@@ -300,10 +314,12 @@ impl Simulator {
         }
         if self.are_faults_over && self.failure.is_none() {
             self.check_recovery(adapter);
-        } else if self.script.is_some() {
-            self.follow_scripts(adapter);
-        } else if self.origin_ns.is_none() {
-            self.check_readiness(adapter);
+        } else if !self.is_plain {
+            if self.script.is_some() {
+                self.follow_scripts(adapter);
+            } else if self.origin_ns.is_none() {
+                self.check_readiness(adapter);
+            }
         }
         self.failure.is_none()
     }
@@ -311,6 +327,16 @@ impl Simulator {
     /// Ends the current event. `result` is what the observer says of it.
     #[inline(always)]
     fn end_event(&mut self, result: Checked) {
+        if !self.is_plain {
+            self.end_record();
+        }
+        self.leave_event();
+        self.judge(result);
+    }
+
+    /// Ends the current event in the records and on the tape, if the run has them.
+    #[inline(never)]
+    fn end_record(&mut self) {
         self.trace.end_event(self.cluster.now_ns);
         if self.trace.is_recording() {
             self.trace.note_blocked(self.links.closed(), &|| self.links.blocked());
@@ -319,8 +345,6 @@ impl Simulator {
         if let Some(taped) = &mut self.taped {
             taped.end_event();
         }
-        self.leave_event();
-        self.judge(result);
     }
 
     /// Adds the buggify calls that have returned true, and the tasks that were preempted, to the record of the event.
@@ -396,17 +420,9 @@ impl Simulator {
         self.end_deadline(node)
     }
 
-    /// Like [`execute`](Self::execute), but not inlined: for other orders of events than by time.
+    /// Lets `event` happen. If it goes to a paused node, it waits until the node goes on.
     #[inline(never)]
-    fn execute_rare(&mut self, adapter: &mut dyn AnyAdapter, event: Event) -> Checked {
-        self.execute::<false>(adapter, event)
-    }
-
-    /// Lets `event` happen. If it goes to a paused node, it waits until the node goes on. `IS_HOT` is true in the main
-    /// event loop, which inlines the delivery of messages.
-    // Inlined, so that an event that was just taken from the queue is not copied again.
-    #[inline(always)]
-    fn execute<const IS_HOT: bool>(&mut self, adapter: &mut dyn AnyAdapter, event: Event) -> Checked {
+    fn execute(&mut self, adapter: &mut dyn AnyAdapter, event: Event) -> Checked {
         self.trace.fold(event.trace_tag());
         if !self.paused.is_empty()
             && let Some(node) = event.receiver()
@@ -417,8 +433,7 @@ impl Simulator {
             return Ok(());
         }
         match event {
-            Event::Deliver { from, to, kind, letter } if IS_HOT => self.deliver(adapter, from, to, kind, letter),
-            Event::Deliver { from, to, kind, letter } => self.deliver_rare(adapter, from, to, kind, letter),
+            Event::Deliver { from, to, kind, letter } => self.deliver(adapter, from, to, kind, letter),
             Event::DeliverStaleCopy { from, to, kind, letter } => {
                 self.deliver_stale_copy(adapter, from, to, kind, letter)
             }

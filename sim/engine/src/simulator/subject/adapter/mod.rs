@@ -23,13 +23,14 @@ pub use searched::{Searched, SearchedSubject};
 pub(crate) use slots::Handle;
 pub use typed::Adapter;
 pub use views::AnyNode;
-pub(crate) use views::{AnyDisk, DiskChange, DiskState, Shown};
+pub(crate) use views::{AnyDisk, DiskChange, DiskState, NewProgress, Shown};
 
 use std::io;
 use std::path::Path;
 
 use super::{
     Claim, ImplicitClaim, LeadershipMessage, LogEntry, MachineEvent, Observation, RequestId, Response, Setup, Silence,
+    Subject,
 };
 use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::histories::linearizability::{Access, Outcome, Verb};
@@ -85,6 +86,8 @@ pub trait AnyAdapter {
     // ---- Disks ----
 
     fn disk(&self, node: NodeId) -> &dyn AnyDisk;
+    /// True if some disk shows the state of a Raft.
+    fn shows_disks(&self) -> bool;
     /// Sets `held` of each node to the last index up to which its disk [holds](AnyDisk::holds) `log`.
     fn update_held(&self, log: &[LogEntry], held: &mut PerNode<u64>);
     fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk;
@@ -124,7 +127,15 @@ pub trait AnyAdapter {
 /// The simulator, as the adapter calls it during a step of `node`. Most functions are those of
 /// [`Outputs`](super::Outputs).
 pub trait Driver {
-    fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle);
+    fn send(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        message: Handle,
+        stance: Stance,
+    );
     /// The next message binds its sender to `claim`.
     fn claim(&mut self, claim: Claim);
     /// The next message exceeds a limit of the settings.
@@ -236,6 +247,32 @@ impl Leadership {
         match says {
             Some(says) => Self::Says(says),
             None => follows().map_or(Self::Nothing, Self::Follows),
+        }
+    }
+}
+
+/// A summary of [`Leadership`] that travels with a message, so that its delivery need not ask the adapter.
+#[derive(Clone, Copy, Debug)]
+pub enum Stance {
+    /// The sender leads this term.
+    Leads(u64),
+    /// The sender follows the leader of this term.
+    Follows(u64),
+    /// The sender asks for a vote or a pre-vote. [`AnyAdapter::leadership`] has the details.
+    Campaigns,
+    Nothing,
+}
+
+impl Stance {
+    #[inline]
+    fn of<S: Subject>(message: &S::Message) -> Self {
+        match S::says_of_leader(message) {
+            Some(LeadershipMessage::Leads(term)) => Self::Leads(term),
+            Some(_) => Self::Campaigns,
+            None => match S::follows_leader_of(message) {
+                Some(term) => Self::Follows(term),
+                None => Self::Nothing,
+            },
         }
     }
 }

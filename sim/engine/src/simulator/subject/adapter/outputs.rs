@@ -1,6 +1,6 @@
 //! The outputs of a step: they put each value into the adapter, and pass its handle on to the simulator.
 
-use super::{Adapter, Driver, Shown};
+use super::{Adapter, Driver, Shown, Stance};
 use crate::base::{Aside, HostSet, NodeId};
 use crate::simulator::subject::{ChangeOutcome, Disk, ImplicitClaim, Outputs, RequestId, Response, Subject};
 
@@ -16,8 +16,12 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
     fn send(&mut self, to: NodeId, message: S::Message) {
         let (handle, message) = self.adapter.messages.insert(message);
         let (from, kind) = (self.node, S::message_kind(message));
+        let mut stance = Stance::Nothing;
         // The simulator rejects all other messages.
         if to.index() < self.adapter.disks.len() && usize::from(kind) < S::MESSAGE_KINDS.len() {
+            // Both come before other calls, while the compiler still knows the variant of the message.
+            stance = Stance::of::<S>(message);
+            let claim = S::claim(from, to, message);
             if S::OPTIONS.has_limits
                 && let Some(excess) = S::over_limit(
                     self.adapter.upgraded[from.index()].as_deref().unwrap_or(&self.adapter.settings),
@@ -26,11 +30,11 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
             {
                 self.driver.exceed_limit(from, to, excess);
             }
-            if let Some(claim) = S::claim(from, to, message) {
+            if let Some(claim) = claim {
                 self.driver.claim(claim);
             }
         }
-        self.driver.send(self.adapter, from, to, kind, handle);
+        self.driver.send(self.adapter, from, to, kind, handle, stance);
     }
 
     #[inline(always)]

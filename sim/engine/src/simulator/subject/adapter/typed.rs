@@ -109,7 +109,8 @@ impl<S: Subject> Adapter<S> {
                 stepped.out.driver.machine_stepped(node, digest, limit, (machine.awaited_call)(subject));
             }
         }
-        stepped.out.adapter.nodes[node.index()] = stepped.subject.take();
+        // The place is empty, so it needs no code that drops a node.
+        std::mem::forget(std::mem::replace(&mut stepped.out.adapter.nodes[node.index()], stepped.subject.take()));
     }
 
     /// Checks the subject's invariant. `stepped` is the node of the current step.
@@ -305,6 +306,10 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
 
     fn disk(&self, node: NodeId) -> &dyn AnyDisk {
         &self.disks[node.index()]
+    }
+
+    fn shows_disks(&self) -> bool {
+        self.disks.iter().any(|disk| disk.term_and_vote().is_some())
     }
 
     fn update_held(&self, log: &[LogEntry], held: &mut PerNode<u64>) {

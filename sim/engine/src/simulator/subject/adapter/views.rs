@@ -1,6 +1,6 @@
 //! One node and one disk of any subject, as the simulator and the checkers read them.
 
-use crate::base::{Choice, Membership, NodeId, NodeSet, PerNode};
+use crate::base::{Choice, MAX_NODES, Membership, NodeId, NodeSet, PerNode};
 use crate::simulator::subject::{Disk, LogEntry, Observation, Subject, TermAndVote};
 
 /// A running node. Most functions are those of [`Subject`].
@@ -15,8 +15,8 @@ pub trait AnyNode {
     fn coming_memberships(&self, each: &mut dyn FnMut(Membership));
     fn snapshot_term(&self) -> Option<u64>;
     fn state_digest(&self) -> Option<u64>;
-    /// The followers whose progress the node shows. Adds those to `changed` whose progress is not the `known` one.
-    fn observe_progress(&self, known: &PerNode<(u64, u64)>, changed: &mut Vec<(NodeId, u64, u64)>) -> NodeSet;
+    /// The followers whose progress the node shows. Sets `changed` to those whose progress is not the `known` one.
+    fn observe_progress(&self, known: &PerNode<(u64, u64)>, changed: &mut NewProgress) -> NodeSet;
     fn lease_vouchers(&self, now_ns: u64) -> NodeSet;
     fn decided(&self, from: u64) -> Box<dyn Iterator<Item = u64> + '_>;
     fn sizes(&self) -> Vec<(&'static str, u64)>;
@@ -26,6 +26,26 @@ pub trait AnyNode {
     fn busy_tasks(&self, now_ns: u64) -> Option<(u64, u32, Vec<String>)>;
 }
 
+/// The followers whose progress a step of their leader has changed, each with its match index and next index.
+#[derive(Clone, Debug)]
+pub struct NewProgress {
+    followers: [(NodeId, u64, u64); MAX_NODES + 1],
+    len: usize,
+}
+
+impl NewProgress {
+    #[inline]
+    pub(crate) fn followers(&self) -> &[(NodeId, u64, u64)] {
+        &self.followers[..self.len]
+    }
+}
+
+impl Default for NewProgress {
+    fn default() -> Self {
+        Self { followers: [(NodeId(0), 0, 0); _], len: 0 }
+    }
+}
+
 /// What a node shows after a step.
 #[derive(Default)]
 pub struct Shown {
@@ -33,10 +53,10 @@ pub struct Shown {
     pub(crate) deadline_ns: Option<u64>,
     /// False if the node [shows nothing now](Subject::shows_state).
     pub(crate) is_visible: bool,
-    /// True if it shows the state of a Raft.
-    pub(crate) is_raft: bool,
-    /// That state, if it is another than before.
-    pub(crate) changed: Option<Observation>,
+    /// `None` unless it shows the state of a Raft.
+    pub(crate) now: Option<Observation>,
+    /// True if that state is another than before.
+    is_changed: bool,
 }
 
 impl Shown {
@@ -45,18 +65,18 @@ impl Shown {
     pub(super) fn read<S: Subject>(&mut self, subject: &mut S, seen: &Observation) {
         self.is_visible = S::shows_state(subject);
         if self.is_visible && !S::OPTIONS.shows_decided {
-            self.compare(&S::observe(subject), seen);
+            self.now = S::observe(subject);
+            self.is_changed = match &self.now {
+                Some(now) => now != seen,
+                None => false,
+            };
         }
     }
 
-    #[inline(always)]
-    fn compare(&mut self, now: &Option<Observation>, seen: &Observation) {
-        if let Some(now) = now {
-            self.is_raft = true;
-            if now != seen {
-                self.changed = Some(*now);
-            }
-        }
+    /// The state of the Raft, if it is another than before.
+    #[inline]
+    pub(crate) fn changed(&self) -> Option<&Observation> {
+        self.now.as_ref().filter(|_| self.is_changed)
     }
 }
 
@@ -104,15 +124,18 @@ impl<S: Subject> AnyNode for S {
         S::state_digest(self)
     }
 
-    fn observe_progress(&self, known: &PerNode<(u64, u64)>, changed: &mut Vec<(NodeId, u64, u64)>) -> NodeSet {
+    fn observe_progress(&self, known: &PerNode<(u64, u64)>, changed: &mut NewProgress) -> NodeSet {
         let mut followers = NodeSet::default();
+        let mut len = 0;
         for (follower, match_index, next_index) in S::observe_progress(self) {
             followers = followers.with(follower);
             let (known_match, known_next) = known[follower];
             if known_match != match_index || known_next != next_index || next_index == 0 {
-                changed.push((follower, match_index, next_index));
+                changed.followers[len] = (follower, match_index, next_index);
+                len += 1;
             }
         }
+        changed.len = len;
         followers
     }
 

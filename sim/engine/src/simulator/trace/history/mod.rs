@@ -36,6 +36,7 @@ pub(crate) use self::workload::WORKLOAD;
 pub use self::workload::WorkloadVerdict;
 use crate::base::NodeId;
 use crate::histories::linearizability::Access;
+use crate::histories::linearizability::Outcome;
 use crate::model::findings::{Checked, Finding};
 use crate::simulator::subject::{AnyAdapter, Command, Handle, RequestId, Response, SubjectInfo};
 
@@ -150,6 +151,7 @@ impl History {
         adapter: &dyn AnyAdapter,
         id: RequestId,
         response: &Response<Handle>,
+        outcome: Option<Outcome>,
         now: Stamp,
     ) -> Checked {
         self.ops.clear();
@@ -162,7 +164,7 @@ impl History {
         {
             model::add_output(entry, now, output)?;
         }
-        adapter.outcome(answer).map_or(Ok(()), |outcome| self.add_outcome(id, now, outcome))
+        outcome.map_or(Ok(()), |outcome| self.add_outcome(id, now, outcome))
     }
 
     #[inline]

@@ -18,12 +18,13 @@ impl Simulator {
         let mut responses = std::mem::take(&mut self.unfinished.responses);
         for (id, response, is_read) in responses.drain(..) {
             let Some(subject) = adapter.node(node) else { break };
-            let contradiction = self.history.answered(adapter, id, &response, self.stamp()).err();
+            let outcome = if let Response::Done { answer, .. } = &response { adapter.outcome(answer) } else { None };
+            let contradiction = self.history.answered(adapter, id, &response, outcome, self.stamp()).err();
             let contradiction = contradiction.as_deref();
             let answered = Answered { adapter, node, subject, id, response: &response, contradiction, is_read };
             self.observer.answered(&self.cluster, &answered)?;
             let (kind, progress) = match self.history.has_workload() {
-                false => (self.responders.kind_of(adapter, &response, is_read), Progress::None),
+                false => (self.responders.kind_of(&response, outcome.is_some(), is_read), Progress::None),
                 true => self.record_reply(adapter, id, &response)?,
             };
             // The recovery phase needs the response without its contents.

@@ -51,6 +51,12 @@ impl Ambushes {
         *self = Self::default();
     }
 
+    /// True if no fault waits for a moment.
+    #[inline]
+    pub(crate) fn is_idle(&self) -> bool {
+        self.awaited == 0
+    }
+
     /// True if a fault waits for a moment that shows in the role or the commit index of a node.
     pub(crate) fn watch_leaders(&self) -> bool {
         self.awaited & (Moment::LeaderElected.bit() | Moment::LeaderCommits.bit()) != 0

@@ -33,7 +33,7 @@ impl Simulator {
             return;
         }
         if let Some(deadline_ns) = self.deadline_ns(adapter, node) {
-            let mut alarm_ns = self.cluster.clocks[node].world_ns(deadline_ns).max(self.cluster.now_ns);
+            let mut alarm_ns = self.cluster.clocks.world_ns(node, deadline_ns).max(self.cluster.now_ns);
             if let Some(taped) = &self.taped {
                 alarm_ns = taped.alarm_ns(node, self.cluster.now_ns, alarm_ns);
             }

@@ -7,21 +7,31 @@ use crate::simulator::world::{Checked, Observer, Simulator, VoteRequest};
 
 impl Simulator {
     /// Records what a message says. Called before `node` handles it.
-    #[inline(always)]
+    #[inline(never)]
     pub(crate) fn note_leadership(&mut self, from: NodeId, node: NodeId, leadership: Leadership) {
         match leadership {
-            Leadership::Says(LeadershipMessage::Leads(term)) if term >= self.cluster.seen(node).term_and_vote.term => {
-                let timer_ns = self.cluster.timer_ns(node);
-                self.cluster.view.leader_contacts.heard(node, term, timer_ns);
-            }
-            // A leader of an earlier term does not lead any more.
-            Leadership::Says(LeadershipMessage::Leads(_)) | Leadership::Nothing => {}
-            Leadership::Follows(term) => {
-                self.cluster.view.shows_followers = true;
-                self.observer.followed(&self.cluster, node, from, term);
-            }
+            Leadership::Says(LeadershipMessage::Leads(term)) => self.note_leader(node, term),
             Leadership::Says(said) => self.note_vote_request(from, node, said),
+            Leadership::Follows(term) => self.note_follower(from, node, term),
+            Leadership::Nothing => {}
         }
+    }
+
+    /// Records that `node` hears from the leader of `term`.
+    #[inline(always)]
+    pub(super) fn note_leader(&mut self, node: NodeId, term: u64) {
+        // A leader of an earlier term does not lead any more.
+        if term >= self.cluster.seen(node).term_and_vote.term {
+            let timer_ns = self.cluster.timer_ns(node);
+            self.cluster.view.leader_contacts.heard(node, term, timer_ns);
+        }
+    }
+
+    /// Reports that `leader` hears that `follower` follows it in `term`.
+    #[inline(always)]
+    pub(super) fn note_follower(&mut self, follower: NodeId, leader: NodeId, term: u64) {
+        self.cluster.view.shows_followers = true;
+        self.observer.followed(&self.cluster, leader, follower, term);
     }
 
     /// Records the vote request that `voter` is about to be stepped with, and the state of the voter before that.

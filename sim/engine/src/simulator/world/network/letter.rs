@@ -1,7 +1,7 @@
 //! Messages under way. The adapter keeps their contents, and the queue moves only [`Letter`]s, which are a few bytes
 //! long.
 
-use crate::simulator::subject::Handle;
+use crate::simulator::subject::adapter::{Handle, Stance};
 use crate::simulator::trace::Source;
 
 /// Stands for a message under way.
@@ -10,6 +10,7 @@ pub struct Letter {
     pub message: Handle,
     /// The [generation](crate::simulator::world::nodes::host::Host::generation) of the sender when it sent the message.
     pub(crate) generation: u8,
+    pub(crate) stance: Stance,
 }
 
 impl Letter {

@@ -46,10 +46,10 @@ struct Link {
     /// False once the link has carried its [first](FIRST_MESSAGES) messages.
     is_new: bool,
     /// Each of these is made when it is first used.
-    loss: Option<Choice>,
-    duplication: Option<Choice>,
-    reordering: Option<Choice>,
-    stale: Option<Choice>,
+    loss: Option<Box<Choice>>,
+    duplication: Option<Box<Choice>>,
+    reordering: Option<Box<Choice>>,
+    stale: Option<Box<Choice>>,
 }
 
 /// When the copies of a message arrive, in nanoseconds from now. `None` for a copy that does not.
@@ -75,7 +75,7 @@ pub(crate) enum Passage {
 
 impl Link {
     #[cold]
-    fn new(choices: Choices, from: NodeId, to: NodeId, message_kind: u8) -> Box<Self> {
+    fn new(choices: &Choices, from: NodeId, to: NodeId, message_kind: u8) -> Box<Self> {
         Box::new(Self {
             latency: choices.of_link(Kind::Latency, from, to, message_kind),
             is_new: true,
@@ -87,11 +87,37 @@ impl Link {
     }
 }
 
-/// Draws whether a fault with a chance of `ppm` in a million happens. If so, returns its stream, which `new` makes on
-/// first use.
+/// Draws the latency of a message: by the link's `own` distribution if it has one, and otherwise within `usual_ns`.
 #[inline(always)]
-fn draw_fault(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) -> Option<&mut Choice> {
-    let stream = (ppm > 0).then(|| stream.get_or_insert_with(new))?;
+fn draw_latency_ns(
+    stream: &mut Choice,
+    own: Option<&LinkLatency>,
+    usual_ns: (u64, u64),
+    counts: &mut FaultCounts,
+) -> u64 {
+    let Some(own) = own else { return stream.within(usual_ns) };
+    let delay_ns = own.draw_ns(stream);
+    counts[FaultClass::UnevenLatency] += u64::from(delay_ns > usual_ns.1);
+    delay_ns
+}
+
+/// The kind of a stream, and its sender, receiver and message type.
+type StreamKey = (Kind, NodeId, NodeId, u8);
+
+/// Draws whether a fault with a chance of `ppm` in a million happens. If so, returns its stream, which is made on first
+/// use.
+#[inline(always)]
+fn draw_fault<'a>(
+    stream: &'a mut Option<Box<Choice>>,
+    ppm: u32,
+    choices: &Choices,
+    key: StreamKey,
+) -> Option<&'a mut Choice> {
+    #[cold]
+    fn new(choices: &Choices, (kind, from, to, message_kind): StreamKey) -> Box<Choice> {
+        Box::new(choices.of_link(kind, from, to, message_kind))
+    }
+    let stream = (ppm > 0).then(|| stream.get_or_insert_with(|| new(choices, key)))?;
     stream.chance_ppm(ppm).then_some(stream)
 }
 
@@ -138,40 +164,51 @@ impl Links {
         self.links.iter_mut().for_each(|link| *link = None);
     }
 
-    /// Decides when a message arrives, or that it is lost.
+    /// The chance in ppm that this link loses a message. `None` if it can do worse than that, or has its own latencies.
     #[inline(always)]
-    pub(crate) fn route(&mut self, from: NodeId, to: NodeId, message_kind: u8, counts: &mut FaultCounts) -> Arrivals {
-        if !self.is_plain {
-            return self.route_with_faults(from, to, message_kind, counts);
+    fn plain_loss_ppm(&self, from: NodeId, to: NodeId) -> Option<u32> {
+        if self.is_plain {
+            return Some(self.network.loss_ppm);
         }
-        self.route_plainly(from, to, message_kind, self.network.loss_ppm, counts)
+        (self.calm.contains(from) && self.calm.contains(to)).then_some(0)
     }
 
-    /// Like `route`, on a link that can only lose a message.
+    /// A fast path for [`route`](Self::route), on a link that can only lose a message and already has its streams.
+    /// Returns `None` for other links, and draws nothing then.
     #[inline(always)]
-    fn route_plainly(
+    pub(crate) fn route_plainly(
         &mut self,
         from: NodeId,
         to: NodeId,
         message_kind: u8,
-        loss_ppm: u32,
         counts: &mut FaultCounts,
-    ) -> Arrivals {
-        let latency_ns = self.network.latency_ns;
-        let link = self.link_unless_lost(from, to, message_kind, loss_ppm, counts);
-        Arrivals { first_ns: link.map(|link| link.latency.within(latency_ns)), ..Arrivals::default() }
+    ) -> Option<Arrivals> {
+        let loss_ppm = self.plain_loss_ppm(from, to)?;
+        let index = self.index_of(from, to, message_kind);
+        let link = self.links.get_mut(index)?.as_deref_mut()?;
+        if loss_ppm > 0 && link.loss.as_mut()?.chance_ppm(loss_ppm) {
+            counts[FaultClass::Loss] += 1;
+            return Some(Arrivals::default());
+        }
+        Some(Arrivals { first_ns: Some(link.latency.within(self.network.latency_ns)), ..Arrivals::default() })
     }
 
-    /// Like `route`, for networks that do more than lose messages.
-    #[inline(never)]
-    fn route_with_faults(&mut self, from: NodeId, to: NodeId, message_kind: u8, counts: &mut FaultCounts) -> Arrivals {
+    #[inline(always)]
+    fn index_of(&self, from: NodeId, to: NodeId, message_kind: u8) -> usize {
+        (from.index() * self.nodes + to.index()) * self.message_kinds + usize::from(message_kind)
+    }
+
+    /// Decides when the copies of a message arrive, or that it is lost.
+    #[inline]
+    pub(crate) fn route(&mut self, from: NodeId, to: NodeId, message_kind: u8, counts: &mut FaultCounts) -> Arrivals {
         // An exhaustive search has called `stop_drawing`.
         if self.links.is_empty() {
             return Arrivals { first_ns: Some(0), ..Arrivals::default() };
         }
-        let is_calm = self.calm.contains(from) && self.calm.contains(to);
-        if is_calm {
-            return self.route_plainly(from, to, message_kind, 0, counts);
+        if let Some(loss_ppm) = self.plain_loss_ppm(from, to) {
+            let latency_ns = self.network.latency_ns;
+            let link = self.link_unless_lost(from, to, message_kind, loss_ppm, counts);
+            return Arrivals { first_ns: link.map(|link| link.latency.within(latency_ns)), ..Arrivals::default() };
         }
         let network = self.network;
         let choices = self.choices;
@@ -182,22 +219,14 @@ impl Links {
         link.is_new = link.is_new && network.first_ppm > 0 && link.latency.drawn() < FIRST_MESSAGES;
         let network = if link.is_new { network.at_first() } else { network };
         let Network { latency_ns, duplication_ppm, reordering_ppm, reordering_ns, stale_ppm, stale_ns, .. } = network;
-        let mut travel_ns = |latencies: &mut Choice| match latency {
-            None => latencies.within(latency_ns),
-            Some(latency) => {
-                let delay_ns = latency.draw_ns(latencies);
-                counts[FaultClass::UnevenLatency] += u64::from(delay_ns > latency_ns.1);
-                delay_ns
-            }
-        };
-        let mut delay_ns = travel_ns(&mut link.latency);
-        let stream = |kind| move || choices.of_link(kind, from, to, message_kind);
-        let held_back_ns = draw_fault(&mut link.reordering, reordering_ppm, stream(Kind::Reordering))
+        let mut delay_ns = draw_latency_ns(&mut link.latency, latency.as_ref(), latency_ns, counts);
+        let key = |kind| (kind, from, to, message_kind);
+        let held_back_ns = draw_fault(&mut link.reordering, reordering_ppm, &choices, key(Kind::Reordering))
             .map(|reordering| reordering.within((0, reordering_ns)));
         delay_ns += held_back_ns.unwrap_or(0);
-        let is_double = draw_fault(&mut link.duplication, duplication_ppm, stream(Kind::Duplication)).is_some();
-        let again_ns = is_double.then(|| travel_ns(&mut link.latency));
-        let stale_ns = draw_fault(&mut link.stale, stale_ppm, stream(Kind::StaleReplay))
+        let is_double = draw_fault(&mut link.duplication, duplication_ppm, &choices, key(Kind::Duplication)).is_some();
+        let again_ns = is_double.then(|| draw_latency_ns(&mut link.latency, latency.as_ref(), latency_ns, counts));
+        let stale_ns = draw_fault(&mut link.stale, stale_ppm, &choices, key(Kind::StaleReplay))
             .map(|stale| delay_ns + stale.within((stale_ns / 8, stale_ns)));
         counts[FaultClass::Reordering] += u64::from(held_back_ns.is_some());
         counts[FaultClass::Duplication] += u64::from(is_double);
@@ -214,13 +243,14 @@ impl Links {
         loss_ppm: u32,
         counts: &mut FaultCounts,
     ) -> Option<&mut Link> {
-        let index = (from.index() * self.nodes + to.index()) * self.message_kinds + usize::from(message_kind);
-        let choices = self.choices;
+        let index = self.index_of(from, to, message_kind);
+        let choices = &self.choices;
         let link = self.links[index].get_or_insert_with(move || Link::new(choices, from, to, message_kind));
-        let is_lost =
-            draw_fault(&mut link.loss, loss_ppm, || choices.of_link(Kind::Loss, from, to, message_kind)).is_some();
-        counts[FaultClass::Loss] += u64::from(is_lost);
-        (!is_lost).then_some(link)
+        if draw_fault(&mut link.loss, loss_ppm, choices, (Kind::Loss, from, to, message_kind)).is_some() {
+            counts[FaultClass::Loss] += 1;
+            return None;
+        }
+        Some(link)
     }
 
     /// Changes the `arrivals` of a message as scripts have asked for its link.

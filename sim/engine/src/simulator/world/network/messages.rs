@@ -2,8 +2,9 @@
 
 use crate::base::NodeId;
 use crate::model::plan::{FaultClass, Moment};
+use crate::simulator::subject::adapter::Stance;
 use crate::simulator::subject::{AnyAdapter, Handle, SubjectInfo};
-use crate::simulator::trace::{Message, Sent, What};
+use crate::simulator::trace::{Message, Sent, Source, What};
 use crate::simulator::world::{Arrivals, Checked, Envelope, Event, HeldMessage, Letter, Observer, Passage, Simulator};
 
 /// The network stops duplicating messages while more events than this wait in the queue. If a protocol answers each
@@ -13,9 +14,50 @@ const CROWDED: usize = 500;
 impl Simulator {
     /// Sends a message in the current step: decides how many copies arrive and when, and schedules them.
     #[inline(always)]
-    pub(crate) fn route(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
+    pub(crate) fn route(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        message: Handle,
+        stance: Stance,
+    ) {
+        if self.is_plain
+            && self.traffic.is_none()
+            && self.ambushes.is_idle()
+            && let Some(Arrivals { first_ns, .. }) = self.links.route_plainly(from, to, kind, &mut self.counts)
+        {
+            self.hash_send(to, kind, u8::from(first_ns.is_some()));
+            match first_ns {
+                Some(first_ns) => self.post_inlined::<true>(first_ns, from, to, kind, message, stance),
+                None => adapter.drop_message(message),
+            }
+        } else {
+            self.route_with_faults(adapter, from, to, kind, message, stance);
+        }
+    }
+
+    /// Adds a send to the trace hash. So the hash exposes an order of sends that does not depend on the seed alone.
+    #[inline(always)]
+    fn hash_send(&mut self, to: NodeId, kind: u8, copies: u8) {
+        // The 10 in the high bits marks a send. The receiver, the kind and the number of copies have a byte each.
+        self.trace.fold(10 << 32 | u64::from(to.0) << 16 | u64::from(kind) << 8 | u64::from(copies));
+    }
+
+    /// Like [`route`](Self::route), for all links and all runs.
+    #[inline(never)]
+    fn route_with_faults(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        message: Handle,
+        stance: Stance,
+    ) {
         if self.cluster.is_searched {
-            return self.post_rare(0, from, to, kind, message);
+            return self.post(0, from, to, kind, message, stance);
         }
         let disturbs = self.ambushes.watch_candidates() && self.disturbs(adapter, to, &message);
         let mut arrivals = self.links.route(from, to, kind, &mut self.counts);
@@ -31,20 +73,16 @@ impl Simulator {
         if let Some(traffic) = &mut self.traffic {
             arrivals = traffic.carry(self.cluster.now_ns, from, to, adapter.message_bytes(&message), arrivals);
         }
-        // The trace hash includes the order of sends, so it exposes an order that does not depend on the seed alone.
-        // The 10 in the high bits marks a send. The receiver, the kind and the number of copies have a byte each.
-        let copies = u64::from(arrivals.first_ns.is_some()) + u64::from(arrivals.again_ns.is_some());
-        self.trace.fold(10 << 32 | u64::from(to.0) << 16 | u64::from(kind) << 8 | copies);
-        self.trace.note_sent(|| {
-            let Message { to, message, says, .. } =
-                describe(adapter, &self.cluster.subject, (from, to, kind), &message);
-            Sent { to, message, says, copies: copies as u8 }
-        });
+        let copies = u8::from(arrivals.first_ns.is_some()) + u8::from(arrivals.again_ns.is_some());
+        self.hash_send(to, kind, copies);
+        if self.trace.is_recording() {
+            self.note_send(adapter, (from, to, kind), &message, copies);
+        }
         if arrivals.again_ns.is_some() || arrivals.stale_ns.is_some() {
-            self.post_copies(adapter, arrivals, from, to, kind, &message);
+            self.post_copies(adapter, arrivals, (from, to, kind), &message, stance);
         }
         match arrivals.first_ns {
-            Some(first_ns) => self.post(first_ns, from, to, kind, message),
+            Some(first_ns) => self.post_inlined::<false>(first_ns, from, to, kind, message, stance),
             None => adapter.drop_message(message),
         }
         self.notice(Moment::Sent { kind }, from, to);
@@ -53,55 +91,78 @@ impl Simulator {
         }
     }
 
+    /// Adds a sent message to the record of the current event.
+    #[cold]
+    fn note_send(&mut self, adapter: &dyn AnyAdapter, header: (NodeId, NodeId, u8), message: &Handle, copies: u8) {
+        self.trace.note_sent(|| {
+            let Message { to, message, says, .. } = describe(adapter, &self.cluster.subject, header, message);
+            Sent { to, message, says, copies }
+        });
+    }
+
     /// Sends the second copy of a message, and the one that arrives long after the others.
     #[cold]
     fn post_copies(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         Arrivals { again_ns, stale_ns, .. }: Arrivals,
-        from: NodeId,
-        to: NodeId,
-        kind: u8,
+        (from, to, kind): (NodeId, NodeId, u8),
         message: &Handle,
+        stance: Stance,
     ) {
         if let Some(again_ns) = again_ns {
-            self.post_rare(again_ns, from, to, kind, adapter.copy_message(message));
+            self.post(again_ns, from, to, kind, adapter.copy_message(message), stance);
         }
         if let Some(stale_ns) = stale_ns {
-            let letter = self.seal(from, to, adapter.copy_message(message));
+            let letter =
+                Letter { message: adapter.copy_message(message), generation: self.hosts[from].generation, stance };
+            self.report_copy::<false>(from, to, letter.place());
             self.growth.stale_to_come += 1;
             self.queue.push(self.cluster.now_ns + stale_ns, Event::DeliverStaleCopy { from, to, kind, letter });
         }
     }
 
     /// Puts one copy of a message on its way, which takes `delay_ns`.
+    #[inline(never)]
+    fn post(&mut self, delay_ns: u64, from: NodeId, to: NodeId, kind: u8, message: Handle, stance: Stance) {
+        self.post_inlined::<false>(delay_ns, from, to, kind, message, stance);
+    }
+
+    /// Like [`post`](Self::post), for first copies. `IS_PLAIN` may be true only in a [plain](Self::is_plain) run.
     #[inline(always)]
-    fn post(&mut self, delay_ns: u64, from: NodeId, to: NodeId, kind: u8, message: Handle) {
-        let letter = self.seal(from, to, message);
+    fn post_inlined<const IS_PLAIN: bool>(
+        &mut self,
+        delay_ns: u64,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        message: Handle,
+        stance: Stance,
+    ) {
+        self.report_copy::<IS_PLAIN>(from, to, message.place());
         let mut at_ns = self.cluster.now_ns + delay_ns;
         if let Some(connections) = &mut self.connections {
-            at_ns = connections.sent(letter.place(), from, to, at_ns);
+            at_ns = connections.sent(message.place(), from, to, at_ns);
         }
-        self.queue.push_inlined(at_ns, Event::Deliver { from, to, kind, letter });
+        let generation = self.hosts[from].generation;
+        self.queue.push_inlined(at_ns, || Event::Deliver {
+            from,
+            to,
+            kind,
+            letter: Letter { message, generation, stance },
+        });
     }
 
-    /// Like [`post`](Self::post), but not inlined: for second copies, and for exhaustive searches.
-    #[cold]
-    #[inline(never)]
-    fn post_rare(&mut self, delay_ns: u64, from: NodeId, to: NodeId, kind: u8, message: Handle) {
-        self.post(delay_ns, from, to, kind, message);
-    }
-
-    /// Makes the letter for one copy of a message, and reports that it is sent.
+    /// Reports that one copy of a message is sent. `place` is that of its [letter](Letter::place).
     #[inline(always)]
-    fn seal(&mut self, from: NodeId, to: NodeId, message: Handle) -> Letter {
-        let letter = Letter { message, generation: self.hosts[from].generation };
-        self.observer.sent(&self.cluster, &Envelope { place: letter.place(), from, to }, self.trace.events);
-        self.trace.leads_to(letter.source());
-        if let Some(taped) = &mut self.taped {
-            taped.posted(letter.place());
+    fn report_copy<const IS_PLAIN: bool>(&mut self, from: NodeId, to: NodeId, place: u32) {
+        self.observer.sent(&self.cluster, &Envelope { place, from, to }, self.trace.events);
+        if !IS_PLAIN {
+            self.trace.leads_to(Source::Letter(place));
+            if let Some(taped) = &mut self.taped {
+                taped.posted(place);
+            }
         }
-        letter
     }
 
     /// Makes another copy of a message that is under way, and reports it as sent. `link` has the sender first.
@@ -117,11 +178,12 @@ impl Simulator {
         letter
     }
 
-    /// A message arrives.
+    /// Like [`deliver`](Self::deliver), for the event loop. `IS_PLAIN` may be true only in a
+    /// [plain](Self::is_plain) run.
     // Whether it gets through is decided on arrival. So a message arrives even if its sender has crashed since, or if
     // there was a partition when it was sent that is over now.
     #[inline(always)]
-    pub(crate) fn deliver(
+    pub(crate) fn deliver_inlined<const IS_PLAIN: bool>(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         from: NodeId,
@@ -138,25 +200,30 @@ impl Simulator {
             return Ok(());
         }
         if self.cluster.open_step(to).is_none() {
-            self.note_leadership(from, to, adapter.leadership(&letter.message));
+            match letter.stance {
+                Stance::Leads(term) => self.note_leader(to, term),
+                Stance::Follows(term) => self.note_follower(from, to, term),
+                Stance::Campaigns => self.note_leadership(from, to, adapter.leadership(&letter.message)),
+                Stance::Nothing => {}
+            }
         }
         self.observer.delivered(&self.cluster, &Envelope { place: letter.place(), from, to });
         self.deliveries += 1;
-        if let Some(taped) = &mut self.taped {
+        if !IS_PLAIN && let Some(taped) = &mut self.taped {
             taped.delivered(self.cluster.now_ns, to, letter.place());
         }
-        if self.trace.is_recording() {
+        if !IS_PLAIN && self.trace.is_recording() {
             self.note_delivery(adapter, from, to, kind, &letter);
         }
-        self.step_inlined(adapter, to, |driver, adapter, local_ns| {
+        self.step_inlined(adapter, to, IS_PLAIN, |driver, adapter, local_ns| {
             adapter.receive(driver, to, local_ns, from, letter.message);
         })?;
         if self.cluster.view.vote_request.is_some() { self.end_vote_request() } else { Ok(()) }
     }
 
-    /// Like [`deliver`](Self::deliver), but not inlined.
+    /// A message arrives.
     #[inline(never)]
-    pub(crate) fn deliver_rare(
+    pub(crate) fn deliver(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         from: NodeId,
@@ -164,7 +231,7 @@ impl Simulator {
         kind: u8,
         letter: Letter,
     ) -> Checked {
-        self.deliver(adapter, from, to, kind, letter)
+        self.deliver_inlined::<false>(adapter, from, to, kind, letter)
     }
 
     /// Called when a message arrives on an open link. Returns why it is lost anyway, or `None` if the node receives it.
@@ -197,7 +264,7 @@ impl Simulator {
             return Ok(());
         }
         let before = self.deliveries;
-        let result = self.deliver_rare(adapter, from, to, kind, letter);
+        let result = self.deliver(adapter, from, to, kind, letter);
         self.counts[FaultClass::StaleReplay] += self.deliveries - before;
         result
     }
@@ -211,18 +278,22 @@ impl Simulator {
     }
 
     /// Drops a message, and notes `why` in the trace.
+    #[inline]
+    pub(crate) fn drop_message(&mut self, adapter: &mut dyn AnyAdapter, message: HeldMessage, why: &'static str) {
+        if self.trace.is_recording() {
+            self.note_drop(adapter, &message, why);
+        }
+        adapter.drop_message(message.letter.message);
+    }
+
     #[cold]
-    pub(crate) fn drop_message(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        HeldMessage { from, to, kind, letter }: HeldMessage,
-        why: &'static str,
-    ) {
+    #[inline(never)]
+    fn note_drop(&mut self, adapter: &dyn AnyAdapter, message: &HeldMessage, why: &'static str) {
+        let HeldMessage { from, to, kind, ref letter } = *message;
         let drop =
             || What::Drop { message: describe(adapter, &self.cluster.subject, (from, to, kind), &letter.message), why };
         self.trace.note(self.cluster.now_ns, Some(to), letter.source(), drop);
         self.trace.note_details(|details| details.meaning = adapter.meaning_of(&letter.message));
-        adapter.drop_message(letter.message);
     }
 }
 

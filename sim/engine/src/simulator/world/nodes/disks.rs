@@ -13,8 +13,20 @@ use crate::simulator::world::{Checked, Simulator};
 impl Simulator {
     // ---- Writes that start and complete ----
 
-    /// Starts a write that `node` asks for in the current step.
+    /// A fast path: true only if [`start_write`](Self::start_write) would do nothing but complete the next write of
+    /// `node` at the end of this step.
     #[inline(always)]
+    pub(crate) fn is_write_instant(&self, node: NodeId) -> bool {
+        if self.write_ns != (0, 0) || !self.is_plain || !self.ambushes.is_idle() {
+            return false;
+        }
+        let host = &self.hosts[node];
+        let is_healthy = host.slow.is_none() && host.stalled_until_ns == 0 && host.failing.is_none();
+        is_healthy && host.writes.is_empty()
+    }
+
+    /// Starts a write that `node` asks for in the current step.
+    #[inline(never)]
     pub(crate) fn start_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
         self.notice_write(adapter, node, &write);
         let mut delay_ns = self.draw_write_ns(node);

@@ -1,6 +1,6 @@
 //! What nodes and disks show: reported to the observer, and recorded in the view.
 
-use crate::base::{Aside, NodeId};
+use crate::base::{Aside, Membership, NodeId, push_to_long_list};
 use crate::simulator::subject::{AnyAdapter, AnyNode, DiskChange, DiskState, LogEntry, Observation, Role, Shown};
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::view::Link;
@@ -49,9 +49,8 @@ impl Simulator {
         shown: &Shown,
         is_new_alarm: bool,
     ) -> Checked {
-        let is_new = self.observe_unhashed(adapter, node, subject, shown, is_new_alarm)?;
-        let has_changed_earlier = std::mem::take(&mut self.unfinished.has_shown_change);
-        if is_new | has_changed_earlier {
+        self.observe_unhashed(adapter, node, subject, shown, is_new_alarm)?;
+        if std::mem::take(&mut self.unfinished.has_shown_change) {
             let seen = self.cluster.seen(node);
             // Each word packs two numbers for the hash. A role needs 2 bits, and a term rarely more than 20.
             let term_and_commit = seen.term_and_vote.term ^ (seen.commit_index << 20);
@@ -77,12 +76,12 @@ impl Simulator {
         let mut shown = Shown::default();
         adapter.show(node, self.cluster.seen(node), &mut shown);
         if let Some(subject) = adapter.node(node) {
-            self.unfinished.has_shown_change |= self.observe_unhashed(adapter, node, subject, &shown, false)?;
+            self.observe_unhashed(adapter, node, subject, &shown, false)?;
         }
         Ok(())
     }
 
-    /// Like [`observe`](Self::observe), without the trace hash. Returns true if the node shows a change.
+    /// Like [`observe`](Self::observe), without the trace hash.
     #[inline(always)]
     fn observe_unhashed(
         &mut self,
@@ -91,8 +90,8 @@ impl Simulator {
         subject: &dyn AnyNode,
         shown: &Shown,
         is_new_alarm: bool,
-    ) -> Checked<bool> {
-        if self.trace.is_recording() || (shown.changed.is_some() && self.ambushes.watch_leaders()) {
+    ) -> Checked {
+        if self.trace.is_recording() || (self.ambushes.watch_leaders() && shown.changed().is_some()) {
             self.observe_watched(adapter, node, subject, shown, is_new_alarm)
         } else {
             self.observe_subject(adapter, node, subject, shown)
@@ -109,11 +108,11 @@ impl Simulator {
         subject: &dyn AnyNode,
         shown: &Shown,
         is_new_alarm: bool,
-    ) -> Checked<bool> {
+    ) -> Checked {
         let before = self.remember(node, shown, is_new_alarm);
         let result = self.observe_subject(adapter, node, subject, shown);
         match result {
-            Ok(_) => self.tell_changes(adapter, node, &before),
+            Ok(()) => self.tell_changes(adapter, node, &before),
             Err(_) => self.tell_failed_step(adapter, node, &before, subject, shown),
         }
         self.notice_leader(node, &before);
@@ -121,7 +120,7 @@ impl Simulator {
         result
     }
 
-    /// Reports and records what the node shows. Returns true if that has changed.
+    /// Reports and records what the node shows. Sets `has_shown_change` if that has changed.
     #[inline(always)]
     fn observe_subject(
         &mut self,
@@ -129,19 +128,23 @@ impl Simulator {
         node: NodeId,
         subject: &dyn AnyNode,
         shown: &Shown,
-    ) -> Checked<bool> {
+    ) -> Checked {
         if !shown.is_visible {
-            return Ok(false);
+            return Ok(());
         }
         if self.cluster.subject.options.shows_decided {
-            return self.observe_decided(adapter, node, subject);
+            self.unfinished.has_shown_change |= self.observe_decided(adapter, node, subject)?;
+            return Ok(());
         }
-        let now = shown.changed.as_ref().unwrap_or(self.cluster.seen(node));
-        if shown.is_raft && now.role == Role::Leader {
+        let Some(now) = &shown.now else { return Ok(()) };
+        if now.role == Role::Leader {
             self.observer.leads(&self.cluster, node, now, subject)?;
         }
-        let Some(now) = &shown.changed else { return Ok(false) };
-        self.observe_change(adapter, node, now, subject).map(|()| true)
+        if let Some(now) = shown.changed() {
+            self.observe_change(adapter, node, now, subject)?;
+            self.unfinished.has_shown_change = true;
+        }
+        Ok(())
     }
 
     /// Reports and records the changed state of a node part by part, as [`Observer`] describes.
@@ -159,14 +162,40 @@ impl Simulator {
             return Ok(());
         }
         let seen = &mut self.cluster.view.nodes[node].seen;
-        let before = std::mem::replace(seen, Observation { log_changed_from: None, ..*now });
-        let mut change = Change::new(adapter, node, &before, now);
+        let before = std::mem::replace(seen, *now);
+        seen.log_changed_from = None;
+        if before.role != now.role || before.term_and_vote != now.term_and_vote || before.membership != now.membership {
+            return self.observe_large_change(adapter, node, &before, now, subject);
+        }
+        self.observe_indexes(Change::of_indexes(adapter, node, &before, now), subject)
+    }
+
+    /// The rest of [`observe_change`](Self::observe_change), if the role, term, vote or configuration has changed.
+    #[cold]
+    #[inline(never)]
+    fn observe_large_change(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        before: &Observation,
+        now: &Observation,
+        subject: &dyn AnyNode,
+    ) -> Checked {
+        let mut change = Change::new(adapter, node, before, now);
         if (before.role, before.term_and_vote) != (now.role, now.term_and_vote) {
             change.resumes = change.is_elected
                 && (before.role, before.term_and_vote) == (Role::Follower, now.term_and_vote)
                 && self.cluster.view.leaders.get(&change.term()) == Some(&node);
             self.observe_role(&change)?;
         }
+        self.observe_indexes(change, subject)
+    }
+
+    /// Reports and records all parts of `change` that come after the role.
+    // Inlined, so that the checks of elections and configurations vanish from the frequent path.
+    #[inline(always)]
+    fn observe_indexes(&mut self, mut change: Change, subject: &dyn AnyNode) -> Checked {
+        let Change { adapter, node, before, now, .. } = change;
         let has_same_log = (before.last_index, before.snapshot_index) == (now.last_index, now.snapshot_index);
         if !has_same_log || now.log_changed_from.is_some() {
             self.features.evidence.leader_appends +=
@@ -229,7 +258,14 @@ impl Simulator {
         for index in first..now.last_index + 1 {
             // A checker notices that the log has a hole.
             let Some(entry) = subject.log_entry(index) else { break };
-            self.observe_entry(change, index, entry, subject)?;
+            let view = &self.cluster.view;
+            let known = view.links.find(index, entry.term);
+            // Most entries hold no configuration, and other logs have shown that they do not.
+            if known.is_some() && view.configurations.known_at(index, entry.term).is_none() {
+                self.observe_entry(change, index, entry, known, None)?;
+            } else {
+                self.observe_other_entry(change, index, entry, subject)?;
+            }
         }
         Ok(())
     }
@@ -271,16 +307,25 @@ impl Simulator {
         Ok(first)
     }
 
-    /// Reports and records that the node's log has gained `entry` at `index`.
+    /// Like [`observe_entry`](Self::observe_entry), for an entry that may hold a configuration.
+    #[inline(never)]
+    fn observe_other_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &dyn AnyNode) -> Checked {
+        let known = self.cluster.view.links.find(index, entry.term);
+        self.observe_entry(change, index, entry, known, subject.log_membership(index))
+    }
+
+    /// Reports and records that the node's log has gained `entry` at `index`. [`Appended`] describes the arguments.
     #[inline(always)]
-    fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &dyn AnyNode) -> Checked {
+    fn observe_entry(
+        &mut self,
+        change: &Change,
+        index: u64,
+        entry: LogEntry,
+        known: Option<Link>,
+        membership: Option<Membership>,
+    ) -> Checked {
         let node = change.node;
-        let view = &self.cluster.view;
-        let previous_term = view.nodes[node].log.last().map_or(0, |previous| previous.term);
-        let known = view.links.find(index, entry.term);
-        // Most entries hold no configuration, and other logs have shown that they do not.
-        let may_hold = known.is_none() || view.configurations.known_at(index, entry.term).is_some();
-        let membership = if may_hold { subject.log_membership(index) } else { None };
+        let previous_term = self.cluster.view.nodes[node].log.last().map_or(0, |previous| previous.term);
         let is_operated = membership.is_some() && (self.hosts[node].operations > 0 || self.hosts[node].gets_operation);
         let appended = Appended { index, entry, previous_term, known, membership, is_operated };
         if self.furthest[node].entry < (entry.term, index) {
@@ -298,7 +343,7 @@ impl Simulator {
         if let Some(membership) = membership {
             view.configurations.record(node, (index, entry.term), membership);
         }
-        view.nodes[node].log.push(entry);
+        push_to_long_list(&mut view.nodes[node].log, entry);
         Ok(())
     }
 
@@ -347,10 +392,19 @@ impl Simulator {
         let furthest = &mut self.furthest[*node].commit_index;
         self.features.evidence.compared_commits += known.min((before.commit_index + known).saturating_sub(*furthest));
         *furthest = now.commit_index.max(*furthest);
+        let last_known = before.commit_index + known;
+        if last_known < now.commit_index { self.observe_new_commits(change, last_known) } else { Ok(false) }
+    }
+
+    /// Reports and records the entries that the node commits after `last_known`. Returns whether it is the first to
+    /// commit some entry.
+    #[inline(never)]
+    fn observe_new_commits(&mut self, change: &Change, last_known: u64) -> Checked<bool> {
         let mut is_first = false;
-        for index in before.commit_index + known + 1..=now.commit_index {
+        for offset in last_known..change.now.commit_index {
+            let index = offset + 1;
             let view = &self.cluster.view;
-            let Some(&entry) = view.nodes[*node].log.get(index as usize - 1) else { break };
+            let Some(&entry) = view.nodes[change.node].log.get(offset as usize) else { break };
             let known = view.committed.at(index);
             if known == Some(entry) {
                 continue;
@@ -401,7 +455,8 @@ impl Simulator {
         };
         // If a leader has sent the snapshot, the entries after it may be gone too.
         let is_replaced = snapshot != self.cluster.view.nodes[node].durable_snapshot;
-        if durable != self.cluster.view.nodes[node].durable {
+        let is_new_vote = durable != self.cluster.view.nodes[node].durable;
+        if is_new_vote {
             self.observer.vote_written(&self.cluster, node, durable)?;
         }
         if is_replaced {
@@ -409,7 +464,9 @@ impl Simulator {
         }
         self.observer.disk_changed(&self.cluster, node, &change)?;
         let view = &mut self.cluster.view.nodes[node];
-        view.durable = durable;
+        if is_new_vote {
+            view.durable = durable;
+        }
         view.durable_snapshot = snapshot;
         view.durable_index = last_index;
         if self.cluster.view.committed.lone.is_some() { self.advance_lone_commit(node, change.disk) } else { Ok(()) }

@@ -4,6 +4,7 @@ use crate::base::logs::OutsideNodes;
 use crate::base::{Interest, MAX_NODES, NodeId};
 use crate::model::findings::Finding;
 use crate::simulator::context::RunContext;
+use crate::simulator::subject::adapter::Stance;
 use crate::simulator::subject::{
     AnyAdapter, AnyNode, Claim, Driver, Handle, ImplicitClaim, Invariant, Leadership, Observation, Promise, RequestId,
     Response, Role, Shown,
@@ -44,23 +45,32 @@ struct Complaints {
 }
 
 impl Driver for Simulator {
-    fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
+    fn send(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        message: Handle,
+        stance: Stance,
+    ) {
         if to.0 >= self.cluster.plan.nodes {
             return self.reject_unknown_node(from, to);
         }
         if usize::from(kind) >= self.cluster.subject.message_kinds.len() {
-            return self.reject_unknown_kind(adapter, kind, &message);
+            return self.reject_unknown_kind(adapter, kind, message);
         }
         self.observer.speaks(&self.cluster, from, to);
         // Most messages are those of leaders, or make a claim, which has its own rules.
-        if self.cluster.view.shows_roles
+        if matches!(stance, Stance::Leads(_) | Stance::Campaigns)
+            && self.cluster.view.shows_roles
             && self.cluster.seen(from).role != Role::Leader
             && self.unfinished.claims.is_empty()
             && let Err(violation) = self.check_candidacy(adapter, from, &message)
         {
             self.complain(violation);
         }
-        self.route(adapter, from, to, kind, message);
+        self.route(adapter, from, to, kind, message, stance);
     }
 
     fn claim(&mut self, claim: Claim) {
@@ -108,7 +118,11 @@ impl Driver for Simulator {
     }
 
     fn write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
-        self.start_write(adapter, node, write);
+        if self.is_write_instant(node) {
+            self.unfinished.durable_at_once.push(write);
+        } else {
+            self.start_write(adapter, node, write);
+        }
     }
 
     fn seen(&self, node: NodeId) -> &Observation {
@@ -291,9 +305,9 @@ impl Simulator {
 
     /// Stops the run because a node has sent a message of a kind that the subject does not declare.
     #[cold]
-    fn reject_unknown_kind(&mut self, adapter: &dyn AnyAdapter, kind: u8, message: &Handle) {
+    fn reject_unknown_kind(&mut self, adapter: &dyn AnyAdapter, kind: u8, message: Handle) {
         let names = self.cluster.subject.message_kinds.len();
-        let message = adapter.describe_message(message);
+        let message = adapter.describe_message(&message);
         self.complaints()
             .stopped
             .get_or_insert_with(|| Finding::UnknownKind { kind: kind.into(), message, names: names as u64 }.boxed());
@@ -344,7 +358,7 @@ impl Simulator {
 
     /// Reports and records the promises in the messages of a node. The disk is as it was when the node sent them.
     /// `subject` may have changed in the rest of the step.
-    #[inline(always)]
+    #[inline(never)]
     fn report_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked {
         for &claim in &self.unfinished.claims {
             if let Claim::Promises(Promise::Log { term, index }) = claim {

@@ -35,7 +35,7 @@ impl Simulator {
         let seen = self.cluster.seen(node);
         let state = self.trace.is_recording().then(|| {
             let log = &self.cluster.view.nodes[node].log;
-            let kept = shown.changed.as_ref().map_or(u64::MAX, |now| unchanged_entries(seen, now));
+            let kept = shown.changed().map_or(u64::MAX, |now| unchanged_entries(seen, now));
             let kept = kept.min(log.len() as u64) as usize;
             Box::new(State { seen: *seen, kept, tail: log[kept..].to_vec() })
         });
@@ -76,7 +76,7 @@ impl Simulator {
         let Some(before) = &before.state else { return };
         let whole = [&self.cluster.view.nodes[node].log[..before.kept], &before.tail].concat();
         let before = &State { seen: before.seen, kept: 0, tail: whole };
-        let now = shown.changed.or(shown.is_raft.then_some(before.seen)).map(|now| {
+        let now = shown.now.map(|now| {
             // Entries within the snapshot come from the committed log, or else from the node's earlier log.
             let entry = |index| match index <= now.snapshot_index {
                 true => self.cluster.view.committed.at(index).or_else(|| before.tail.get(index as usize - 1).copied()),

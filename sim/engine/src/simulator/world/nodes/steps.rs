@@ -16,21 +16,25 @@ impl Simulator {
     /// Steps a node with one input, carries out what it asks for, and records what it shows.
     #[inline(never)]
     pub(crate) fn step_node(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, input: AnyInput) -> Checked {
-        self.step_inlined(adapter, node, |driver, adapter, local_ns| _ = adapter.step(driver, node, local_ns, input))
+        self.step_inlined(adapter, node, false, |driver, adapter, local_ns| {
+            _ = adapter.step(driver, node, local_ns, input)
+        })
     }
 
     /// Lets `step` call a node, if it is up, and ends the step. `step` gets the time on the node's clock.
     #[inline(never)]
     pub(crate) fn step_with(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, step: Step<'_>) -> Checked {
-        self.step_inlined(adapter, node, step)
+        self.step_inlined(adapter, node, false, step)
     }
 
-    /// Like [`step_with`](Self::step_with), for the most frequent steps.
+    /// Like [`step_with`](Self::step_with), for the most frequent steps. `is_plain` may be true only in a
+    /// [plain](Self::is_plain) run.
     #[inline(always)]
     pub(crate) fn step_inlined(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
+        is_plain: bool,
         step: impl FnOnce(&mut dyn Driver, &mut dyn AnyAdapter, u64),
     ) -> Checked {
         let running = self.cluster.running;
@@ -40,19 +44,23 @@ impl Simulator {
         }
         // The node does not count as running during its own step, so that nothing reads its state meanwhile.
         self.cluster.running = running.without(node);
-        self.trace.enter_node(node);
-        if self.stated.is_some() {
-            self.listen_for_facts();
+        if !is_plain {
+            self.trace.enter_node(node);
+            if self.stated.is_some() {
+                self.listen_for_facts();
+            }
         }
         self.enter_node(node, local_ns);
         step(self, adapter, local_ns);
         let result = self.end_step(adapter, node, local_ns);
         self.leave_node(node);
         self.cluster.running = running;
-        if self.stated.is_some() {
-            self.read_facts(node);
+        if !is_plain {
+            if self.stated.is_some() {
+                self.read_facts(node);
+            }
+            self.notice_wakes_by(adapter, node);
         }
-        self.notice_wakes_by(adapter, node);
         if self.unfinished.has_exited { result.and_then(|()| self.exit(adapter, node)) } else { result }
     }
 
@@ -182,7 +190,7 @@ impl Simulator {
     /// Converts a deadline on the clock of `node` to the simulator's time at which the node is woken.
     #[inline(always)]
     fn alarm_ns(&self, node: NodeId, deadline_ns: Option<u64>) -> u64 {
-        let alarm_ns = deadline_ns.map_or(NEVER, |deadline| self.cluster.clocks[node].world_ns(deadline));
+        let alarm_ns = deadline_ns.map_or(NEVER, |deadline| self.cluster.clocks.world_ns(node, deadline));
         // A deadline that has passed is due now.
         let mut alarm_ns = alarm_ns.max(self.cluster.now_ns);
         if let Some(taped) = &self.taped {

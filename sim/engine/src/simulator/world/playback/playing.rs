@@ -116,7 +116,7 @@ impl Simulator {
     fn is_next_postponed(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
         let Some(deadline_ns) = self.deadline_ns(adapter, node) else { return false };
         let soon_ns = self.cluster.now_ns.saturating_add(ROUNDING_NS);
-        let is_soon = self.cluster.clocks[node].world_ns(deadline_ns) <= soon_ns;
+        let is_soon = self.cluster.clocks.world_ns(node, deadline_ns) <= soon_ns;
         is_soon && self.taped.as_ref().is_some_and(|taped| taped.player.notices_later(node, soon_ns))
     }
 
@@ -160,7 +160,7 @@ impl Simulator {
                 continue;
             }
             if let Some(deadline_ns) = self.deadline_ns(adapter, node) {
-                self.alarms.set(node, self.cluster.clocks[node].world_ns(deadline_ns).max(self.cluster.now_ns));
+                self.alarms.set(node, self.cluster.clocks.world_ns(node, deadline_ns).max(self.cluster.now_ns));
             }
         }
     }

@@ -86,15 +86,10 @@ pub(crate) struct Responders {
 impl Responders {
     /// Classifies `response`, and remembers whether answers to reads, or to writes, have outcomes in this run.
     #[inline]
-    pub(crate) fn kind_of(
-        &mut self,
-        adapter: &dyn AnyAdapter,
-        response: &Response<Handle>,
-        is_read: bool,
-    ) -> ResponseKind {
+    pub(crate) fn kind_of(&mut self, response: &Response<Handle>, has_outcome: bool, is_read: bool) -> ResponseKind {
         let has_had_outcome = &mut self.has_had_outcome[usize::from(is_read)];
         match response {
-            Response::Done { answer, .. } if adapter.outcome(answer).is_some() => {
+            Response::Done { .. } if has_outcome => {
                 *has_had_outcome = true;
                 ResponseKind::Done
             }

@@ -193,8 +193,10 @@ impl Simulator {
         let Some(mut stage) = self.stage.take() else { return };
         let poll = hook(&mut *stage, self, adapter);
         self.stage = Some(stage);
-        if !matches!(poll, Poll::Waiting) {
-            self.follow(adapter, poll);
+        match poll {
+            // It has nothing to drop, but the compiler would call its destructor after each event.
+            Poll::Waiting => std::mem::forget(poll),
+            _ => self.follow(adapter, poll),
         }
     }
 

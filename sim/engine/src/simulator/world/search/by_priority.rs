@@ -91,7 +91,7 @@ impl Simulator {
             Turn::Event((at_ns, event)) => {
                 self.cluster.now_ns = now_ns.max(at_ns);
                 self.trace.fold(self.cluster.now_ns);
-                self.execute_rare(adapter, event)
+                self.execute(adapter, event)
             }
             Turn::Timer(node) => self.wake_up(adapter, now_ns.max(self.alarms.at_ns[node.index()]), node),
         };

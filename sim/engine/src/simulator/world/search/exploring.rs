@@ -116,6 +116,7 @@ impl<'a> Position<'a> {
             simulator.record(event_begins);
         }
         simulator.cluster.is_searched = true;
+        simulator.is_plain = false;
         simulator.cluster.keeps_time = false;
         // The search chooses requests, operations and faults by itself.
         simulator.queue.drain(|_, _| {});
@@ -348,7 +349,7 @@ impl<'a> Position<'a> {
                 let Pending { node, event, .. } = self.pending.remove(usize::from(index));
                 self.new_from -= 1;
                 self.set_time_of(node);
-                self.simulator.execute_rare(&mut *self.adapter, event)
+                self.simulator.execute(&mut *self.adapter, event)
             }
             Move::HappenTwice(index) => self.deliver_copy(index.into()),
             Move::Timer(node) => {
@@ -392,7 +393,7 @@ impl<'a> Position<'a> {
 
         let (from, to, kind) = (*from, *to, *kind);
         let letter = Letter { message: self.adapter.copy_message(&letter.message), ..*letter };
-        self.simulator.execute_rare(&mut *self.adapter, Event::Deliver { from, to, kind, letter })
+        self.simulator.execute(&mut *self.adapter, Event::Deliver { from, to, kind, letter })
     }
 
     /// Crashes `node`. The oldest `surviving` of its unfinished writes are durable, and the others are lost.

@@ -109,6 +109,7 @@ impl Simulator {
             context: _,
             pause_after: _,
             is_started: _,
+            is_plain: _,
             taped: _,
             by_priority: _,
             turn: _,

@@ -1,6 +1,6 @@
 //! The committed log of the cluster.
 
-use crate::base::{Membership, NodeId};
+use crate::base::{Membership, NodeId, push_to_long_list};
 use crate::model::findings::Finding;
 use crate::simulator::subject::LogEntry;
 
@@ -40,7 +40,7 @@ impl CommittedLog {
     /// Adds the next entry.
     #[inline]
     pub(crate) fn push(&mut self, entry: LogEntry) {
-        self.entries.push(entry);
+        push_to_long_list(&mut self.entries, entry);
         self.commands += u64::from(entry.digest != LogEntry::NO_COMMAND);
     }
 

@@ -142,7 +142,12 @@ impl Configurations {
     /// The configuration that the entry of `term` at `index` holds, if it was seen to hold one.
     #[inline]
     pub(crate) fn known_at(&self, index: u64, term: u64) -> Option<Membership> {
-        if index > self.last_known { None } else { self.known.get(&(index, term)).copied() }
+        if index > self.last_known { None } else { self.look_up(index, term) }
+    }
+
+    #[inline(never)]
+    fn look_up(&self, index: u64, term: u64) -> Option<Membership> {
+        self.known.get(&(index, term)).copied()
     }
 
     /// The last configuration in `node`'s log, which is the one in force (§6). If the log holds none, the one that

@@ -4,7 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
 
-use crate::base::{Blocks, unordered};
+use crate::base::{push_to_long_list, unordered};
 use crate::simulator::subject::LogEntry;
 
 /// Every entry that ever stood in a log.
@@ -13,7 +13,7 @@ use crate::simulator::subject::LogEntry;
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct LogLinks {
     /// By index, from 1: the first entry that was seen there, or one of term 0 if that entry was forgotten.
-    first: Blocks<Link>,
+    first: Vec<Link>,
     /// By index: the entries of other terms. There are hardly ever any.
     others: LiteMap<u64, Vec<Link>>,
 }
@@ -47,21 +47,21 @@ impl LogLinks {
         match self.first.get((index - 1) as usize) {
             None => None,
             Some(first) if first.entry.term == term => Some(*first),
-            Some(_) => self.find_other(index, term),
+            Some(_) => self.find_other(index, term).copied(),
         }
     }
 
     #[cold]
-    fn find_other(&self, index: u64, term: u64) -> Option<Link> {
-        let others = self.others.get(&index).into_iter().flatten();
-        others.copied().find(|known| known.entry.term == term)
+    fn find_other(&self, index: u64, term: u64) -> Option<&Link> {
+        let mut others = self.others.get(&index).into_iter().flatten();
+        others.find(|known| known.entry.term == term)
     }
 
     /// Adds an entry that [`find`](Self::find) does not know.
     pub(crate) fn add(&mut self, index: u64, link: Link) {
         if index > self.first.len() as u64 {
             debug_assert_eq!(index - 1, self.first.len() as u64, "logs have no holes");
-            self.first.push(link);
+            push_to_long_list(&mut self.first, link);
         } else {
             self.others.entry(index).or_default().push(link);
         }

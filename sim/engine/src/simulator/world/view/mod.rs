@@ -29,7 +29,7 @@ pub(crate) use vote_request::{OpenVotes, VoteRequest};
 use litemap::LiteMap;
 
 use super::facts::Change;
-use crate::base::{Choice, Clock, HostSet, MAX_NODES, Membership, NodeId, PerHost, PerNode};
+use crate::base::{Choice, Clocks, HostSet, MAX_NODES, Membership, NodeId, PerNode};
 use crate::simulator::subject::{
     AnyAdapter, AnyNode, AnyPlan, ElectionRules, LogEntry, Observation, Setup, SubjectInfo, TermAndVote,
 };
@@ -43,7 +43,7 @@ pub struct Cluster {
     pub now_ns: u64,
     /// The nodes that are up, without the node that is being stepped.
     pub running: HostSet,
-    pub(crate) clocks: PerHost<Clock>,
+    pub(crate) clocks: Clocks,
     /// The election rules of each node, from the settings that it runs with, or will start with.
     pub rules: PerNode<ElectionRules>,
     pub view: View,
@@ -65,7 +65,7 @@ impl Cluster {
     /// The time on the clock of `node`.
     #[inline]
     pub fn local_ns(&self, node: NodeId) -> u64 {
-        self.clocks[node].local_ns(self.now_ns)
+        self.clocks.local_ns(node, self.now_ns)
     }
 
     /// `None` unless the node is [running](Self::running).
@@ -77,11 +77,6 @@ impl Cluster {
     pub(crate) fn setup(&self, node: NodeId, jitter: Choice) -> Setup<'static, ()> {
         let (nodes, members) = (self.plan.nodes, self.plan.members);
         Setup { node, nodes, members, now_ns: self.local_ns(node), settings: &(), jitter }
-    }
-
-    /// True if some disk shows the state of a Raft.
-    pub fn shows_disks(&self, adapter: &dyn AnyAdapter) -> bool {
-        NodeId::all(self.plan.nodes).any(|node| adapter.disk(node).state().term_and_vote.is_some())
     }
 
     /// Those of `nodes` that the cluster has, in ascending order.

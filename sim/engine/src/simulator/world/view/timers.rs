@@ -59,7 +59,7 @@ impl Cluster {
     #[inline]
     pub(crate) fn timer_ns(&self, node: NodeId) -> u64 {
         let began_ns = || self.open_step(node).map_or(self.now_ns, |step| step.began_ns);
-        self.ticks_ns(node).unwrap_or_else(|| self.clocks[node].local_ns(began_ns()))
+        self.ticks_ns(node).unwrap_or_else(|| self.clocks.local_ns(node, began_ns()))
     }
 
     /// Marks the moment at which `node` gets a message. That is cheaper than [`timer_ns`](Self::timer_ns), and can be
@@ -73,6 +73,6 @@ impl Cluster {
     /// has passed on them.
     pub(crate) fn moment_before(&self, node: NodeId, span_ns: u64) -> Option<u64> {
         let timer_ns = self.timer_ns(node).checked_sub(span_ns)?;
-        Some(if self.subject.options.tick_ns.is_some() { timer_ns } else { self.clocks[node].world_ns(timer_ns) })
+        Some(if self.subject.options.tick_ns.is_some() { timer_ns } else { self.clocks.world_ns(node, timer_ns) })
     }
 }

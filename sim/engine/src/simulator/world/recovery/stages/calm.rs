@@ -180,9 +180,16 @@ impl Stage for Calm {
             return sim.end_calm(adapter, self.straggler, None);
         }
         let is_deposed = sim.current_leader() != Some(leader) || sim.cluster.seen(leader).term_and_vote.term != term;
-        let problem = is_deposed.then_some(Finding::DeposedInCalm { leader, term }).or(self.problem.take());
-        let problem = problem.or_else(|| sim.traffic.as_mut()?.find_problem(&|node| sim.cluster.seen(node)));
-        if problem.is_some() { sim.end_calm(adapter, self.straggler, problem) } else { Poll::Waiting }
+        if is_deposed {
+            self.problem = Some(Finding::DeposedInCalm { leader, term });
+        }
+        if self.problem.is_some() {
+            return sim.end_calm(adapter, self.straggler, self.problem.take());
+        }
+        match sim.traffic.as_mut().and_then(|traffic| traffic.find_problem(&|node| sim.cluster.seen(node))) {
+            None => Poll::Waiting,
+            problem => sim.end_calm(adapter, self.straggler, problem),
+        }
     }
 }
 
