@@ -30,6 +30,8 @@ pub struct Queue<T> {
     /// The bucket of the last event that was taken out. The calendar covers `BUCKETS` buckets from here on.
     base: u64,
     len: usize,
+    /// The slot that was last linked before the end of its list. It may have been freed or used again since.
+    inserted: u32,
     far: BinaryHeap<Far>,
     /// The earliest time in the heap. `u64::MAX` if it is empty.
     far_ns: u64,
@@ -86,6 +88,7 @@ impl<T> Queue<T> {
             occupied: 0,
             base: 0,
             len: 0,
+            inserted: NONE,
             far: BinaryHeap::new(),
             far_ns: u64::MAX,
             pushed_far: 0,
@@ -193,7 +196,8 @@ impl<T> Queue<T> {
     /// Moves all events that the calendar covers from the heap into the calendar.
     #[cold]
     fn move_in(&mut self) {
-        self.far_ns = u64::MAX;
+        // That slot may now be in the heap, and so in no list.
+        (self.far_ns, self.inserted) = (u64::MAX, NONE);
         while let Some(Far { at_ns, slot, .. }) = self.far.peek().copied() {
             let bucket = at_ns >> BUCKET_BITS;
             if bucket >= self.base + BUCKETS {
@@ -253,6 +257,11 @@ impl<T> Queue<T> {
         }
         let mut previous = NONE;
         let mut next = *head;
+        // A paused node gets its whole backlog at one time. Each search from the head would take longer than the last.
+        let before = std::mem::replace(&mut self.inserted, slot);
+        if before != slot && self.slots.get(before as usize).is_some_and(|it| it.at_ns == at_ns && it.item.is_some()) {
+            next = before;
+        }
         while self.slots[next as usize].at_ns <= at_ns {
             previous = next;
             next = self.slots[next as usize].next;
@@ -285,14 +294,16 @@ mod tests {
         // The model to compare with is a sorted list.
         #[test]
         fn pops_by_time_then_insertion_like_a_sorted_list(
-            steps in prop::collection::vec((0u8..5, 0u64..200_000_000, any::<bool>()), 1..400)
+            steps in prop::collection::vec((0u8..5, 0u64..200_000_000, any::<bool>()), 1..400),
+            grid in prop::sample::select(&[1, 20_000, 30_000_000][..]),
         ) {
             let mut queue = Queue::new();
             let mut twin: Vec<(u64, usize)> = Vec::new();
             let mut now = 0;
             for (number, (action, ahead, near)) in steps.into_iter().enumerate() {
                 if action < 3 {
-                    let at = now + if near { ahead % 40_000 } else { ahead };
+                    // With a coarse grid, many events have the same time.
+                    let at = (now + if near { ahead % 40_000 } else { ahead }).next_multiple_of(grid);
                     queue.push(at, number);
                     twin.push((at, number));
                 } else {
@@ -310,5 +321,14 @@ mod tests {
             }
             prop_assert_eq!(queue.pop(), None);
         }
+    }
+
+    /// With a search from the head of the list for each event, this would take an hour.
+    #[test]
+    fn a_million_events_of_one_time_can_come_before_a_later_one() {
+        let mut queue = Queue::new();
+        queue.push(2, u32::MAX);
+        (0..1_000_000).for_each(|number| queue.push(1, number));
+        assert!((0..1_000_000).all(|number| queue.pop() == Some((1, number))));
     }
 }

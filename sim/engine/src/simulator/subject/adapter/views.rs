@@ -131,7 +131,8 @@ impl<S: Subject> AnyNode for S {
             followers = followers.with(follower);
             let (known_match, known_next) = known[follower];
             if known_match != match_index || known_next != next_index || next_index == 0 {
-                changed.followers[len] = (follower, match_index, next_index);
+                let place = changed.followers.get_mut(len).expect("`observe_progress` must name each follower once");
+                *place = (follower, match_index, next_index);
                 len += 1;
             }
         }

@@ -305,6 +305,7 @@ impl Simulator {
 
     /// Stops the run because a node has sent a message of a kind that the subject does not declare.
     #[cold]
+    #[expect(clippy::needless_pass_by_value, reason = "a reference would keep each sent handle out of a register")]
     fn reject_unknown_kind(&mut self, adapter: &dyn AnyAdapter, kind: u8, message: Handle) {
         let names = self.cluster.subject.message_kinds.len();
         let message = adapter.describe_message(&message);

@@ -17,7 +17,7 @@ impl Simulator {
     #[inline(never)]
     pub(crate) fn step_node(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, input: AnyInput) -> Checked {
         self.step_inlined(adapter, node, false, |driver, adapter, local_ns| {
-            _ = adapter.step(driver, node, local_ns, input)
+            _ = adapter.step(driver, node, local_ns, input);
         })
     }
 
