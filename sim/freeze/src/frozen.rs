@@ -1,5 +1,6 @@
-//! tokio freezes its futures within `trace_with`, which it has for task dumps. That function takes a closure, but a task must be frozen from the
-//! middle of its poll. So a coroutine stays inside the closure for as long as that is needed.
+//! tokio freezes its futures within `trace_with`, which it has for task dumps. That function takes a closure, but a
+//! task must be frozen from the middle of its poll. So a coroutine stays inside the closure for as long as that is
+//! needed.
 
 use std::cell::RefCell;
 

@@ -62,7 +62,7 @@ impl Checker {
         self.results.counts.unreadable.count(&|| format!("{}: {}", visible(problem), quote.shown()));
     }
 
-    /// Takes what a [reader](super::Reader::read) has found, and adds what earlier lines say. Returns true if it is a
+    /// Takes what a reader has found, and adds what earlier lines say. Returns true if it is a
     /// fact.
     pub fn take(&mut self, quote: &Arc<Quote>, fact: &mut Fact) -> bool {
         if let Some(why) = fact.kind.cut() {

@@ -66,14 +66,14 @@ pub use view::{Decided, RaftView, View};
 /// A program that runs on every node of a simulated cluster. The [module](self) has an example.
 ///
 /// [`run`](Self::run) is required. So is [`draw_command`](Self::draw_command), unless the [`Command`](Self::Command) is
-/// [`NoClients`](sim_engine::NoClients). All other functions are optional, and have the same names and meanings as those of
-/// [`Subject`](sim_engine::Subject), whose tables list the checkers that each one enables. The functions that depend on the
-/// state of a node are in the [`View`].
+/// [`NoClients`](sim_engine::NoClients). All other functions are optional, and have the same names and meanings as
+/// those of [`Subject`](sim_engine::Subject), whose tables list the checkers that each one enables. The functions that
+/// depend on the state of a node are in the [`View`].
 ///
 /// A scenario takes the program as [`Process<MyProgram>`](Process).
 pub trait Program: Sized + 'static {
-    /// What an operator configures, the same on every node of a run. It is part of the [plan](sim_engine::plan::Plan), so it
-    /// must be plain data. Use `()` where there is nothing to configure.
+    /// What an operator configures, the same on every node of a run. It is part of the [plan](sim_engine::plan::Plan),
+    /// so it must be plain data. Use `()` where there is nothing to configure.
     type Settings: Clone + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
     /// What nodes send each other, requests and replies alike.
     type Message: Clone + Debug + 'static;
@@ -81,8 +81,8 @@ pub trait Program: Sized + 'static {
     type Command: Clone + Debug + 'static;
     /// What the service returns for a command.
     type Answer: Clone + Debug + 'static;
-    /// What a node still has after a crash. A `Vec<Record>` is a list of records, to which each write adds one. A `sim::fs::Drive`
-    /// has files.
+    /// What a node still has after a crash. A `Vec<Record>` is a list of records, to which each write adds one. A
+    /// `sim::fs::Drive` has files.
     type Disk: Disk<Write: 'static> + 'static;
     /// What the program [shows](Node::show) the checkers. Use `()` to have only the clients' view checked.
     type View: View;
@@ -90,19 +90,19 @@ pub trait Program: Sized + 'static {
     /// The name of the program, as users write it on the command line and as tapes and reports show it.
     const NAME: &'static str;
 
-    /// The program. It starts on each node at the beginning of a run, and again after each crash. A crash drops all of its
-    /// tasks, and only the [disk](Node::disk) is left.
+    /// The program. It starts on each node at the beginning of a run, and again after each crash. A crash drops all of
+    /// its tasks, and only the [disk](Node::disk) is left.
     ///
-    /// `Ok` ends this task only: others that it has [spawned](Node::spawn) go on. The run fails if no task is left, because
-    /// such a node would never do anything again. A node that leaves the cluster on purpose waits for
+    /// `Ok` ends this task only: others that it has [spawned](Node::spawn) go on. The run fails if no task is left,
+    /// because such a node would never do anything again. A node that leaves the cluster on purpose waits for
     /// [`std::future::pending`].
     ///
     /// # Errors
     /// Return an error if the program cannot continue. The run then fails, unless a fault has damaged the disk and the
     /// error comes before the first `await` that has to wait.
     ///
-    /// After an error of `sim::fs` that a fault has caused, and after a signal, any result ends the process instead. Its tasks are
-    /// dropped, the node restarts later, and the run goes on.
+    /// After an error of `sim::fs` that a fault has caused, and after a signal, any result ends the process instead.
+    /// Its tasks are dropped, the node restarts later, and the run goes on.
     fn run(node: Node<Self>) -> impl Future<Output = Result<(), String>> + 'static;
 
     /// The next command of a client. `number` counts the requests of this client from 0. Put `client` and `number` into
@@ -115,8 +115,8 @@ pub trait Program: Sized + 'static {
         unreachable!("the simulator draws no commands from this protocol")
     }
 
-    /// True if the program uses tasks or timers of tokio, such as `tokio::spawn` and `tokio::time::sleep`. This needs the
-    /// feature `tokio` of this crate: see [tokio](self#tokio).
+    /// True if the program uses tasks or timers of tokio, such as `tokio::spawn` and `tokio::time::sleep`. This needs
+    /// the feature `tokio` of this crate: see [tokio](self#tokio).
     const USES_TOKIO: bool = false;
 
     // ---- TCP, and clients that are programs ----
@@ -127,8 +127,9 @@ pub trait Program: Sized + 'static {
     /// The number of extra nodes that run [`run_client`](Self::run_client) instead of [`run`](Self::run). They receive
     /// all commands, and reach the servers as real clients do. Faults affect them too.
     ///
-    /// They come after the servers: with three servers, `n4` is the first. A nemesis adds them to each of its clusters. It drops the
-    /// clusters that grow beyond seven nodes, unless no smaller one is left. In a plan that you write yourself, `nodes` includes them.
+    /// They come after the servers: with three servers, `n4` is the first. A nemesis adds them to each of its clusters.
+    /// It drops the clusters that grow beyond seven nodes, unless no smaller one is left. In a plan that you write
+    /// yourself, `nodes` includes them.
     const CLIENT_HOSTS: u8 = 0;
 
     /// The program of a [client host](Self::CLIENT_HOSTS). Most make the service's own client, and end with
@@ -149,12 +150,12 @@ pub trait Program: Sized + 'static {
 
     // ---- Messages ----
 
-    /// The names of the message types. For an enum that derives `Debug`, name its variants. Faults then strike some types
-    /// and not others, and reports and tapes name the types.
+    /// The names of the message types. For an enum that derives `Debug`, name its variants. Faults then strike some
+    /// types and not others, and reports and tapes name the types.
     const MESSAGE_KINDS: &'static [&'static str] = &["Message"];
 
-    /// The type of a message, as an index into [`MESSAGE_KINDS`](Self::MESSAGE_KINDS). By default it is the name with which
-    /// the `Debug` text of the message begins.
+    /// The type of a message, as an index into [`MESSAGE_KINDS`](Self::MESSAGE_KINDS). By default it is the name with
+    /// which the `Debug` text of the message begins.
     ///
     /// # Panics
     /// The default panics if `MESSAGE_KINDS` has several names and none of them matches the message.
@@ -197,11 +198,12 @@ pub trait Program: Sized + 'static {
 
     // ---- Clients' operations ----
 
-    /// Ready-made clients with their checker, instead of [`draw_command`](Self::draw_command): see [`workload`](sim_engine::workload).
+    /// Ready-made clients with their checker, instead of [`draw_command`](Self::draw_command): see
+    /// [`workload`](sim_engine::workload).
     const WORKLOAD: Option<Workload<Self::Command, Self::Answer>> = None;
 
-    /// A number that identifies this command among all commands of the run, and is not 0. By default it is computed from
-    /// the `Debug` text of the command, which must therefore not depend on the order of a hash map.
+    /// A number that identifies this command among all commands of the run, and is not 0. By default it is computed
+    /// from the `Debug` text of the command, which must therefore not depend on the order of a hash map.
     fn command_digest(command: &Self::Command) -> u64 {
         digest_of(Self::WORKLOAD, command)
     }
@@ -219,14 +221,15 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// `command` as text for [`check_model`](Self::check_model), if it does more than an [`access`](Self::access) can say:
-    /// for example, a transaction on several keys. A violation quotes this text.
+    /// `command` as text for [`check_model`](Self::check_model), if it does more than an [`access`](Self::access) can
+    /// say: for example, a transaction on several keys. A violation quotes this text.
     fn model_input(command: &Self::Command) -> Option<String> {
         let _ = command;
         None
     }
 
-    /// The answer to a command that has a [`model_input`](Self::model_input), as text. `None` if the outcome is unknown.
+    /// The answer to a command that has a [`model_input`](Self::model_input), as text. `None` if the outcome is
+    /// unknown.
     fn model_output(answer: &Self::Answer) -> Option<String> {
         let _ = answer;
         None
@@ -248,8 +251,8 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// True if the command takes effect once, however often a client repeats it. Clients then repeat requests whose outcome
-    /// they do not know.
+    /// True if the command takes effect once, however often a client repeats it. Clients then repeat requests whose
+    /// outcome they do not know.
     fn takes_effect_once(command: &Self::Command) -> bool {
         let _ = command;
         false
@@ -299,14 +302,15 @@ pub trait Program: Sized + 'static {
     /// Further choices about how the program is run.
     const OPTIONS: Options = Options::new();
 
-    /// True if nodes with these settings rely on clocks that drift within bounds, as leases do. Clocks are then not set or
-    /// stopped, and `check` does not run their seeds under random priorities.
+    /// True if nodes with these settings rely on clocks that drift within bounds, as leases do. Clocks are then not set
+    /// or stopped, and `check` does not run their seeds under random priorities.
     fn trusts_clocks(settings: &Self::Settings) -> bool {
         let _ = settings;
         false
     }
 
-    /// Other settings for a node that restarts in a rolling upgrade. `None` where no setting may differ from node to node.
+    /// Other settings for a node that restarts in a rolling upgrade. `None` where no setting may differ from node to
+    /// node.
     fn upgraded(settings: &Self::Settings, node: NodeId, choice: &mut Choice) -> Option<Self::Settings> {
         let _ = (settings, node, choice);
         None
@@ -384,14 +388,15 @@ pub trait Program: Sized + 'static {
         None
     }
 
-    /// The longest time that a leader may send a member nothing. See [`Subject::heartbeat_ns`](sim_engine::Subject::heartbeat_ns).
+    /// The longest time that a leader may send a member nothing. See
+    /// [`Subject::heartbeat_ns`](sim_engine::Subject::heartbeat_ns).
     fn heartbeat_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
         None
     }
 
-    /// The shortest and the longest election timeout. Only for a program that handles each message as soon as it arrives.
-    /// See [`Subject::election_timeout_ns`](sim_engine::Subject::election_timeout_ns).
+    /// The shortest and the longest election timeout. Only for a program that handles each message as soon as it
+    /// arrives. See [`Subject::election_timeout_ns`](sim_engine::Subject::election_timeout_ns).
     fn election_timeout_ns(settings: &Self::Settings, node: NodeId) -> Option<(u64, u64)> {
         let _ = (settings, node);
         None
@@ -415,7 +420,8 @@ pub struct Process<P: Program> {
     woken_tasks: usize,
     /// An empty list, kept for its memory.
     spare: Vec<node::Ask<P>>,
-    /// True while the node waits for a blocking sync. Its tasks do not run, and what they have asked for since the sync waits.
+    /// True while the node waits for a blocking sync. Its tasks do not run, and what they have asked for since the sync
+    /// waits.
     is_blocked: bool,
 }
 

@@ -297,7 +297,8 @@ impl<P: Program> Node<P> {
         self.state().set_status(text.into());
     }
 
-    /// For a Raft: says that the node handles a message with this `term`. See [`Outputs::hears_term`](sim_engine::Outputs::hears_term).
+    /// For a Raft: says that the node handles a message with this `term`. See
+    /// [`Outputs::hears_term`](sim_engine::Outputs::hears_term).
     pub fn hears_term(&self, term: u64) {
         self.ask("hears a term", Ask::HearsTerm(term));
     }

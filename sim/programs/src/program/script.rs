@@ -25,8 +25,9 @@ const DAY_NS: u64 = 86_400_000_000_000;
 const IO_ERRORS: Effect = Effect::FailWrites { error: WriteError::Io, down_ns: 0 };
 const NO_ROOM: Effect = Effect::FillDisk { room_bytes: 0 };
 
-/// The faults that a client of a `Test` can cause. Each takes effect when the client next waits, and lasts until a script ends it.
-/// So it can outlast the script: a host that is not restarted is still down for the workload and for `eventually`.
+/// The faults that a client of a `Test` can cause. Each takes effect when the client next waits, and lasts until a
+/// script ends it. So it can outlast the script: a host that is not restarted is still down for the workload and for
+/// `eventually`.
 ///
 /// Hosts are given by name. The name of a role stands for all of its hosts, and a text may have several
 /// names, as `"proxy store-1"` has.

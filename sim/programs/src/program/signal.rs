@@ -10,10 +10,10 @@
 //! }
 //! ```
 //!
-//! If a scenario has crashes, servers [get SIGTERM](sim_engine::faults::Effect::Terminate) in half of its runs. A process
-//! that does not handle the signal is killed. A process that handles it must exit, or `liveness` fails. In both cases,
-//! the server restarts. To opt out, pass `shutdowns` to `without`. For SIGTERM without
-//! crashes, use [`with_shutdowns`](sim_engine::Options::with_shutdowns).
+//! If a scenario has crashes, servers [get SIGTERM](sim_engine::faults::Effect::Terminate) in half of its runs. A
+//! process that does not handle the signal is killed. A process that handles it must exit, or `liveness` fails. In both
+//! cases, the server restarts. To opt out, pass `shutdowns` to `without`. For SIGTERM without crashes, use
+//! [`with_shutdowns`](sim_engine::Options::with_shutdowns).
 //!
 //! # Panics
 //!

@@ -18,8 +18,8 @@ use sim_engine::simulator::subject::{LogEntry, Observation};
 /// | [`RaftView`] | every property of Figure 3 of the Raft paper |
 /// | your own type | your own [invariant](super::Program::invariant), and what the functions below return |
 ///
-/// All functions are optional. Each means the same as the function of [`Subject`](sim_engine::Subject) with the same name.
-/// The tables there list the checkers that it enables.
+/// All functions are optional. Each means the same as the function of [`Subject`](sim_engine::Subject) with the same
+/// name. The tables there list the checkers that it enables.
 pub trait View: Default + fmt::Debug + 'static {
     /// True if [`decided`](Self::decided) returns what the node has decided.
     const SHOWS_DECIDED: bool = false;

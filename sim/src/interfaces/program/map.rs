@@ -94,8 +94,8 @@ const SHORTEST_TIMEOUT_NS: u64 = 100_000_000;
 impl<S: MapService> Map<S> {
     /// The [standard](Scenario::standard) scenario with [`Nemesis::crashes`], `servers` servers and up to four clients.
     ///
-    /// `timeout` is the longest timeout of the service or its client. It decides how long faults last, and how soon the service must
-    /// have recovered. Usual latencies and writes are short enough for any timeout of 100 ms or more.
+    /// `timeout` is the longest timeout of the service or its client. It decides how long faults last, and how soon the
+    /// service must have recovered. Usual latencies and writes are short enough for any timeout of 100 ms or more.
     #[must_use]
     pub fn scenario(servers: u8, timeout: Duration) -> Scenario<Process<Self>> {
         let nemesis = Nemesis { nodes: vec![(servers, 1)], clients: (1, 4), ..Nemesis::crashes() };

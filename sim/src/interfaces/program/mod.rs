@@ -242,7 +242,7 @@
 //! - No task is held if the program has [`heartbeat_ns`](Program::heartbeat_ns), [`patience_ns`](Program::patience_ns),
 //!   [`election_timeout_ns`](Program::election_timeout_ns) or [`silence`](Program::silence). Their checkers would blame it for being late.
 //!
-//! [`Options`] has the choices for a program that runs on one thread.
+//! [`Options`](crate::Options) has the choices for a program that runs on one thread.
 //!
 //! # Other crates
 //!

@@ -1,7 +1,7 @@
 //! The lines that nodes log with the crates `tracing` and `log`.
 //!
 //! A run says where its lines go ([`Route`]), and opens that route on the thread that executes it. Lines for the timeline
-//! wait in a variable of this thread until the simulator [takes](take) them, after each event.
+//! wait in a variable of this thread until the simulator takes them, after each event.
 
 #[cfg(feature = "logs")]
 mod collecting;

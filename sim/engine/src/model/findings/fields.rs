@@ -101,7 +101,7 @@ impl Concerns {
 
 impl Finding {
     /// Adds the hosts, terms, indexes and requests of this finding and of its parts to `all`. The callback `mentions`
-    /// adds what a [foreign](kinds::Foreign) text mentions.
+    /// adds what a foreign text mentions.
     pub fn add_concerns(&self, all: &mut Concerns, mentions: &dyn Fn(&str, &mut Concerns)) {
         self.with_parts(&mut |code, fields| {
             all.is_about_hearing |= code.is_about_hearing();

@@ -9,7 +9,7 @@ macro_rules! findings {
         use crate::model::findings::fields::{Field, FieldKind, kinds};
         use crate::model::findings::{Class, Row};
 
-        /// Something that is wrong in a run, or a [part](kinds::Part) of the reason.
+        /// Something that is wrong in a run, or a part of the reason.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub enum Finding {
             $($($code { $($field: kinds::$kind),* },)*)*

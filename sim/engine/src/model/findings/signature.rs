@@ -165,7 +165,7 @@ impl Failure {
     }
 }
 
-/// If `signature` ends with the absolute path of a panic's file, replaces the folders of that path by [`ANY_TEXT`], so
+/// If `signature` ends with the absolute path of a panic's file, replaces the folders of that path by `ANY_TEXT`, so
 /// that the signature matches in any checkout. Other signatures stay as they are.
 pub fn for_any_checkout(signature: &str) -> String {
     let place =

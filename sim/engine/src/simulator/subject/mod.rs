@@ -230,7 +230,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | serialises its messages | Its [`Message`](Self::Message) is the bytes, and each copy is decoded where it arrives (`scenarios/src/subjects/kvstore_subject`) |
 /// | relies on connections (TCP) | Set `Nemesis::keeps_order`: messages on a link arrive in order, and messages that are cut off leave a gap |
 /// | starts writes that may complete in any order | Set [`Options::writes_may_overtake`](crate::Options::writes_may_overtake) |
-/// | can neither be cloned nor compared | Wrap it in [`Replayed`] for an [exhaustive search](crate::engine::explore) |
+/// | can neither be cloned nor compared | Wrap it in [`Replayed`] for an exhaustive search |
 /// | has no disk | Its [`Disk`] holds nothing, and a restarted node is a new server (`scenarios/src/subjects/kvstore_go`) |
 pub trait Subject: Sized {
     /// What an operator configures, the same on every node of a run. It is part of the [plan](crate::plan::Plan), so it
@@ -689,7 +689,7 @@ pub trait Subject: Sized {
     const FEATURES: &'static [&'static str] = &[];
 
     /// Those of the [`FEATURES`](Self::FEATURES) that are rare. They are reported together with the
-    /// [`Mark`](crate::campaign::Mark)s that every Raft has, and only very long
+    /// `Mark`s that every Raft has, and only very long
     /// campaigns must reach them.
     const MARKS: &'static [&'static str] = &[];
 

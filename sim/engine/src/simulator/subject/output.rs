@@ -92,8 +92,8 @@ pub trait Outputs<S: Subject> {
         self.stop(format!("{checker}: {detail}"));
     }
 
-    /// False if the node may skip the costly work of this checker: it is switched off, or an [exhaustive
-    /// search](crate::engine::explore) makes the run. What the node does must not depend on the result.
+    /// False if the node may skip the costly work of this checker: it is switched off, or an exhaustive
+    /// search makes the run. What the node does must not depend on the result.
     fn is_checked(&self, checker: &str) -> bool {
         let _ = checker;
         true

@@ -7,7 +7,7 @@ use super::explorable::Explorable;
 use super::{Input, Observation, Outputs, PassedOn, RequestId, Response, Setup, Subject, delegate_to_inner};
 use crate::base::{Choice, Fingerprint, NodeId, NodeSet};
 
-/// `S` for an [exhaustive search](crate::engine::explore), where `S` itself can be neither cloned nor compared. A clone
+/// `S` for an exhaustive search, where `S` itself can be neither cloned nor compared. A clone
 /// starts a new `S` and gives it all inputs of the original again. Two nodes count as equal if they have had the same
 /// inputs.
 ///

@@ -163,7 +163,7 @@ impl Trace {
         }
     }
 
-    /// Keeps the log lines whose Raft facts contradict each other. Call it after [`note_finding`](Self::note_finding),
+    /// Keeps the log lines whose Raft facts contradict each other. Call it after `note_finding`,
     /// which clears them.
     pub fn note_quotes(&mut self, quotes: &[std::sync::Arc<quotes::Quote>]) {
         if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {

@@ -34,7 +34,8 @@ pub struct Totals {
     pub keys_left_open: u64,
     /// How often each class of faults took effect.
     pub faults: FaultCounts,
-    /// The largest number of event chains in one run. 0 unless the engine uses [random priorities](crate::model::plan::Pct).
+    /// The largest number of event chains in one run. 0 unless the engine uses [random
+    /// priorities](crate::model::plan::Pct).
     pub most_chains: u64,
     /// How often each feature of the subject was exercised.
     pub features: FeatureCounts,

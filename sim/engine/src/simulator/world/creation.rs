@@ -25,7 +25,7 @@ pub struct Plugins {
 }
 
 impl Simulator {
-    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
+    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first `step`.
     ///
     /// # Errors
     /// If the plan is invalid, or the subject does not allow it.

@@ -22,7 +22,7 @@ impl Simulator {
         }
     }
 
-    /// Like [`end_run`](Self::end_run), for a run that is stopped early. Its history may be too short for a verdict.
+    /// Like `end_run`, for a run that is stopped early. Its history may be too short for a verdict.
     pub fn stop_run(&mut self, adapter: &dyn AnyAdapter) {
         self.check_nodes(adapter, self.cluster.all());
         self.finish_facts();

@@ -1,7 +1,7 @@
-//! The simulator: executes the events of a run in order, and reports what happens to an [`Observer`].
+//! The simulator: executes the events of a run in order, and reports what happens to an `Observer`.
 //!
 //! It reaches workloads through the [`History`], and facts in log lines through a [`FactReader`]. It formats no text:
-//! [`texts`](super::texts) does. `sim/tests/layers.rs` checks that.
+//! `texts` does. `sim/tests/layers.rs` checks that.
 //!
 //! | What | Files |
 //! |---|---|
@@ -235,7 +235,7 @@ impl Simulator {
     }
 
     /// Executes at least one event, and goes on until the run's number of events reaches `events`, or one of them was a
-    /// [large change](Self::note_large_change). Returns whether the run may go on.
+    /// large change. Returns whether the run may go on.
     pub fn run_until(&mut self, adapter: &mut dyn AnyAdapter, events: u64) -> bool {
         self.run_with_pauses(adapter, events, &mut |_, _| None)
     }

@@ -1,7 +1,7 @@
 //! Sockets and files for programs, on the models of [`os`](crate::os).
 //!
-//! The public types in `net/` and `fs/` are plain handles, so they are `Send` and `Sync`. Each call finds the [`Io`] of the node
-//! whose task is running.
+//! The public types in `net/` and `fs/` are plain handles, so they are `Send` and `Sync`. Each call finds the `Io` of
+//! the node whose task is running.
 
 mod dials;
 pub mod drive;

@@ -1,8 +1,8 @@
 //! Threads for blocking work. Each is a real thread, which runs only while a task of the node polls it. So the seed decides the order.
 //!
 //! A thread pauses where it would block: at a lock, a channel, a sleep, and under [a
-//! fault](sim_engine::faults::Effect::DelayFiles) at a file. Only the feature `hermetic` can tell that a thread is about to
-//! block. Without it, blocking work is an ordinary call.
+//! fault](sim_engine::faults::Effect::DelayFiles) at a file. Only the feature `hermetic` can tell that a thread is
+//! about to block. Without it, blocking work is an ordinary call.
 //!
 //! The thread of the run cannot pause in the middle of a step. If a task waits for a lock that a paused thread holds, that thread is
 //! *hurried*: its sync returns at once, and the whole node [stands still](crate::program::io) until the sync is durable.

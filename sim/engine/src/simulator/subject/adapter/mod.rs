@@ -88,7 +88,7 @@ pub trait AnyAdapter {
     fn disk(&self, node: NodeId) -> &dyn AnyDisk;
     /// True if some disk shows the state of a Raft.
     fn shows_disks(&self) -> bool;
-    /// Sets `held` of each node to the last index up to which its disk [holds](AnyDisk::holds) `log`.
+    /// Sets `held` of each node to the last index up to which its disk holds `log`.
     fn update_held(&self, log: &[LogEntry], held: &mut PerNode<u64>);
     fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk;
     /// Writes the files of a [machine](super::Machine) into `folder`. Does nothing for other subjects.

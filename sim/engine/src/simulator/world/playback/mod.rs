@@ -2,7 +2,7 @@
 //!
 //! *Tape* here means those values. Higher layers read them from a file, and turn a recording into a new one.
 //!
-//! The simulator asks [`TapedRun`] about every decision that it takes, and tells it of every step. A run without a tape
+//! The simulator asks `TapedRun` about every decision that it takes, and tells it of every step. A run without a tape
 //! has no `TapedRun`, which costs it one check at each of these places.
 
 pub mod leeway;

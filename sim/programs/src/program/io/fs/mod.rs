@@ -24,18 +24,18 @@
 //! - A name that was created, renamed or removed may be as before, unless its directory was synced. That goes for the name of a
 //!   new directory too. To sync a directory, open it as a [`File`].
 //!
-//! A [killed process](crate::FaultClass::ProcessCrash) loses nothing, but what it did not sync is still not durable.
+//! A killed process loses nothing, but what it did not sync is still not durable.
 //!
 //! # Time
 //!
 //! Syncs take the time of a write to the disk. Other operations take time if a
-//! [fault](sim_engine::faults::Effect::DelayFiles) says so. As in tokio, such an operation happens even if its future is
-//! dropped, and a write of a [`File`] is complete only after `flush`.
+//! [fault](sim_engine::faults::Effect::DelayFiles) says so. As in tokio, such an operation happens even if its future
+//! is dropped, and a write of a [`File`] is complete only after `flush`.
 //!
 //! # Disks that fail
 //!
-//! Syncs can fail, and on a [full disk](sim_engine::faults::Effect::FillDisk) so can writes. As on Linux, the pages of a
-//! sync that has failed with an I/O error stay readable, also after a restart, but no later sync stores them.
+//! Syncs can fail, and on a [full disk](sim_engine::faults::Effect::FillDisk) so can writes. As on Linux, the pages of
+//! a sync that has failed with an I/O error stay readable, also after a restart, but no later sync stores them.
 //!
 //! After such an error, the program may panic at once, or return from [`run`](crate::Program::run) at any time. The node then restarts,
 //! and the run goes on.
