@@ -62,3 +62,9 @@ fn no_example_inherits_from_the_workspace_that_a_copy_leaves_behind() {
         assert!(!manifest.contains("workspace = "), "{manifest}");
     }
 }
+
+#[test]
+fn the_manifest_of_the_tutorial_has_the_profile_of_all_guides() {
+    let read = |file| fs::read_to_string(root().join(file)).expect("a file");
+    assert!(read("docs/my-raft/manifest.toml").ends_with(&read("sim/profile.toml")));
+}
