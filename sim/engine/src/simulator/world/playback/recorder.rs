@@ -18,7 +18,7 @@ pub(super) struct Recorder {
     /// Whether a step is under way. What a node sends and writes belongs to it.
     is_in_step: bool,
     /// By the slot of a message under way: the step that sent it, and its index among the messages of that step.
-    letters: LiteMap<u32, (usize, usize)>,
+    letters: Vec<Option<(usize, usize)>>,
     /// By node, for each write under way: the step that started it, and its index among the writes of that step.
     writing: [VecDeque<(usize, usize)>; MAX_HOSTS],
     /// By the number of the fault: the step in which it was injected. If nodes crash together and restart one by one,
@@ -37,7 +37,7 @@ impl Recorder {
         Self {
             recording: Recording { jitter, ..Recording::default() },
             is_in_step: false,
-            letters: LiteMap::new(),
+            letters: Vec::new(),
             writing: std::array::from_fn(|_| VecDeque::new()),
             struck: LiteMap::new(),
             asked_ns: BTreeMap::new(),
@@ -109,27 +109,29 @@ impl Recorder {
 
     // ---- Messages ----
 
+    fn letter(&mut self, slot: u32) -> &mut Option<(usize, usize)> {
+        let slot = slot as usize;
+        self.letters.resize(self.letters.len().max(slot + 1), None);
+        &mut self.letters[slot]
+    }
+
     /// Called when a copy of the message that the current step sent last is stored in `slot` of the messages under way.
     pub(super) fn posted(&mut self, slot: u32) {
-        match self.recording.steps.last() {
-            Some(step) if self.is_in_step => {
-                self.letters.insert(slot, (self.recording.steps.len() - 1, step.sent.len() - 1));
-            }
-            // The slot may still have the entry of an earlier message that was never delivered.
-            _ => drop(self.letters.remove(&slot)),
-        }
+        let last = self.last();
+        // Outside a step, this clears the entry of an earlier message that was never delivered.
+        *self.letter(slot) = self.step().map(|step| (last, step.sent.len() - 1));
     }
 
     /// Called when the message in one slot gets a copy in another.
     pub(super) fn copied(&mut self, from_slot: u32, to_slot: u32) {
-        if let Some(&sent) = self.letters.get(&from_slot) {
-            self.letters.insert(to_slot, sent);
+        if let Some(sent) = *self.letter(from_slot) {
+            *self.letter(to_slot) = Some(sent);
         }
     }
 
     /// Called when the message in `slot` arrives.
     pub(super) fn delivered(&mut self, at_ns: u64, node: NodeId, slot: u32) {
-        if let Some((step, sent)) = self.letters.remove(&slot) {
+        if let Some((step, sent)) = self.letter(slot).take() {
             self.begin(at_ns, node, Cause::Message { step, sent });
         }
     }
@@ -180,7 +182,11 @@ impl Recorder {
     /// Called when `node` answers request `id`. Returns the step in which the request arrived at the node, and the
     /// request.
     pub(super) fn answers(&mut self, node: NodeId, id: RequestId) -> Option<(usize, Request)> {
-        let step = self.arrived.get_mut(&(node, id)).and_then(VecDeque::pop_front)?;
+        let attempts = self.arrived.get_mut(&(node, id))?;
+        let step = attempts.pop_front()?;
+        if attempts.is_empty() {
+            self.arrived.remove(&(node, id));
+        }
         match self.recording.steps[step].cause {
             Cause::Request { attempt, .. } => Some((step, request(id, attempt))),
             _ => None,
