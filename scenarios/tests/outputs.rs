@@ -75,15 +75,100 @@ fn a_folder_is_written_again_unless_the_user_has_edited_a_file() {
 }
 
 #[test]
-fn the_folder_of_an_early_version_is_written_again_unless_it_has_further_tests() {
-    let (here, line) = (folder("outputs-early"), format!("{SHRINK} 38 --out a"));
-    let remove_checksums = || fs::remove_file(here.join("a/.raft-sim-checksums")).expect("a file");
-    run(&here, &line, 1);
-    remove_checksums();
-    assert!(!run(&here, &line, 1).contains("keeping"));
-    remove_checksums();
-    run(&here, "printf '\\n#[test]\\nfn mine() {}\\n' >> a/test.rs", 0);
-    assert!(run(&here, &line, 1).contains("keeping a/test.rs"));
+fn every_edit_in_the_folder_of_a_run_survives_the_commands_that_follow() {
+    let (here, line) = (folder("outputs-edits"), format!("{SHRINK} 38 --out a"));
+    run(&here, &format!("{line}; mv a clean"), 0);
+    for (name, change) in [
+        // As if the folder was copied without its hidden file, or is from an early version.
+        ("report.json", "rm a/.raft-*; echo ' ' >> a/report.json"),
+        ("whole.html", "cp a/run.html a/whole.html"),
+        ("tape.json", r#"sed -i.old 's/"version": /& /' a/tape.json"#),
+        ("trace.jsonl", r"printf '\r\n' >> a/trace.jsonl"),
+    ] {
+        let record = "raft-sim regress a --record --budget 2";
+        run(&here, &format!("rm -rf a; cp -R clean a; {record}; {change}; cp a/{name} edited"), 0);
+        assert!(run(&here, &line, 1).contains(&format!("keeping a/{name}")), "{change}");
+        run(&here, &format!("cmp edited a/{name}"), 0);
+    }
+}
+
+#[test]
+fn recording_keeps_the_edits_of_a_tape_and_does_not_hide_them() {
+    let (here, line) = (folder("outputs-recorded"), format!("{SHRINK} 38 --out a"));
+    run(&here, &format!(r#"{line}; sed -i.old 's/"settings": {{/& "note": "mine",/' a/tape.json"#), 0);
+    run(&here, "raft-sim regress a --record --budget 3", 1);
+    assert!(run(&here, &line, 1).contains("keeping a/tape.json, which has other content"));
+    let tape = read(here.join("a/tape.json"));
+    assert!(tape.contains(r#""note": "mine""#) && tape.contains("\"tried\""), "{tape}");
+}
+
+#[test]
+fn an_edit_after_a_write_that_has_failed_or_was_killed_survives() {
+    for (number, trap) in ["trap '' XFSZ", ":"].iter().enumerate() {
+        let (here, line) = (folder(&format!("outputs-failed-{number}")), format!("{SHRINK} 38 --out a"));
+        let cut = format!("({trap}; ulimit -c 0 -f 1; {line})");
+        assert!(!run(&here, &format!("{line}; {cut}; {line}"), 1).contains("keeping"));
+        for name in ["report.txt", "tape.json"] {
+            run(&here, &format!("{cut}; rm -rf b; cp -R a b; echo ' ' >> b/{name}"), 0);
+            assert!(run(&here, &format!("{SHRINK} 38 --out b"), 1).contains(&format!("keeping b/{name}")));
+        }
+    }
+}
+
+#[test]
+fn an_edit_of_a_campaign_or_of_a_page_survives() {
+    let (here, fuzz) = (folder("outputs-edited-pages"), format!("{FUZZ} --no-shrink --out a"));
+    for (line, file) in [
+        (fuzz.clone(), "a/campaign.json"),
+        (format!("{fuzz}; {fuzz} --against a"), "a/index.html"),
+        ("raft-sim replay 1 --until 1s --html run.html".to_owned(), "run.html"),
+    ] {
+        run(&here, &format!("rm -rf a; {line}; echo ' ' >> {file}; cp {file} edited"), 0);
+        assert!(run(&here, &format!("{line}; cmp edited {file}"), 0).contains(&format!("keeping {file}")));
+    }
+}
+
+#[test]
+fn a_new_file_that_does_not_fit_is_not_there() {
+    let here = folder("outputs-no-room");
+    fs::write(here.join("t.json"), include_str!("../../tests/tapes/E3-counts-replies.json")).expect("a file");
+    for command in ["replay t.json --html", "replay 1 --history", "regress t.json --junit"] {
+        let error = run(&here, &format!("trap '' XFSZ; ulimit -f 0; raft-sim {command} out"), 2);
+        assert!(error.contains("out: File too large"), "{error}");
+        assert_eq!(names_in(&here), ["t.json"]);
+    }
+}
+
+#[test]
+fn the_folder_of_a_run_replays_wherever_its_writing_has_ended() {
+    let here = folder("outputs-cut");
+    for kib in [8, 64] {
+        let line = format!("rm -rf a; trap '' XFSZ; ulimit -f {kib}; {FUZZ} --shrink-time 1h --out a");
+        assert!(run(&here, &line, 1).contains("not saved"));
+        run(&here, &format!("raft-sim replay a/{RUN} --json"), 1);
+        let files = fs::read_dir(here.join("a").join(RUN)).expect("a folder").flatten();
+        assert!(files.flat_map(|file| file.metadata()).all(|file| file.len() != kib << 10), "a file is cut");
+        assert!(!names_in(&here.join("a").join(RUN)).iter().any(|name| name.ends_with("tmp")));
+    }
+}
+
+#[test]
+fn input_that_is_nested_too_deeply_gets_one_short_line() {
+    let here = folder("outputs-deep");
+    let (open, tape) = ("[".repeat(100_000), include_str!("../../tests/tapes/E3-counts-replies.json"));
+    let closed = format!("\"x\": {open}{},", "]".repeat(open.len()));
+    run(&here, "raft-sim fuzz --count 1 --out a; raft-sim fuzz --forever --time 0s --out b", 0);
+    let within = |file| read(here.join(file)).replacen('{', &format!("{{{closed}"), 1);
+    for (file, text, command) in [
+        ("t.json", format!(r#"{{"version":1,"subject":"raft-core","plan":{open}"#), "replay t.json"),
+        ("t.json", tape.replacen("\"settings\": {", &format!("\"settings\": {{{closed}"), 1), "regress t.json"),
+        ("a/campaign.json", within("a/campaign.json"), "fuzz --count 1 --against a"),
+        ("b/progress.json", within("b/progress.json"), "fuzz --forever --time 0s --out b"),
+    ] {
+        fs::write(here.join(file), text).expect("a file");
+        let error = run(&here, &format!("raft-sim {command}"), 2);
+        assert!(error.contains("nested more than 127 deep") && error.len() < 200, "{command}: {error:.300}");
+    }
 }
 
 #[test]
@@ -147,7 +232,7 @@ fn campaigns_from_other_configuration_files_share_a_folder() {
         let warnings = run(&here, &format!("raft-sim fuzz --count 1 --conf {name} --out out"), 0);
         assert_eq!(warnings.contains("belongs to another campaign"), is_new, "{name}: {warnings}");
     }
-    assert_eq!(names_in(&here.join("out")).len(), 4);
+    assert_eq!(names_in(&here.join("out")).iter().filter(|name| !name.starts_with('.')).count(), 4);
 }
 
 #[test]
@@ -236,9 +321,10 @@ fn a_shorter_run_stays_with_its_counts_while_it_still_fails() {
     let tape = read(here.join("a/tape.json"));
     assert!(run(&here, &hasty, 1).contains("keeping a/tape.json, which is shorter"));
     assert_eq!(read(here.join("a/tape.json")), tape);
-    // As after a change of the code.
-    fs::remove_file(here.join("a/.raft-sim-checksums")).expect("a file");
+    // As after a change of the code, the tape is unedited and passes.
     edit(&here.join("a/tape.json"), |tape| tape["plan"]["duration_ns"] = 1.into());
+    let checksum = sim::__private::checksum(&read(here.join("a/tape.json")));
+    run(&here, &format!("for it in a/.raft-*; do echo tape.json {checksum} >> $it; done"), 0);
     assert!(!run(&here, &hasty, 1).contains("keeping"));
     run(&here, "raft-sim replay a/tape.json", 1);
 }

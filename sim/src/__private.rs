@@ -2,8 +2,10 @@
 
 use crate::analysis::run::Scenario;
 pub use crate::nemesis::short_plans::ShortPlans;
+pub use crate::support::checksums::checksum;
 pub use crate::support::outputs::{Reason, named_file, new_folder};
 pub use crate::support::text_file;
+pub use crate::support::whole::{Draft, write};
 pub use sim_engine::base::last_words::{names_disk_error, names_other_bug};
 pub use sim_engine::base::logs::{Heard, MachineFact};
 use sim_engine::base::{Choice, NodeId, RequestId};

@@ -330,6 +330,7 @@ impl Program {
                         warnings: file.warnings(tape.subject()),
                         tape,
                         recorded: file.evidence(),
+                        text: file.text,
                     });
                 }
                 regress::run(&session(&self.protocols[0]), args, &cases)

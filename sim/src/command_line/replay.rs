@@ -12,7 +12,7 @@ use super::exit;
 use super::numbers::{counted, grouped};
 use super::output::{hex, muted, print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
-use super::replay_files::{ReplayFiles, subcommand};
+use super::replay_files::{ReplayFiles, sealed, subcommand};
 use super::session::Session;
 use super::tape_file::TapeFile;
 use crate::analysis::report::conclusion::{Cause, Conclusion};
@@ -23,7 +23,7 @@ use crate::analysis::report::story::Story;
 use crate::analysis::run::{AnyWorld, RunReport};
 use crate::analysis::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::support::outputs::{has_entries, new_folder};
-use crate::support::{outputs, text_file};
+use crate::support::{text_file, whole};
 use crate::trace::{
     Divergence, Length, MAX_ON_A_PAGE, Named, Slice, elle, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
 };
@@ -227,8 +227,9 @@ fn show(
     }
     if let Some(file) = &run.files.html {
         let page = page(session, args, run, &world, report, beside, record)?;
-        problems
-            .extend(outputs::write(file, &page).map_err(|error| format!("--html: {}: {error}", file.display())).err());
+        problems.extend(
+            whole::write(file, &sealed(&page)).map_err(|error| format!("--html: {}: {error}", file.display())).err(),
+        );
     }
     exit::conclude(code, &problems)
 }
@@ -238,7 +239,7 @@ fn write_history(world: &AnyWorld, file: &Path) -> std::io::Result<()> {
     if left_out > 0 {
         warn(&format!("--history: {} left out, since registers have no appends", counted(left_out, "key")));
     }
-    outputs::write(file, &format!("[{}]\n", lines.join(",\n")))
+    whole::write(file, &format!("[{}]\n", lines.join(",\n")))
 }
 
 /// The run in the format that the user chose.

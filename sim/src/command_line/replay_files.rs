@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::ReplayArgs;
 use crate::analysis::report::page::heading_of;
+use crate::support::checksums::checksum;
 use crate::support::outputs::{Reason, named_file};
 
 /// The files for `--html` and `--history`.
@@ -25,7 +26,7 @@ impl ReplayFiles {
         is_own: &dyn Fn(&str) -> bool,
     ) -> Result<Self, String> {
         let mut in_use: Vec<&Path> = tape.into_iter().chain(args.beside.as_deref()).collect();
-        let check_page = |text: &str| match heading_of(text) {
+        let check_page = |text: &str| match heading_of(text).filter(|_| !is_edited(text)) {
             Some(page) => Reason::OtherFailure
                 .unless(!page.has_failure || is_own(&page.title) && page.replay.ends_with(&subcommand(args, argument))),
             None => Some(Reason::OtherContent),
@@ -36,6 +37,19 @@ impl ReplayFiles {
         let history = args.history.as_ref().map(|file| named_file("--history", file, &in_use, &check)).transpose()?;
         Ok(Self { html, history })
     }
+}
+
+/// The last line of a page begins like this. The page may be in any folder, so it carries its own checksum.
+const SEAL: &str = "<!-- checksum ";
+
+/// `page` with its checksum.
+pub(super) fn sealed(page: &str) -> String {
+    format!("{page}{SEAL}{} -->\n", checksum(page))
+}
+
+/// The pages of earlier releases have no checksum.
+fn is_edited(text: &str) -> bool {
+    text.rsplit_once(SEAL).is_some_and(|(page, _)| sealed(page) != text)
 }
 
 /// The command in the page of a run, without the program.

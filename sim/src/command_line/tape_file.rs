@@ -53,7 +53,7 @@ impl<'a> SeedOrTape<'a> {
 /// The text of a tape, and the subject that it is for.
 pub(super) struct TapeFile<'a> {
     pub(super) path: Cow<'a, Path>,
-    text: String,
+    pub(super) text: String,
     pub(super) subject: String,
 }
 

@@ -1,6 +1,29 @@
-//! Names the field at which a JSON text is wrong.
+//! Names the field at which a JSON text is wrong, and refuses one that is nested too deeply.
 
 use std::fmt::Write;
+
+/// The limit of `serde_json`, which does not apply it to values that it skips or keeps as text.
+const MAX_DEPTH: usize = 127;
+
+/// An error is one short line.
+pub(crate) fn check_depth(json: &str) -> Result<(), String> {
+    let (mut depth, mut line, mut is_in_string, mut is_escaped) = (0, 1, false, false);
+    for byte in json.as_bytes() {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\n' => line += 1,
+            b'"' => is_in_string = !is_in_string,
+            _ if is_in_string => is_escaped = *byte == b'\\',
+            b'[' | b'{' if depth == MAX_DEPTH => {
+                return Err(format!("line {line}: values are nested more than {MAX_DEPTH} deep"));
+            }
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+    Ok(())
+}
 
 /// An object or array that has begun and not ended, with the current key or index.
 enum Open<'a> {
@@ -10,7 +33,7 @@ enum Open<'a> {
 }
 
 /// The path of the value at which reading `json` has ended with `error`, such as `plan.faults[2].at_ns`. Empty for the
-/// text as a whole.
+/// text as a whole. The text must have passed [`check_depth`].
 pub(crate) fn path_of(error: &serde_json::Error, json: &str) -> String {
     let line_start: usize = json.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
     let read = &json.as_bytes()[..json.len().min(line_start + error.column())];
@@ -41,7 +64,7 @@ pub(crate) fn path_of(error: &serde_json::Error, json: &str) -> String {
     for part in open {
         // Writing to a string never fails.
         let _ = match part {
-            Open::Object(Some(key)) => write!(path, ".{}", String::from_utf8_lossy(key)),
+            Open::Object(Some(key)) => write!(path, ".{:.100}", String::from_utf8_lossy(key)),
             Open::Object(None) => Ok(()),
             Open::Array(index) => write!(path, "[{index}]"),
         };
@@ -62,6 +85,13 @@ mod tests {
         #[serde(default)]
         below: Vec<Tree>,
         state: Option<Result<u8, u8>>,
+    }
+
+    #[test]
+    fn only_open_brackets_outside_of_strings_count_for_the_depth() {
+        let open = "[".repeat(MAX_DEPTH);
+        assert_eq!(check_depth(&format!(r#"{}{open}"\"[\\", "{{""#, "[]".repeat(200))), Ok(()));
+        assert_eq!(check_depth(&format!("\n{open}{{")), Err("line 2: values are nested more than 127 deep".to_owned()));
     }
 
     #[test]

@@ -8,10 +8,12 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
-use super::text_file;
+pub(crate) use super::whole::replace;
+use super::whole::{Draft, is_stream, write};
+use super::{checksums, text_file};
 
 /// How much of a file is read to find out which result it belongs to: 64 MiB. No tape is longer.
-pub(crate) const HEAD_BYTES: usize = 64 << 20;
+const HEAD_BYTES: usize = 64 << 20;
 
 /// Why a file must stay as it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,33 +38,6 @@ impl Reason {
 
 /// A file that is in the way of a result.
 pub(crate) struct Obstacle(pub(crate) PathBuf, pub(crate) Reason);
-
-/// The checksums of the files in the folder of a failing run. They tell a later run whether somebody has edited one.
-pub(crate) struct Checksums(String);
-
-impl Checksums {
-    /// The file with the checksums. Each line has a file name and its checksum.
-    pub(crate) const FILE: &str = ".raft-sim-checksums";
-
-    pub(crate) fn read(folder: &Path) -> Self {
-        Self(head_of(&folder.join(Self::FILE)).unwrap_or_default())
-    }
-
-    pub(crate) fn get(&self, name: &str) -> Option<u64> {
-        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
-    }
-
-    /// Calls `write`, which writes the file `name` in `folder` and returns its checksum. The old checksum is removed
-    /// first, so that a file that a killed process has half written does not look edited.
-    pub(crate) fn update(folder: &Path, name: &str, write: &dyn Fn() -> io::Result<u64>) -> Result<(), String> {
-        let (Self(all), file) = (Self::read(folder), folder.join(Self::FILE));
-        let others: String = all.split_inclusive('\n').filter(|line| line.split(' ').next() != Some(name)).collect();
-        let written = fs::create_dir_all(folder).and_then(|()| fs::write(&file, &others)).and_then(|()| write());
-        written
-            .and_then(|checksum| fs::write(&file, format!("{others}{name} {checksum}\n")))
-            .map_err(|error| format!("{}: {error}", folder.join(name).display()))
-    }
-}
 
 /// Where a result goes.
 pub(crate) struct Place {
@@ -126,10 +101,12 @@ pub(crate) fn head_of(file: &Path) -> Option<String> {
     Some(text_file::decode(&bytes))
 }
 
-/// True for a device, a pipe, and a descriptor that the shell has opened, which may lead to a regular file.
-pub(crate) fn is_stream(path: &Path) -> bool {
-    ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"].iter().any(|stream| path.starts_with(stream))
-        || fs::metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir())
+/// Writes a result that needs no tape, and returns its file: `usual`, or a numbered one if the user has edited that.
+pub(crate) fn write_unless_edited(usual: &Path, text: &str) -> Result<PathBuf, String> {
+    let obstacle =
+        |file: &Path| obstacle_at(file, &[], &|_| Reason::OtherContent.unless(checksums::is_unchanged(file)));
+    let file = choose(usual, usual, true, &obstacle).path;
+    checksums::write_with(write, &file, text).map(|()| file)
 }
 
 /// True if both paths lead to the same file, which need not exist.
@@ -153,14 +130,17 @@ pub fn named_file(
     check: &dyn Fn(&str) -> Option<Reason>,
 ) -> Result<PathBuf, String> {
     let obstacle = |file: &Path| {
-        let of_run = || Checksums::read(file.parent()?).get(file.file_name()?.to_str()?).filter(|_| file.exists());
-        obstacle_at(file, in_use, check).or_else(|| of_run().map(|_| Obstacle(file.to_owned(), Reason::OtherContent)))
+        let is_of_folder = file.exists() && checksums::is_listed(file);
+        obstacle_at(file, in_use, check)
+            .or_else(|| is_of_folder.then(|| Obstacle(file.to_owned(), Reason::OtherContent)))
     };
     let place = choose(named, named, true, &|file| obstacle(file).filter(|_| !named.is_dir()));
     // A pipe is not tested: opening it would wait for its reader, and closing it would end that reader.
     let opened = match &place.path {
         file if is_stream(file) => Ok(()),
-        file if file.exists() => File::options().append(true).open(file).map(drop),
+        file if file.exists() => {
+            File::options().append(true).open(file).and_then(|_| Draft::of(file)?.create()).map(drop)
+        }
         file => try_to_create(file),
     };
     opened.map_err(|error| format!("{option}: {}: {error}", place.path.display()))?;
@@ -192,33 +172,6 @@ pub fn new_folder(option: &str, folder: &Path) -> Result<(), String> {
 
 pub(crate) fn has_entries(folder: &Path) -> bool {
     fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some())
-}
-
-/// Replaces the file at `path` atomically: a reader finds the old content or the new. Creates the folder if necessary.
-pub(crate) fn replace(path: &Path, content: &str) -> io::Result<()> {
-    // A link stays, and its file is replaced.
-    let path = &path.canonicalize().ok().filter(|real| real.is_file()).unwrap_or_else(|| path.to_owned());
-    // The user may have a file such as `tape.tmp`, and another process may write the same file.
-    let (name, process) = (path.file_name().unwrap_or_default().display(), std::process::id());
-    let temporary = path.with_file_name(format!(".{name}.{process}.raft-sim.tmp"));
-    let write = || {
-        path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        let mut file = File::create(&temporary)?;
-        // Not every file system has permissions.
-        let _ = fs::metadata(path).and_then(|old| file.set_permissions(old.permissions()));
-        file.write_all(content.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)
-    };
-    write().inspect_err(|_| _ = fs::remove_file(&temporary))
-}
-
-/// Writes `text` to `file`. An existing file is replaced atomically, unless its folder allows no temporary file.
-pub(crate) fn write(file: &Path, text: &str) -> io::Result<()> {
-    match (file.is_file() && !is_stream(file)).then(|| replace(file, text)) {
-        Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => fs::write(file, text),
-        result => result.unwrap_or_else(|| fs::write(file, text)),
-    }
 }
 
 /// Checks that `file` can be created, and removes it again.

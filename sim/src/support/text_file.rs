@@ -13,6 +13,13 @@ pub fn read(path: &Path) -> io::Result<String> {
     read_at_most(path, 1 << 30)
 }
 
+/// Like [`read`], for JSON. It refuses values that are nested too deeply.
+#[cfg(feature = "command-line")]
+pub(crate) fn read_json(path: &Path) -> io::Result<String> {
+    let text = read(path)?;
+    super::check_depth(&text).map(|()| text).map_err(io::Error::other)
+}
+
 /// Like [`read`], with another limit for the size.
 pub(crate) fn read_at_most(path: &Path, most_bytes: usize) -> io::Result<String> {
     let (file, mut bytes) = (File::open(path)?, Vec::new());

@@ -110,4 +110,6 @@ bugs! {
     RefusalRestartsTimer,
     /// Harmless: a server that grants a pre-vote restarts its election timer.
     PreVoteRestartsTimer,
+    /// No server grants a pre-vote, so nearly every story fails.
+    NeverVotes,
 }

@@ -69,6 +69,15 @@ fn the_table_of_the_classics_names_the_one_that_fails() {
 }
 
 #[test]
+fn many_classics_that_fail_are_a_wrapped_list_of_names() {
+    let panic = catch_unwind(|| story(Bug::NeverVotes).check_classics()).expect_err("the stories fail");
+    let text = panic.downcast_ref::<String>().expect("a text");
+    let (_, list) = text.split_once("The classic stories on").expect("a list");
+    assert!(text.lines().count() <= 57 && list.lines().all(|line| line.len() <= 100), "{text}");
+    assert_has(list, &["FAILED: ", "removed_and_added_again"]);
+}
+
+#[test]
 fn a_classic_that_cannot_be_played_has_failed() {
     let verdicts = Story::new::<Server>(Bug::None as usize, Server::RULES.transfers_leadership()).classics();
     let verdict = verdict_of(&verdicts, "transfer_to_a_laggard");

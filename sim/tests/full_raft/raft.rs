@@ -458,7 +458,8 @@ impl<M: Machine> Raft<M> {
             Body::PreVote { last } => {
                 let yes = term > self.store.term
                     && !self.has_leader()
-                    && (last >= self.last_unless(Bug::VoterForgetsSnapshotTerm) || self.is(Bug::VotesForAnyLog));
+                    && (last >= self.last_unless(Bug::VoterForgetsSnapshotTerm) || self.is(Bug::VotesForAnyLog))
+                    && !self.is(Bug::NeverVotes);
                 if yes && self.is(Bug::PreVoteRestartsTimer) {
                     self.arm();
                 }

@@ -82,7 +82,11 @@ impl Subject for Pings {
                 panic!("too {}", if is_set("REWORDED") { "soon" } else { "early" });
             }
             Bug::OnDuplicate => assert!(!self.received.contains(&number), "it came twice"),
-            Bug::Late => assert!(self.received.len() < 35, "too many{}the end", "\na line\n".repeat(50)),
+            Bug::Late => assert!(
+                self.received.len() < 35,
+                "too many{}the end",
+                format!("\na line |{} 7\n", " cell |".repeat(15)).repeat(50)
+            ),
             Bug::Wordy => panic!("the colour {} is wrong", self.word),
             Bug::KeepsDeadline => {}
         }

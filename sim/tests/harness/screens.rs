@@ -19,14 +19,15 @@ fn report(bug: Bug) -> String {
     sim::do_not_remember();
     let panic = catch_unwind(AssertUnwindSafe(|| sim::check(&scenario(bug), 20))).expect_err("the bug is there");
     let text = panic.downcast_ref::<String>().expect("a text").clone();
-    assert!(text.lines().count() <= 57, "{text}");
+    assert!(text.lines().count() <= 57 || matches!(bug, Bug::Late), "{text}");
     text
 }
 
 #[test]
-fn a_long_run_shows_its_end_and_keeps_all_of_the_users_text() {
+fn a_long_run_shows_its_end_and_keeps_all_rows_of_the_users_table() {
     let text = report(Bug::Late);
-    assert!(text.matches("a line").count() == 50 && text.contains("the end at "), "{text}");
+    let row = format!("a line |{} 7", " cell |".repeat(15));
+    assert!(text.lines().filter(|line| line.trim() == row).count() == 50 && text.contains("the end at "), "{text}");
     assert!(!text.contains("the nodes start") && text.contains("\n*") && text.contains("\nreplay: "), "{text}");
 }
 

@@ -128,7 +128,7 @@ fn the_simplest_failing_case_is_saved_and_its_replay_line_fails_in_the_same_way(
     assert!(!passed && text.contains("a node has restarted with commands on its disk"), "{text}");
     assert_eq!(names_in(&artifacts), [FOLDER]);
     let folder = artifacts.join(FOLDER);
-    assert_eq!(names_in(&folder), ["case.json"]);
+    assert_eq!(names_in(&folder), [".raft-sim-checksums", "case.json"]);
     let case = folder.join("case.json");
     assert!(
         text.contains(&format!("replay: RAFT_SIM_TAPE={} cargo test {FAILING} -- --ignored\n", case.display())),
@@ -162,7 +162,12 @@ fn the_simplest_failing_case_is_saved_and_its_replay_line_fails_in_the_same_way(
 
     // The next failure replaces everything.
     run_failing_test(&artifacts, None);
-    assert_eq!(names_in(&folder), ["case.json"]);
+    assert_eq!(names_in(&folder), [".raft-sim-checksums", "case.json"]);
+
+    // But not a case that the user has edited.
+    fs::write(&case, json.clone() + "\n").expect("a file");
+    assert!(run_failing_test(&artifacts, None).1.contains("case.json, which has other content"));
+    assert_eq!(fs::read_to_string(&case).expect("a case"), json + "\n");
 }
 
 #[test]

@@ -102,7 +102,7 @@ fn score(args: &Args) -> Result<ExitCode, String> {
     let regressions = earlier.map_or_else(Vec::new, |earlier| report::regressions(&earlier, &document));
     if let Some(file) = &files.markdown {
         let problem = |error| format!("--markdown: cannot write {}: {error}", file.display());
-        fs::write(file, report::markdown(&document)).map_err(problem)?;
+        sim::__private::write(file, &report::markdown(&document)).map_err(problem)?;
     }
     if args.json {
         print_json(&document)?;

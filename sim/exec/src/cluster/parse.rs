@@ -1,6 +1,7 @@
 //! From the text of a cluster file to its description.
 
 use serde::Deserialize;
+use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, Error};
 
 use super::{Description, misplaced};
@@ -23,6 +24,8 @@ pub(super) const DERIVED: [&str; 10] =
     ["chosen", "timer_slack", "read_time", "begins_after", "dir", "origin", "programs", "path", "model", "start"];
 
 const MAX_WORKLOADS: usize = 32;
+/// The parser limits dotted keys and inline tables, but not their product.
+const MAX_DEPTH: usize = 127;
 
 /// Returns a description for each workload. An error is one line. It begins with the number of the line or with the
 /// key, if there is one.
@@ -37,6 +40,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<Description>, String> {
         not_offered.fold(line + &message, |text, key| text.replace(&format!(", `{key}`"), ""))
     };
     let mut table = DeTable::parse(&text).map_err(|error| describe(&error))?;
+    if let Some(offset) = empty_if_too_deep(table.get_mut()) {
+        return Err(format!("line {}: values are nested more than {MAX_DEPTH} deep", line_at(offset)));
+    }
     let misplaced = misplaced::find(table.get_ref(), &text);
     for (key, value) in table.get_mut().iter_mut() {
         if DERIVED.contains(&key.get_ref().as_ref()) {
@@ -61,6 +67,29 @@ pub(super) fn parse(text: &str) -> Result<Vec<Description>, String> {
     }
 }
 
+/// Returns the offset of a value that is nested too deeply. It then takes `table` apart, since even dropping it could
+/// overflow the stack.
+fn empty_if_too_deep(table: &mut DeTable<'_>) -> Option<usize> {
+    fn find(value: &Spanned<DeValue<'_>>, depth: usize) -> Option<usize> {
+        match value.get_ref() {
+            _ if depth > MAX_DEPTH => Some(value.span().start),
+            DeValue::Array(values) => values.iter().find_map(|value| find(value, depth + 1)),
+            DeValue::Table(table) => table.values().find_map(|value| find(value, depth + 1)),
+            _ => None,
+        }
+    }
+    let offset = table.values().find_map(|value| find(value, 1))?;
+    let mut open = vec![DeValue::Table(std::mem::take(table))];
+    while let Some(value) = open.pop() {
+        match value {
+            DeValue::Array(values) => open.extend(values.into_iter().map(Spanned::into_inner)),
+            DeValue::Table(table) => open.extend(table.into_iter().map(|(_, value)| value.into_inner())),
+            _ => {}
+        }
+    }
+    Some(offset)
+}
+
 /// `path` is the dotted key of `value`.
 fn lowercase_choices(path: &str, value: &mut DeValue<'_>) {
     match value {
@@ -82,6 +111,13 @@ mod tests {
 
     fn problem(tables: &str) -> Option<String> {
         parse(&format!("{TOP}{tables}\n{WORKLOAD}")).err()
+    }
+
+    #[test]
+    fn dotted_keys_within_inline_tables_are_not_nested_without_limit() {
+        let open = format!("{{{}a = ", "a.".repeat(70)).repeat(70);
+        let problem = problem(&format!("env = {open}1{}", "}".repeat(70)));
+        assert_eq!(problem.as_deref(), Some("line 4: values are nested more than 127 deep"));
     }
 
     #[test]

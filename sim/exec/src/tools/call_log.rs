@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::net::Ipv4Addr;
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
+use sim::__private::Draft;
 use sim::command_line::stepping::current_event;
 use syscalls::Sysno;
 
@@ -28,6 +30,7 @@ pub(super) fn is_log(text: &str) -> bool {
 }
 
 pub(super) struct CallLog {
+    draft: Draft,
     /// After an error, nothing more is written.
     file: io::Result<BufWriter<File>>,
     /// The call that has just begun, and the beginning of its line.
@@ -37,13 +40,15 @@ pub(super) struct CallLog {
 }
 
 impl CallLog {
-    pub(super) fn new(file: File) -> Self {
-        Self { file: Ok(BufWriter::new(file)), current: None, waiting: BTreeMap::new() }
+    pub(super) fn new(path: &Path) -> io::Result<Self> {
+        let draft = Draft::of(path)?;
+        Ok(Self { file: Ok(BufWriter::new(draft.create()?)), draft, current: None, waiting: BTreeMap::new() })
     }
 
     pub(super) fn finish(mut self) -> io::Result<()> {
         self.end_without_result();
-        self.file?.flush()
+        self.file?.flush()?;
+        self.draft.publish()
     }
 
     fn write(&mut self, line: &str) {

@@ -5,6 +5,8 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
+use sim::__private::Draft;
+
 use crate::host::debugging::register_words;
 use crate::host::{Region, Tracee};
 use crate::kernel::inspection::ServerProcess;
@@ -39,7 +41,8 @@ pub(super) fn write(path: &Path, kernel: &Kernel, process: &ServerProcess, threa
     let mut head = file_header(count);
     // Each has its type and flags, offset, address, physical address, length in the file and in memory, and alignment.
     head.extend(bytes_of(&[libc::PT_NOTE.into(), notes_at, 0, 0, notes.len() as u64, 0, 4]));
-    let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    let draft = Draft::of(path)?;
+    let file = File::options().write(true).create_new(true).mode(0o600).open(draft.path())?;
     let mut at = (notes_at + notes.len() as u64).next_multiple_of(PAGE);
     for (region @ Region { addresses, access, .. }, stored) in &segments {
         let flags = access.bytes().take(3).fold(0, |flags, letter| flags << 1 | u64::from(letter != b'-'));
@@ -58,7 +61,8 @@ pub(super) fn write(path: &Path, kernel: &Kernel, process: &ServerProcess, threa
         at += stored;
     }
     file.write_all_at(&[head, notes].concat(), 0)?;
-    file.set_len(at)
+    file.set_len(at)?;
+    draft.publish()
 }
 
 /// Each mapping, and how many of its bytes the file gets. gdb finds unchanged code in the programs themselves.

@@ -1,7 +1,6 @@
 //! The options of `replay` that look inside real servers. They share one further run.
 
 use std::cell::RefCell;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::rc::Rc;
@@ -56,7 +55,7 @@ pub(super) fn around(args: &ArgMatches, replay: &dyn Fn() -> Result<ExitCode, St
     let without = args.get_many::<String>("without").unwrap_or_default().cloned().collect();
     let run = find_run(&format!("--{option}"), named, path("cluster").map(PathBuf::as_path), without)?;
     let in_use: Vec<&Path> = ["html", "history"].into_iter().filter_map(path).map(PathBuf::as_path).collect();
-    // With two options, one takes another name. A third would take that same name, since its file is still empty.
+    // With two options, one takes another name. A third would take that same name, since its file is not there yet.
     if let Some(file) = path("syscalls").filter(|file| in_use == [file.as_path(); 2]) {
         return Err(format!("--syscalls, --html and --history all name {}", file.display()));
     }
@@ -105,8 +104,8 @@ struct Writer {
 impl Writer {
     fn new(cores: Option<&PathBuf>, calls: Option<&PathBuf>) -> Result<Self, String> {
         cores.map_or(Ok(()), |folder| new_folder("--cores", folder))?;
-        let calls = calls.map(|at| File::create(at).map_err(|error| format!("--syscalls: {}: {error}", at.display())));
-        Ok(Self { cores: cores.cloned(), written: Vec::new(), calls: calls.transpose()?.map(CallLog::new) })
+        let calls = calls.map(|at| CallLog::new(at).map_err(|error| format!("--syscalls: {}: {error}", at.display())));
+        Ok(Self { cores: cores.cloned(), written: Vec::new(), calls: calls.transpose()? })
     }
 
     fn write_core(&mut self, kernel: &Kernel, thread: Id, signal: i32) {

@@ -1,21 +1,17 @@
 //! Finds the folder for the files of a failure: one that is free, or that has an earlier version of the same files.
 
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
 use super::AnyShrunk;
-use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, ORIGINAL_TEXT, REPORT, TAPE, TEST, WHOLE_PAGE, file_names};
-use super::test_source::looks_generated;
-use crate::analysis::report::page::heading_of;
+use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, ORIGINAL_TEXT, REPORT, TAPE, file_names};
 use crate::analysis::run::AnyScenario;
 use crate::stored::tape::AnyTape;
-use crate::support::outputs::{
-    Checksums, HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
-};
-use sim_engine::base::{Fingerprint, parse_seed};
+use crate::support::checksums::is_unchanged;
+use crate::support::outputs::{Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at};
+use sim_engine::base::parse_seed;
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::subject::{AnySettings, SubjectInfo};
 
@@ -70,30 +66,24 @@ impl<'a> Claim<'a> {
         let report = Some(folder.join(REPORT)).filter(|file| file.is_file()).and_then(|file| head_of(&file));
         let report = report.and_then(|text| text.parse::<Value>().ok());
         let has_original = folder.join(ORIGINAL_TAPE).exists();
-        let checksums = Checksums::read(folder);
         let check_kind = |name, text: &str| match (name, &report) {
             (ORIGINAL_TAPE, _) | (TAPE, Some(_)) => self.check_tape(text),
-            (ORIGINAL_PAGE, None) if has_original => Reason::OtherContent.unless(heading_of(text).is_some()),
-            (ORIGINAL_TEXT, _) => Reason::OtherContent.unless(checksums.get(name).is_some()),
+            (ORIGINAL_PAGE, None) if has_original => None,
+            (ORIGINAL_TEXT, _) => None,
             (_, None) => Some(Reason::OtherContent),
             (REPORT, Some(report)) => self.check_report(report),
-            (ORIGINAL_PAGE | WHOLE_PAGE, _) => Reason::OtherContent.unless(heading_of(text).is_some()),
             _ => None,
         };
-        let is_unchanged = |name, text: &str| match checksums.get(name) {
-            Some(written) => written == checksum(name, text),
-            // The folders of early versions have no checksums.
-            None => name != TEST || looks_generated(text),
+        // Without a checksum, nobody knows whether a file was edited.
+        let check = |name, text: &str| {
+            check_kind(name, text).or_else(|| Reason::OtherContent.unless(is_unchanged(&folder.join(name))))
         };
-        let check = |name, text: &str| check_kind(name, text).or(Reason::OtherContent.unless(is_unchanged(name, text)));
         // No command that reads the original tape also writes it.
         let is_safe = |name| name == ORIGINAL_TAPE && self.in_use.iter().any(|it| is_same_file(it, &folder.join(name)));
         let mut names = file_names().filter(|name| !is_safe(*name));
         names.find_map(|name| obstacle_at(&folder.join(name), self.in_use, &|text| check(name, text))).or_else(|| {
             let disks = folder.join(DISKS);
-            let is_own =
-                || checksums.get(DISKS).map_or(report.is_some(), |written| written == checksum_of_tree(&disks));
-            (self.subject.platform.has_kernel && has_entries(&disks) && !is_own())
+            (self.subject.platform.has_kernel && has_entries(&disks) && !is_unchanged(&disks))
                 .then_some(Obstacle(disks, Reason::OtherContent))
         })
     }
@@ -125,39 +115,6 @@ impl<'a> Claim<'a> {
                 && (signature == self.signature || self.failure.is_some_and(|it| it.has_signature(signature))),
         )
     }
-}
-
-/// The checksum of the file `name`. It leaves out line ends, and the lines of a tape that change when its variations
-/// are counted.
-pub(crate) fn checksum(name: &str, text: &str) -> u64 {
-    let counts = ["\"version\":", "\"variations\":", "\"tried\":", "\"failed\":", "},"];
-    let is_tape = [TAPE, ORIGINAL_TAPE].contains(&name);
-    let mut is_in_test = false;
-    let mut is_count = |line: &&str| {
-        is_in_test = *line == "  \"test\": {" || is_in_test && *line != "  },";
-        is_tape && (is_in_test || counts.iter().any(|start| line.trim_start().starts_with(start)))
-    };
-    let head = &text[..text.floor_char_boundary(HEAD_BYTES / 2)];
-    Fingerprint::of(head.lines().filter(|line| !is_count(line)).collect::<Vec<_>>())
-}
-
-/// The checksum of the names, lengths and beginnings of all files below `folder`. Servers preallocate huge files.
-pub(super) fn checksum_of_tree(folder: &Path) -> u64 {
-    const BEGINNING_BYTES: u64 = 1 << 20;
-    let of_entry = |entry: fs::DirEntry| {
-        let mut beginning = Vec::new();
-        let content = match entry.metadata() {
-            Ok(found) if found.is_dir() => checksum_of_tree(&entry.path()),
-            Ok(found) if found.is_file() => {
-                let _ =
-                    File::open(entry.path()).and_then(|file| file.take(BEGINNING_BYTES).read_to_end(&mut beginning));
-                found.len()
-            }
-            _ => 0,
-        };
-        Fingerprint::of((entry.file_name(), content, beginning))
-    };
-    fs::read_dir(folder).into_iter().flatten().flatten().map(of_entry).fold(0, u64::wrapping_add)
 }
 
 /// Replaces `shrunk` with the run that its `folder` already has, if that is shorter and still fails in the same way.

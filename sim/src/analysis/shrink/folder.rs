@@ -1,12 +1,11 @@
 //! Writes a folder with everything that is known about a failing run, for people and for programs.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use serde::Serialize;
 
 use super::Shrunk;
-use super::claim::{checksum, checksum_of_tree};
 use super::test_source::test_source;
 use crate::analysis::report::adapter_hints::hints_at;
 use crate::analysis::report::nearby::{Search, is_weaker};
@@ -15,8 +14,11 @@ use crate::analysis::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_p
 use crate::analysis::report::story::Story;
 use crate::analysis::run::{AnyWorld, RunReport};
 use crate::analysis::shrink::AnyShrunk;
+use crate::stored::tape::variations::with_counts_of;
 use crate::stored::tape::{AnyTape, Evidence, Tape, Variations};
-use crate::support::outputs::{Checksums, head_of, replace, write};
+use crate::support::checksums::{is_unchanged, write_tree, write_with};
+use crate::support::outputs::head_of;
+use crate::support::whole::{Draft, replace, write};
 use crate::trace::{Length, Named, Slice, history_lines, with_all_ticks, with_legend};
 use sim_engine::base::{NodeId, WIDTH, wrapped};
 use sim_engine::model::findings::Failure;
@@ -39,7 +41,7 @@ pub const FILES: &[(&str, &str)] = &[
 /// The report for programs. It says which failure a folder belongs to.
 pub(super) const REPORT: &str = "report.json";
 /// The file with the test that plays the tape.
-pub(super) const TEST: &str = "test.rs";
+const TEST: &str = "test.rs";
 /// The file with the shrunk run as a tape.
 pub(crate) const TAPE: &str = "tape.json";
 /// The file with the tape of the run before it was shrunk.
@@ -53,7 +55,7 @@ pub(crate) const PAGE: &str = "run.html";
 /// The file with the run before it was shrunk, as a page. It is written where the scenario of the run is known.
 pub(crate) const ORIGINAL_PAGE: &str = "original.html";
 /// The file with all events of the shrunk run, as a page. It is written if [`PAGE`] has only an excerpt.
-pub(super) const WHOLE_PAGE: &str = "whole.html";
+const WHOLE_PAGE: &str = "whole.html";
 /// The folder with the files of real servers.
 pub(crate) const DISKS: &str = "disks";
 /// A page with more events would be slow.
@@ -113,8 +115,11 @@ pub(crate) fn record_variations(folder: &Path, shrunk: &AnyShrunk, search: Searc
 /// Adds counts that are known already to the tape in `folder`.
 pub(crate) fn write_counts(folder: &Path, shrunk: &AnyShrunk, evidence: Evidence) -> Result<Evidence, String> {
     let file = folder.join(TAPE);
+    if !is_unchanged(&file) {
+        return Err(format!("{}: it was edited meanwhile, and so gets no counts", file.display()));
+    }
     let json = shrunk.tape.to_json_with((evidence.counts.tried > 0).then_some(&evidence));
-    write(&file, &json).map(|()| evidence).map_err(|error| format!("{}: {error}", file.display()))
+    write_with(replace, &file, &json).map(|()| evidence)
 }
 
 /// Of a run with more events, only the last ones are written as a trace, and only the turning points as a timeline.
@@ -199,11 +204,14 @@ pub(crate) fn write_run(
     ];
     let pages = [(ORIGINAL_PAGE, &original.page), (WHOLE_PAGE, &whole_page)];
     let pages = pages.into_iter().filter_map(|(name, page)| Some((name, page.as_ref()?)));
-    for (name, text) in file_names().zip(&contents).chain(pages) {
-        Checksums::update(folder, name, &|| write(&folder.join(name), text).map(|()| checksum(name, text)))?;
-    }
+    // The tape comes next, since a full disk may have room for little more.
+    let mut files = Vec::from_iter(file_names().zip(&contents).chain(pages));
+    sim_engine::base::sort_by_key(&mut files, |(name, _)| ![REPORT, TAPE].contains(name));
+    files.iter().try_for_each(|(name, text)| write_with(write, &folder.join(name), text))?;
     if world.subject().platform.has_kernel {
-        Checksums::update(folder, DISKS, &|| write_disks(&folder.join(DISKS), &shrunk.tape))?;
+        let disks = folder.join(DISKS);
+        write_tree(&disks, &mut |draft| write_disks(draft, &shrunk.tape))
+            .map_err(|error| format!("{}: {error}", disks.display()))?;
     }
     Ok(())
 }
@@ -212,15 +220,13 @@ pub(crate) fn write_run(
 pub(crate) fn write_tape(folder: &Path, name: &str, json: String) -> Result<PathBuf, String> {
     let file = folder.join(name);
     let json = with_stored_counts(&file, json);
-    Checksums::update(folder, name, &|| replace(&file, &json).map(|()| checksum(TAPE, &json)))?;
-    Ok(file)
+    write_with(replace, &file, &json).map(|()| file)
 }
 
 /// Writes [`ORIGINAL_TEXT`] into `folder`, and returns its file.
 pub(crate) fn write_original_text(folder: &Path, world: &AnyWorld, failure: &Failure) -> Result<PathBuf, String> {
     let (file, text) = (folder.join(ORIGINAL_TEXT), whole_text(world, failure));
-    Checksums::update(folder, ORIGINAL_TEXT, &|| write(&file, &text).map(|()| checksum(ORIGINAL_TEXT, &text)))?;
-    Ok(file)
+    write_with(write, &file, &text).map(|()| file)
 }
 
 /// The whole finding of a run, and its timeline.
@@ -240,20 +246,18 @@ pub(crate) fn page_of(world: &AnyWorld, failure: &Failure, title: &str) -> Strin
 /// The text of a tape. If `file` has the same tape, the counts of its variations stay: they may have taken hours.
 fn with_stored_counts(file: &Path, json: String) -> String {
     let stored = file.is_file().then(|| head_of(file)).flatten();
-    stored.filter(|it| checksum(TAPE, it) == checksum(TAPE, &json) && Variations::read(it).is_ok()).unwrap_or(json)
+    stored
+        .filter(|it| with_counts_of(it, &json).as_ref() == Some(&json) && Variations::read(it).is_ok())
+        .unwrap_or(json)
 }
 
-/// Writes the files that each machine has at the end of the run of `tape`, and returns their checksum.
-fn write_disks(folder: &Path, tape: &AnyTape) -> io::Result<u64> {
+/// Writes the files that each machine has at the end of the run of `tape`.
+fn write_disks(folder: &Path, tape: &AnyTape) -> io::Result<()> {
     let mut world = tape.world().map_err(|error| io::Error::other(error.to_string()))?;
     world.with_nodes(|world, adapter| {
         world.finish(adapter);
-        if folder.exists() {
-            fs::remove_dir_all(folder)?;
-        }
         export_disks(world, adapter, folder)
-    })?;
-    Ok(checksum_of_tree(folder))
+    })
 }
 
 /// Ends all nodes, and writes the files of each server into a folder with its name.
@@ -261,7 +265,11 @@ pub(crate) fn export_disks(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, f
     // Writes through memory mappings reach a disk when its processes end.
     world.drop_nodes(adapter);
     let mut servers = NodeId::all(world.plan().nodes - world.subject().client_hosts);
-    servers.try_for_each(|node| adapter.export_disk(node, &folder.join(node.to_string())))
+    servers.try_for_each(|node| {
+        let draft = Draft::of(&folder.join(node.to_string()))?;
+        adapter.export_disk(node, draft.path())?;
+        draft.publish()
+    })
 }
 
 /// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.

@@ -111,11 +111,6 @@ fn advice_and_body(subject: &str, name: &str) -> (String, String) {
     }
 }
 
-/// True if `source` has nothing but one test, as early versions wrote it.
-pub(super) fn looks_generated(source: &str) -> bool {
-    source.starts_with("/// It failed ") && source.lines().filter(|line| !line.starts_with("//")).count() <= 5
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

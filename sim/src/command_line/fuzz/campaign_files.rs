@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use super::report::Reporter;
 use super::triage::Triage;
 use crate::analysis::run::AnyScenario;
-use crate::support::outputs::{Place, Reason, choose, obstacle_at};
+use crate::support::checksums::{amend, is_listed, is_unchanged, write_with};
+use crate::support::outputs::{Place, Reason, choose, is_same_file, obstacle_at};
+use crate::support::whole::{replace, write};
 use sim_engine::base::file_name;
 
 /// The usual name of the file that `fuzz --out` writes, and `fuzz --against` reads.
@@ -13,15 +15,45 @@ pub(super) const FILE: &str = "campaign.json";
 
 /// The file in `folder` that the campaign writes.
 pub(super) fn to_write(folder: &Path, reporter: &Reporter<'_>) -> Place {
-    let check = |text: &str| match serde_json::from_str::<Triage>(text) {
-        Ok(stored) => Reason::OtherCampaign.unless(stored.is_of(reporter)),
+    let args = &reporter.args;
+    let is_compared = reporter.is_endless || args.against.as_ref().is_some_and(|against| is_same_file(against, folder));
+    let check = |file: &Path, text: &str| match serde_json::from_str::<Triage>(text) {
+        Ok(stored) if !stored.is_of(reporter) => Some(Reason::OtherCampaign),
+        // A campaign that reads the file takes over what the user has written there.
+        Ok(_) => Reason::OtherContent.unless(is_compared || args.known.includes(file) || !is_edited(file)),
         Err(_) => Some(Reason::OtherContent),
     };
-    let check_page = |text: &str| {
-        Reason::OtherContent.unless(text.starts_with("<!doctype html>") && text.contains("<h2>Checkers</h2>\n<pre>"))
+    let obstacle = |file: &Path| {
+        obstacle_at(file, &[], &|text| check(file, text))
+            .or_else(|| obstacle_at(&page(file), &[], &|text| Reason::OtherContent.unless(is_page(text))))
     };
-    let obstacle = |file: &Path| obstacle_at(file, &[], &check).or_else(|| obstacle_at(&page(file), &[], &check_page));
     choose(&folder.join(FILE), &second_name(folder, &reporter.scenario), true, &obstacle)
+}
+
+fn is_page(text: &str) -> bool {
+    text.starts_with("<!doctype html>") && text.contains("<h2>Checkers</h2>\n<pre>")
+}
+
+/// The campaigns of earlier releases have no checksums, and go on in the same files.
+fn is_edited(file: &Path) -> bool {
+    file.exists() && is_listed(file) && !is_unchanged(file)
+}
+
+/// Writes the file that [`to_write`] has chosen.
+pub(super) fn write_results(file: &Path, json: &str) -> Result<(), String> {
+    let written = if is_edited(file) { amend(file, json) } else { write_with(replace, file, json) };
+    written.map_err(|problem| format!("--out: cannot write {problem}"))
+}
+
+/// Writes the page beside the file of its `campaign`.
+pub(super) fn write_page(campaign: &Path, html: &str) -> Result<(), String> {
+    let usual = page(campaign);
+    let obstacle =
+        |file: &Path| obstacle_at(file, &[], &|text| Reason::OtherContent.unless(is_page(text) && !is_edited(file)));
+    let place = choose(&usual, &usual, true, &obstacle);
+    // A campaign writes its page several times.
+    let file = if place.path.exists() { place.path } else { place.announce() };
+    write_with(write, &file, html).map_err(|problem| format!("--out: cannot write {problem}"))
 }
 
 /// The file in `folder` that the campaign is compared with: its own, or else one from other files.
@@ -35,7 +67,7 @@ fn second_name(folder: &Path, scenario: &AnyScenario) -> PathBuf {
 }
 
 /// The page beside the file of a `campaign`: `index.html` beside `campaign.json`, with the same addition to its name.
-pub(super) fn page(campaign: &Path) -> PathBuf {
+fn page(campaign: &Path) -> PathBuf {
     let name = campaign.file_stem().unwrap_or_default().to_string_lossy().replacen("campaign", "index", 1);
     campaign.with_file_name(name + ".html")
 }

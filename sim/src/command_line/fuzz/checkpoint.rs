@@ -17,9 +17,9 @@ use super::plan_hashes::PlanHashes;
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
 use crate::analysis::run::{AnyScenario, CampaignReport};
-use crate::command_line::files::{at, replace};
+use crate::command_line::files::at;
 use crate::command_line::narrowing::Narrowing;
-use crate::support::outputs::{Obstacle, Reason, choose, obstacle_at};
+use crate::support::outputs::{Obstacle, Reason, choose, obstacle_at, replace};
 use crate::support::text_file;
 use sim_engine::base::Fingerprint;
 use sim_engine::model::plan::Engine;
@@ -137,7 +137,7 @@ impl<T: DeserializeOwned> Progress<T> {
             format: u32,
         }
         let path = folder.join(PROGRESS);
-        let text = text_file::read(&path).map_err(at(&path))?;
+        let text = text_file::read_json(&path).map_err(at(&path))?;
         let Head { format } = serde_json::from_str(&text).map_err(at(&path))?;
         if format != FORMAT {
             return Err(at(&path)(format!("it has format {format}, and this program reads format {FORMAT}")));
@@ -299,7 +299,7 @@ impl Checkpoints {
             results: tally,
         };
         let path = self.folder.join(PROGRESS);
-        replace(&path, &serde_json::to_string(&progress).map_err(at(&path))?)?;
+        replace(&path, &serde_json::to_string(&progress).map_err(at(&path))?).map_err(at(&path))?;
         self.last = Instant::now();
         Ok(())
     }

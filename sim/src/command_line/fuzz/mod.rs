@@ -54,6 +54,7 @@ pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, sample)?;
     let names_seeds = args.seeds.is_some() || args.count.is_none() && session.environment.seed.is_some();
     reporter.is_replay = names_seeds && reporter.seeds.end - reporter.seeds.start == 1;
+    reporter.is_endless = args.forever;
     let is_replay =
         session.environment.only_replayed().is_some() && args.seeds.is_none() && args.count.is_none() && !args.forever;
     reporter.shrinks &= !is_replay || args.report.shrink_time.is_some();

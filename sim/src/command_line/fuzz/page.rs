@@ -4,14 +4,13 @@ use std::fmt::Write;
 use std::path::Path;
 
 use super::counters::{counts, states};
+use super::properties;
 use super::report::Reporter;
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
-use super::{campaign_files, properties};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::conclusion::Conclusion;
 use crate::analysis::shrink::folder::PAGE;
-use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
 use sim_engine::base::escaping::escaped;
 use sim_engine::model::findings::checker_in;
@@ -183,14 +182,6 @@ fn link(folder: &Path, target: &Path) -> String {
     let up = folder.iter().skip(shared).map(|_| "..".to_owned());
     let down = target.iter().skip(shared).map(|name| name.as_encoded_bytes().iter().map(encoded).collect());
     up.chain(down).collect::<Vec<String>>().join("/")
-}
-
-/// Writes the page beside the file of its campaign.
-///
-/// # Errors
-/// If the page cannot be written. The message is one line and names the file.
-pub(super) fn write_page(campaign: &Path, page: &str) -> Result<(), String> {
-    replace(&campaign_files::page(campaign), page).map_err(|problem| format!("--out: {problem}"))
 }
 
 #[cfg(test)]

@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use super::args::ReportArgs;
+use super::campaign_files::write_page;
 use super::document::Document;
-use super::page::{campaign_page, write_page};
+use super::page::campaign_page;
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
@@ -56,6 +57,8 @@ pub(super) struct Reporter<'a> {
     pub(super) is_guided: bool,
     /// True if the user has named the only seed, and not just a number of runs.
     pub(super) is_replay: bool,
+    /// True with `--forever`.
+    pub(super) is_endless: bool,
     /// The shards that have not run all their seeds.
     pub(super) missing: Vec<Missing>,
     /// The shards that another build of the program has run.
@@ -124,6 +127,7 @@ impl<'a> Reporter<'a> {
             shrinks: !args.no_shrink,
             is_guided: false,
             is_replay: false,
+            is_endless: false,
             missing: Vec::new(),
             other_builds: Vec::new(),
             has_other_plans: false,

@@ -17,7 +17,7 @@ use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_
 use crate::command_line::output::warn;
 use crate::command_line::progress::Progress;
 use crate::stored::tape::AnyTape;
-use crate::support::outputs::Checksums;
+use crate::support::checksums;
 use sim_engine::model::findings::{Class, FailureKind};
 
 /// After the last try has begun, so many runs may follow: that try, and those for the files of the folder.
@@ -151,8 +151,11 @@ fn shrink(
 /// Removes an example that a newer one has replaced. The folder must have no obstacle for its failure. Files that the
 /// user has added stay.
 pub(super) fn remove_example(folder: &Path) {
+    let disks = folder.join(DISKS);
+    if checksums::is_unchanged(&disks) {
+        let _ = fs::remove_dir_all(disks);
+    }
     // Not every example has all these files.
-    file_names().chain([Checksums::FILE]).for_each(|name| _ = fs::remove_file(folder.join(name)));
-    let _ = fs::remove_dir_all(folder.join(DISKS));
+    file_names().chain([checksums::FILE]).for_each(|name| _ = fs::remove_file(folder.join(name)));
     let _ = fs::remove_dir(folder);
 }

@@ -18,7 +18,7 @@ use crate::analysis::report::nearby::{Doubts, Search};
 use crate::analysis::run::AnyScenario;
 use crate::analysis::shrink::claim::{Claim, cluster_of, is_same_input};
 use crate::analysis::shrink::folder::{ORIGINAL_TAPE, TAPE};
-use crate::command_line::files::{at, replace};
+use crate::command_line::files::at;
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
 use crate::stored::tape::{AnyTape, Evidence};
@@ -311,7 +311,7 @@ impl Triage {
     fn read(path: &Path, scenario: &AnyScenario) -> Result<Self, String> {
         let (subject, scenario) = (scenario.subject().name, scenario.name);
         let at = |problem: String| format!("{}: {problem}", path.display());
-        let text = text_file::read(path)
+        let text = text_file::read_json(path)
             .map_err(|error| at(format!("{error}; name a folder that `fuzz --out` has written")))?;
         let earlier: Self = serde_json::from_str(&text).map_err(|error| at(error.to_string()))?;
         if (earlier.subject.as_str(), earlier.scenario.as_str()) != (subject, scenario) {
@@ -345,9 +345,9 @@ impl Triage {
             problems: Vec::new(),
             file: None,
         };
-        let text =
-            serde_json::to_string_pretty(&all).map_err(|error| format!("cannot write {}: {error}", path.display()));
-        text.and_then(|text| replace(path, &(text + "\n"))).map_err(|problem| format!("--out: {problem}"))
+        let text = serde_json::to_string_pretty(&all)
+            .map_err(|error| format!("--out: cannot write {}: {error}", path.display()));
+        campaign_files::write_results(path, &(text? + "\n"))
     }
 
     /// The list of distinct failures, for people. Empty if there are none.
@@ -414,6 +414,7 @@ fn warn_of_dropped(reporter: &Reporter<'_>, failures: &[Failure], compared: Opti
 
 /// The signatures of the distinct failures in the text of a campaign's file, without those that are fixed.
 pub(in crate::command_line) fn signatures_in(text: &str) -> Result<Vec<String>, String> {
+    crate::support::check_depth(text)?;
     let campaign: Triage = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let open = campaign.ways.into_iter().filter(|way| !way.is_fixed());
     Ok(open.map(|way| way.signature).collect())
@@ -446,10 +447,11 @@ pub(in crate::command_line) fn signatures(folder: &Path) -> Result<Vec<String>, 
     Ok(signatures)
 }
 
-/// The folder of an earlier failure in that of `--against`, which the user may have moved. `cluster` is the cluster
-/// file of that campaign.
+/// The folder of an earlier failure in that of `--against` or of an endless campaign, which the user may have moved.
+/// `cluster` is the cluster file of that campaign.
 fn folder_in_against(reporter: &Reporter<'_>, way: &DistinctFailure, cluster: Option<PathBuf>) -> Option<PathBuf> {
-    let moved = |folder: &Path| Some(reporter.args.against.as_ref()?.join(folder.file_name()?));
+    let moved =
+        |folder: &Path| Some(reporter.args.against.as_ref().or(reporter.args.out.as_ref())?.join(folder.file_name()?));
     let folder = match &way.folder {
         Some(folder) => moved(folder)?,
         None => {

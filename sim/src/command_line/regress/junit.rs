@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::{Checked, Verdict, count};
-use crate::support::outputs::{Reason, choose, is_stream, named_file, obstacle_at};
+use crate::support::outputs::{Reason, choose, named_file, obstacle_at};
+use crate::support::whole::{self, is_stream};
 use sim_engine::base::escaping::escaped;
 
 /// The file for `--junit`, whose folder this creates.
@@ -39,12 +40,9 @@ pub(in crate::command_line) fn note_problem(arguments: &[OsString], problem: &st
 fn withdraw(file: &Path, problem: &str) {
     if file.is_file() && !is_stream(file) {
         let error = format!("<error message=\"{}\"/>", escaped(problem));
-        // The command reports a file that it cannot write, or already has a problem to report.
-        let _ = write_suite(
-            file,
-            [1, 0, 1],
-            &format!("<testcase classname=\"regress\" name=\"regress\">{error}</testcase>\n"),
-        );
+        // On a full disk, they can only be removed. The command reports that, or already has a problem to report.
+        let case = format!("<testcase classname=\"regress\" name=\"regress\">{error}</testcase>\n");
+        let _ = write_suite(file, [1, 0, 1], &case).or_else(|_| fs::remove_file(file));
     }
 }
 
@@ -54,7 +52,7 @@ fn write_suite(file: &Path, [tests, failures, errors]: [usize; 3], cases: &str) 
          <testsuite name=\"regress\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\">\n\
          {cases}</testsuite>\n</testsuites>\n"
     );
-    fs::write(file, xml)
+    whole::write(file, &xml)
 }
 
 /// An inconclusive tape is an `error`. CI systems would show a `skipped` one as green.

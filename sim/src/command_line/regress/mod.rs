@@ -14,7 +14,6 @@ pub(super) use self::junit::note_problem;
 pub(super) use self::paths::tapes_in;
 use super::args::parse_time;
 use super::exit;
-use super::files::replace;
 use super::known::KnownArgs;
 use super::numbers::counted;
 use super::output::{muted, print, print_json, warn};
@@ -23,10 +22,12 @@ use super::session::{Session, processors};
 use super::watch::Watch;
 use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::analysis::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
-use crate::analysis::shrink::claim::{Claim, checksum};
-use crate::analysis::shrink::folder::{TAPE, timeline_of, write_tape};
+use crate::analysis::shrink::claim::Claim;
+use crate::analysis::shrink::folder::{timeline_of, write_tape};
+use crate::stored::tape::variations::with_counts_of;
 use crate::stored::tape::{AnyTape, Evidence, MAX_VARIATIONS, Variations};
-use crate::support::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
+use crate::support::checksums::{amend, is_unchanged};
+use crate::support::outputs::{Reason, choose, head_of, obstacle_at};
 use sim_engine::base::{one_line, wrapped};
 use sim_engine::model::findings::Failure;
 use sim_engine::model::plan::PlanError;
@@ -64,6 +65,8 @@ pub(super) struct RegressArgs {
 /// A tape that was read.
 pub(super) struct Case<'a> {
     pub(super) path: &'a Path,
+    /// What its file had.
+    pub(super) text: String,
     pub(super) tape: AnyTape,
     /// About its file. They were printed when it was read.
     pub(super) warnings: Vec<String>,
@@ -236,14 +239,12 @@ fn save_for_replay(session: &Session, tape: &AnyTape, in_use: &mut Vec<PathBuf>)
 fn save_variation(session: &Session, tape: &AnyTape, in_use: &[PathBuf]) -> Result<PathBuf, String> {
     let (scenario, json) = (tape.plan.settings.folder_label(&tape.label()), tape.to_json());
     let folder = session.environment.run_folder(tape.subject().name, &scenario, tape.seed);
-    let (usual, checksums) = (folder.join("variation.json"), Checksums::read(&folder));
+    let usual = folder.join("variation.json");
     let name_of = |file: &Path| file.file_name().unwrap_or_default().display().to_string();
     let (claim, in_use) = (Claim::of_tape(tape), in_use.iter().map(PathBuf::as_path).collect::<Vec<_>>());
     // The variation that the last call has saved may be among the tapes of this one.
     let obstacle = |file: &Path| {
-        let written = checksums.get(&name_of(file));
-        let is_unchanged = |text: &str| written.is_none_or(|written| written == checksum(TAPE, text));
-        obstacle_at(file, &in_use, &|text| claim.check_tape(text).or(Reason::OtherContent.unless(is_unchanged(text))))
+        obstacle_at(file, &in_use, &|text| claim.check_tape(text).or(Reason::OtherContent.unless(is_unchanged(file))))
             .filter(|_| head_of(file).as_ref() != Some(&json))
     };
     write_tape(&folder, &name_of(&choose(&usual, &usual, true, &obstacle).announce()), json)
@@ -251,7 +252,7 @@ fn save_variation(session: &Session, tape: &AnyTape, in_use: &[PathBuf]) -> Resu
 
 /// Counts the failing variations, and writes the tape again. Without the bug, the counts would mean nothing.
 fn record(
-    Case { path, tape, recorded, .. }: &Case<'_>,
+    Case { path, text, tape, recorded, .. }: &Case<'_>,
     search: Search<'_>,
     checked: &mut Checked,
 ) -> Result<(), String> {
@@ -266,7 +267,14 @@ fn record(
         warn(&format!("--record: {} is unchanged, since it records more variations than these", path.display()));
         return Ok(());
     }
-    replace(path, &tape.to_json_with(Some(&evidence))).map_err(|problem| format!("--record: {problem}"))?;
+    if head_of(path).as_deref() != Some(text.as_str()) {
+        warn(&format!("--record: {} gets no counts, since it has changed meanwhile", path.display()));
+        return Ok(());
+    }
+    // A tape of an earlier version is converted.
+    let counted = tape.to_json_with(Some(&evidence));
+    amend(path, &with_counts_of(text, &counted).unwrap_or(counted))
+        .map_err(|problem| format!("--record: cannot write {problem}"))?;
     let advice = if is_enough(checked.now) { "" } else { ". A larger --budget counts more" };
     let _ = write!(checked.summary, ". The tape now records that {}{advice}", counts_in_words(evidence.counts));
     Ok(())

@@ -3,13 +3,12 @@
 //! A test cannot hide what its program prints. So one run gives both the verdict and the timeline, and any further run
 //! is announced.
 
-use std::fs;
-
 use super::failure::{folder_of, headline, hint_on_order, replay_command, save_original};
 use super::screen::Screen;
 use crate::analysis::run::{AnyScenario, RunReport};
 use crate::analysis::shrink::folder::{ORIGINAL_PAGE, original_page_of, write_original_text};
 use crate::interfaces::cargo_test;
+use crate::support::{checksums::write_with, whole::write};
 use sim_engine::base::Environment;
 use sim_engine::base::environment::SHRINK;
 
@@ -36,7 +35,7 @@ pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) 
         foot += &format!("\nmore:   {}", cargo_test::shown(&file));
     }
     let (page, file) = (original_page_of(&world, &report, &scenario.label(), &replay), folder.join(ORIGINAL_PAGE));
-    if page.is_some_and(|page| fs::write(&file, page).is_ok()) {
+    if page.is_some_and(|page| write_with(write, &file, &page).is_ok()) {
         foot += &format!("\nlook:   open {} in a browser", cargo_test::shown(&file));
     }
     let (head, hints) = (headline(scenario, seed), hint_on_order(scenario));

@@ -7,7 +7,7 @@ use crate::analysis::report::story::Story;
 use crate::analysis::run::AnyWorld;
 use crate::analysis::shrink::folder::{PAGE, TIMELINE, page_of, whole_text};
 use crate::interfaces::cargo_test;
-use crate::support::outputs::write;
+use crate::support::outputs::write_unless_edited;
 use crate::trace::decisive_events;
 use sim_engine::base::{WIDTH, wrapped};
 use sim_engine::model::findings::{Code, Failure};
@@ -36,7 +36,7 @@ pub(crate) struct Screen<'a> {
     pub(crate) more: &'a str,
     /// The commands and files.
     pub(crate) foot: &'a str,
-    /// The most lines that it may have.
+    /// The most lines that it may have, unless the user's own text is too long for that.
     pub(crate) lines: usize,
 }
 
@@ -49,7 +49,7 @@ impl<'a> Screen<'a> {
         // Each part of any length may take a share of the room, and the events get the rest.
         let top = self.findings(self.lines / 4) + &within(self.hints, self.lines / 7);
         let notes = self.world.map_or_else(String::new, notes_on);
-        let room = self.lines.saturating_sub(count(&top) + 1 + count(self.foot));
+        let room = self.lines.saturating_sub(count(&top) + 1 + count(self.foot)).max(LEAST_FOR_EVENTS);
         let events = self.events(room - count(&notes).min(room.saturating_sub(LEAST_FOR_EVENTS)));
         let notes = within(&(notes + self.more), room.saturating_sub(count(&events)));
         format!("{top}{events}{notes}\n{}", self.foot)
@@ -63,7 +63,7 @@ impl<'a> Screen<'a> {
         let is_users = failure.code.has_users_text();
         let first = match self.shrunk {
             // `#[should_panic]` may look for any part of the user's text, so none is left out.
-            _ if is_users => folded(&failure.with_detail(2), room),
+            _ if is_users => failure.with_detail(2) + "\n",
             Some(_) => within(&(failure.without_details().with_detail(2) + "\n"), room / 3),
             None => within(&(failure.with_detail(2) + "\n"), room),
         };
@@ -75,7 +75,7 @@ impl<'a> Screen<'a> {
             let short = match short.code {
                 _ if is_users => within(&(short.without_details().indented_detail(2, WIDTH) + "\n"), room / 3),
                 // This has the error of the user's condition.
-                Code::NotConverged => folded(&short.indented_detail(2, WIDTH), room),
+                Code::NotConverged => short.indented_detail(2, WIDTH) + "\n",
                 _ => within(&(short.indented_detail(2, WIDTH) + "\n"), room),
             };
             text += &format!("A run that fails in the same way:\n\n  {short}  {}\n\n", wrapped(summary, 2));
@@ -90,16 +90,6 @@ impl<'a> Screen<'a> {
             Some(story) => without_middle(&story.text(), room),
             None => decisive_events(world.plan().nodes, world.records(), failure, room),
         }
-    }
-}
-
-/// All of `text` in at most `room` lines. The last one may be long.
-pub(crate) fn folded(text: &str, room: usize) -> String {
-    let first: String = text.split_inclusive('\n').take(room - 1).collect();
-    let rest: Vec<&str> = text[first.len()..].lines().map(str::trim).collect();
-    match rest.is_empty() {
-        true => first.trim_end().to_owned() + "\n",
-        false => format!("{first}  {}\n", rest.join(" ")),
     }
 }
 
@@ -132,18 +122,16 @@ fn left_out(lines: usize) -> String {
 
 /// Writes a run that needs no tape into `folder`. Returns the lines that name its files, each after a line break.
 pub(crate) fn files_of(world: &AnyWorld, failure: &Failure, title: &str, folder: &Path) -> String {
-    let (page, timeline) = (folder.join(PAGE), folder.join(TIMELINE));
-    let written = std::fs::create_dir_all(folder)
-        .and_then(|()| write(&timeline, &whole_text(world, failure)))
-        .and_then(|()| write(&page, &page_of(world, failure, title)));
+    let written = write_unless_edited(&folder.join(TIMELINE), &whole_text(world, failure))
+        .and_then(|timeline| Ok((timeline, write_unless_edited(&folder.join(PAGE), &page_of(world, failure, title))?)));
     match written {
-        Ok(()) => {
+        Ok((timeline, page)) => {
             format!(
                 "\nlook:   open {} in a browser\nmore:   {}",
                 cargo_test::shown(&page),
                 cargo_test::shown(&timeline)
             )
         }
-        Err(problem) => format!("\nwarning: there are no files of this run: {}: {problem}", folder.display()),
+        Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
     }
 }

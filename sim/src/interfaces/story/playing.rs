@@ -1,6 +1,5 @@
 //! Plays a script once, and says why it has failed.
 
-use std::fs;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -11,8 +10,9 @@ use crate::analysis::report::unchecked::unexplained_copy;
 use crate::analysis::run::{AnyScenario, AnyWorld, RunReport};
 use crate::analysis::shrink::folder::timeline_of;
 use crate::interfaces::cargo_test;
-use crate::interfaces::cargo_test::screen::{LINES, count, folded, within, without_middle};
+use crate::interfaces::cargo_test::screen::{LINES, count, within, without_middle};
 use crate::nemesis::Nemesis;
+use crate::support::outputs::write_unless_edited;
 use crate::trace::{brief_events, decisive_events};
 use sim_engine::base::{Environment, HostSet, MAX_NODES, NodeSet, catch_panic, file_name, wrapped};
 use sim_engine::model::plan::{Clients, Decisions, DiskPlan, Effect, Fault, Network, Plan, Step};
@@ -157,8 +157,9 @@ pub(super) fn failure_text(transcript: &Transcript, problem: &str, room: usize, 
         None => ("The first events of the last step:\n\n", transcript.events(of_step.clone())),
     };
     let files = write_files(transcript, &format!("{head}\n\n{transcript}\n{title}{all_events}"), environment);
-    let head = folded(&head, room / 4);
-    let room = room - count(&head) - count(&files) - count(title) - 3;
+    // `#[should_panic]` may look for any part of the problem. If that is very long, the text is longer than `room`.
+    let head = head.trim_end().to_owned() + "\n";
+    let room = room - count(&head).min(room / 2) - count(&files) - count(title) - 3;
     let steps = without_middle(&transcript.to_string(), room - count(&all_events).min(room / 2));
     let events = match world.failure() {
         Some(failure) => decisive_events(nodes, records, failure, room - count(&steps)),
@@ -174,11 +175,11 @@ fn write_files(transcript: &Transcript, text: &str, environment: &Environment) -
     let (folder, name) = (cargo_test::artifacts(environment), transcript.name.replace(' ', "-"));
     let [whole, page] =
         [".txt", ".html"].map(|end| folder.join(file_name(&format!("{subject}-story-{name}-{test}")) + end));
-    let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&page, transcript.page()));
-    match written.and_then(|()| fs::write(&whole, text)) {
-        Ok(()) => {
+    let written = write_unless_edited(&whole, text);
+    match written.and_then(|whole| Ok((whole, write_unless_edited(&page, &transcript.page())?))) {
+        Ok((whole, page)) => {
             format!("more:   {}\nlook:   open {} in a browser", cargo_test::shown(&whole), cargo_test::shown(&page))
         }
-        Err(problem) => format!("warning: {} cannot be written: {problem}", page.display()),
+        Err(problem) => format!("warning: a file cannot be written: {problem}"),
     }
 }

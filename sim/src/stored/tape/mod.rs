@@ -7,7 +7,7 @@
 
 mod origin;
 mod unknown_keys;
-mod variations;
+pub(crate) mod variations;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,7 +20,7 @@ pub(crate) use self::origin::Origin;
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub use self::variations::Variations;
 pub(crate) use self::variations::{Evidence, MAX_REPEATS, MAX_VARIATIONS, TestPlan};
-use crate::support::{path_of, without_mark};
+use crate::support::{check_depth, path_of, without_mark};
 use sim_engine::base::{Choices, MAX_HOSTS, NodeId, label_of, node_names, one_line, parse_seed, static_name};
 pub use sim_engine::model::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
 use sim_engine::model::plan::{LONGEST_NS, Plan, PlanError};
@@ -452,6 +452,7 @@ fn count_requests(values: &BTreeMap<Decision, u64>) -> u64 {
 
 fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Result<T, TapeError> {
     let json = without_mark(json);
+    check_depth(json).map_err(TapeError)?;
     serde_json::from_str(json).map_err(|error| json_error(&error, json))
 }
 

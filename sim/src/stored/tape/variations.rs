@@ -1,6 +1,9 @@
 //! Counts how often the variations of a tape failed, and derives how many must pass to confirm that its bug is fixed.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use super::{Current, TapeError, label};
 use sim_engine::model::plan::Plan;
@@ -51,6 +54,27 @@ impl Evidence {
         label(json)?;
         Current::parse(json)?.evidence()
     }
+}
+
+/// The text of the `stored` tape with the counts of the tape `counted`. All its other values stay letter by letter.
+/// `None` unless both are tapes of one version.
+pub(crate) fn with_counts_of(stored: &str, counted: &str) -> Option<String> {
+    fn members(json: &str) -> Option<Vec<(String, &str)>> {
+        let all: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
+        let mut all = Vec::from_iter(all.into_iter().map(|(key, value)| (key, value.get())));
+        sim_engine::base::sort_by_key(&mut all, |(_, value)| value.as_ptr());
+        Some(all)
+    }
+    // The counts hold for the models with which they were made.
+    let is_count = |(key, _): &(String, &str)| ["os_model", "variations", "test"].contains(&key.as_str());
+    let (mut all, counted) = (members(stored)?, members(counted)?);
+    counted.iter().find(|member| member.0 == "version" && all.contains(member))?;
+    all.retain(|member| !is_count(member));
+    for (place, member) in counted.into_iter().enumerate().filter(|(_, member)| is_count(member)) {
+        all.insert(place.min(all.len()), member);
+    }
+    let lines = Vec::from_iter(all.iter().map(|(key, value)| format!("  \"{key}\": {value}")));
+    Some(format!("{{\n{}\n}}\n", lines.join(",\n")))
 }
 
 impl<Settings> Current<Settings> {

@@ -120,11 +120,22 @@ impl Failure {
         }
     }
 
-    /// The detail in lines of `width` columns. The second and later lines are indented by `spaces`.
+    /// True if the user's own text has a table.
+    fn has_table(&self) -> bool {
+        (self.code.has_users_text() || self.code == Code::NotConverged)
+            && self.detail.lines().filter(|line| is_row(line)).count() > 1
+    }
+
+    /// The detail in lines of `width` columns. The second and later lines are indented by `spaces`. The rows of a
+    /// user's table are not wrapped.
     #[doc(hidden)]
     pub fn indented_detail(&self, spaces: usize, width: usize) -> String {
-        let lines: Vec<String> =
-            self.detail.trim_end().lines().map(|line| wrapped_within(line, spaces, width)).collect();
+        let is_table = self.has_table();
+        let wrap = |line: &str| match is_table && is_row(line) {
+            true => line.trim_end().to_owned(),
+            false => wrapped_within(line, spaces, width),
+        };
+        let lines: Vec<String> = self.detail.trim_end().lines().map(wrap).collect();
         lines.join(&format!("\n{:spaces$}", ""))
     }
 
@@ -141,7 +152,8 @@ impl Failure {
         let (head, detail) =
             (format!("{} ({}):", self.checker_in_words(), self.kind_in_words()), self.indented_detail(spaces, width));
         let first = detail.lines().next().unwrap_or_default();
-        match spaces + head.chars().count() + 1 + first.chars().count() <= width {
+        match spaces + head.chars().count() + 1 + first.chars().count() <= width && !(is_row(first) && self.has_table())
+        {
             true => format!("{head} {detail}"),
             false => format!("{head}\n{:spaces$}{detail}", ""),
         }
@@ -174,4 +186,9 @@ impl Failure {
         let detail = self.detail.lines().next().unwrap_or_default().to_owned();
         Self { detail, ..self.clone() }
     }
+}
+
+/// True if `line` has columns.
+fn is_row(line: &str) -> bool {
+    ["  ", "\t", "|", "│"].iter().any(|gap| line.trim().contains(gap))
 }

@@ -30,6 +30,7 @@ use sim_engine::simulator::trace::{Puzzle, Record};
 const TEMPLATE: &str = include_str!("../../../../page/dist/run.html");
 const PLACE: &str = "\"THE DATA OF THE RUN\"";
 /// What stands before the data in the template.
+#[cfg(any(test, feature = "command-line"))]
 const BEFORE_DATA: &str = "<script type=\"application/json\" id=\"data\">";
 
 /// The page of a shrunk run has fewer bytes than this.
@@ -176,7 +177,7 @@ pub(crate) fn data_of(page: &str) -> Option<Value> {
 }
 
 /// What the beginning of a page says about its run.
-#[cfg_attr(not(feature = "command-line"), expect(dead_code))]
+#[cfg(any(test, feature = "command-line"))]
 pub(crate) struct Heading {
     /// See [`Title::title`].
     pub(crate) title: String,
@@ -187,6 +188,7 @@ pub(crate) struct Heading {
 }
 
 /// `None` if `page` does not begin as the page of a run does.
+#[cfg(any(test, feature = "command-line"))]
 pub(crate) fn heading_of(page: &str) -> Option<Heading> {
     let data = page.split_once(BEFORE_DATA)?.1.strip_prefix("{\"title\":")?;
     let text_at = |start| serde_json::Deserializer::from_str(start).into_iter::<String>().next()?.ok();

@@ -15,8 +15,10 @@ use crate::analysis::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::interfaces::cargo_test;
 use crate::interfaces::cargo_test::screen::Screen;
 use crate::stored::tape::{AnyTape, MAX_BYTES, Tape, warnings};
-use crate::support::outputs::{Checksums, Place, choose, obstacle_at};
+use crate::support::checksums::{is_unchanged, write_with};
+use crate::support::outputs::{Place, Reason, choose, obstacle_at};
 use crate::support::text_file;
+use crate::support::whole::write;
 use sim_engine::base::caller::{Called, Caller, Host};
 use sim_engine::base::environment::TAPE;
 use sim_engine::base::{Environment, run_name, wrapped};
@@ -203,16 +205,16 @@ impl Test {
 fn save(tape: &AnyTape, failure: Option<&Failure>, test: &Test) -> Result<Place, String> {
     let (usual, claim) = (test.folder(tape.subject())?, Claim { failure, ..Claim::of_tape(tape) });
     let Place { path: folder, warning } = choose(&usual, &usual, false, &|folder| {
-        obstacle_at(&folder.join(CASE), &[], &|text| claim.check_tape(text)).or_else(|| claim.obstacle_in(folder))
+        let is_edited = || Reason::OtherContent.unless(is_unchanged(&folder.join(CASE)));
+        obstacle_at(&folder.join(CASE), &[], &|text| claim.check_tape(text).or_else(is_edited))
+            .or_else(|| claim.obstacle_in(folder))
     });
-    let at = |path: &Path, error: &std::io::Error| format!("{}: {error}", path.display());
-    fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
-    for name in FILES.iter().map(|(name, _)| *name).chain([Checksums::FILE]) {
+    for (name, _) in FILES {
         // Mostly there is none.
         let _ = fs::remove_file(folder.join(name));
     }
     let file = folder.join(CASE);
-    fs::write(&file, tape.to_json()).map_err(|error| at(&file, &error))?;
+    write_with(write, &file, &tape.to_json())?;
     Ok(Place { path: file, warning })
 }
 

@@ -23,12 +23,12 @@ use super::{Script, Story, Transcript};
 use crate::analysis::report::unchecked::is_about_copy;
 use crate::analysis::run::RunReport;
 use crate::interfaces::cargo_test;
-use crate::interfaces::cargo_test::screen::{LINES, folded};
+use crate::interfaces::cargo_test::screen::{LINES, count};
 use crate::interfaces::raft::Connected;
-use sim_engine::base::Environment;
+use sim_engine::base::{Environment, wrapped};
 
-/// The report of a failing test lists the stories that have failed in so many lines.
-const LINES_OF_LIST: usize = 6;
+/// If more stories fail, the report lists only their names, so that it fits a screen.
+const MOST_ROWS: usize = 16;
 
 /// The result of one built-in story.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -187,7 +187,7 @@ impl Story {
     fn table_of_classics(&self) -> Result<String, String> {
         let environment = Environment::read()?;
         let mut table = format!("The classic stories on {}:\n", self.settings.subject.name);
-        let (mut counts, mut first, mut failed_rows) = ([0; 3], String::new(), Vec::new());
+        let (mut counts, mut first, mut names, mut rows) = ([0; 3], None, Vec::new(), String::new());
         let (mut advised, abilities) = (Vec::new(), Abilities::of(self));
         for classic in CLASSICS {
             let (verdict, transcript) = self.play_classic(classic, &abilities);
@@ -207,21 +207,22 @@ impl Story {
             table += &row;
             if let Verdict::Failed(problem) = verdict {
                 let Some(transcript) = transcript else { return Err(problem) };
-                // This writes the files of each.
-                let text = failure_text(&transcript, &problem, LINES - LINES_OF_LIST - 5, &environment);
-                if first.is_empty() {
-                    first = text;
+                if first.is_none() {
+                    first = Some((transcript, problem));
+                } else {
+                    // This writes its files.
+                    failure_text(&transcript, &problem, LINES, &environment);
                 }
-                failed_rows.push(row);
+                names.push(classic.name);
+                rows += &row;
             }
         }
         let [passed, failed, not_applicable] = counts;
         let sum = format!("{passed} passed, {failed} failed, {not_applicable} not applicable.");
-        if failed == 0 {
-            return Ok(table + &sum);
-        }
+        let Some((transcript, problem)) = first else { return Ok(table + &sum) };
         // `#[should_panic]` may look for the name of any of them.
-        let list = folded(&failed_rows.concat(), LINES_OF_LIST);
+        let list = if failed <= MOST_ROWS { rows } else { format!("  FAILED: {}\n", wrapped(&names.join(", "), 10)) };
+        let first = failure_text(&transcript, &problem, LINES - count(&list) - 5, &environment);
         let others = if failed > 1 { " The files of each failure are beside those above." } else { "" };
         Err(format!("{first}\nThe classic stories on {}:\n{list}{sum}{others}", self.settings.subject.name))
     }
