@@ -62,6 +62,7 @@ If failures of several kinds occur, the code is the first of 1, 3, 4 and 5 that 
 Environment variables:
   RAFT_SIM_SEED=0x2a       `fuzz` and `cargo test` run this seed only
   RAFT_SIM_SHRINK=1        `cargo test` and `fuzz` also shrink the run of RAFT_SIM_SEED
+  RAFT_SIM_SHRINK=0        `cargo test` ends a test at its first failure, and shrinks nothing
   RAFT_SIM_SEEDS=1000      `fuzz` and `cargo test` run this many seeds, starting at 0
   RAFT_SIM_LOG=info        timelines show only the nodes' log lines of this level or a higher one
   RAFT_SIM_ARTIFACTS=DIR   failing runs are written here instead of target/raft-sim

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::stored::tape::{AnyTape, Evidence, Origin};
+use crate::stored::tape::{AnyTape, Evidence, Origin, RememberedTape};
 use sim_engine::base::{Choice, static_name};
 use sim_engine::model::plan::Plan;
 use sim_engine::simulator::subject::{Input, Outputs, Setup, Subject, SubjectInfo};
@@ -94,8 +94,10 @@ fn describe_tape(json: &str) -> String {
     for (decision, value) in &tape.decisions.values {
         let _ = writeln!(text, "decision {}: {decision:?} = {value}", decision.in_words(subject.message_kinds));
     }
-    if let Ok((origin, _)) = Origin::read(json) {
-        let _ = writeln!(text, "origin: {origin:?}");
+    let Origin { seed, under_pct, settings, .. } = RememberedTape::read(json).expect("a tape").origin;
+    if stored.get("origin").is_some() {
+        let seed = seed.0;
+        let _ = writeln!(text, "origin: Origin {{ seed: {seed}, under_pct: {under_pct}, settings: {settings:?} }}");
     }
     if let Some(Evidence { counts, test }) = evidence {
         let _ = writeln!(text, "variations: {counts:?}");

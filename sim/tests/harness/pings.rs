@@ -72,14 +72,17 @@ impl Subject for Pings {
             return;
         };
         match self.bug {
+            // Another bug with the same signature, which takes a longer run.
+            Bug::AfterRestart if self.has_restarted && is_set("LATE_TOO") && self.received.len() == 20 => too_early(),
             Bug::AfterRestart | Bug::AlsoAfterRestart if !self.has_restarted || is_set("FIXED") => {}
+            Bug::AfterRestart if is_set("OTHER_CHECKER") => out.send(NodeId(9), Ping { number, padding: [7; 64] }),
             Bug::AfterRestart | Bug::AlsoAfterRestart => {
                 // The seed fails twice and its tape once, before shrinking begins.
                 static FAILURES: AtomicU32 = AtomicU32::new(0);
                 if FAILURES.fetch_add(1, Ordering::Relaxed) == 4 && is_set("STOPPED") {
                     std::process::exit(3);
                 }
-                panic!("too {}", if is_set("REWORDED") { "soon" } else { "early" });
+                too_early();
             }
             Bug::OnDuplicate => assert!(!self.received.contains(&number), "it came twice"),
             Bug::Late => assert!(
@@ -96,6 +99,16 @@ impl Subject for Pings {
     fn deadline_ns(&self) -> Option<u64> {
         Some(self.deadline_ns)
     }
+}
+
+fn too_early() -> ! {
+    if is_set("EXITS") {
+        std::process::exit(0);
+    }
+    while is_set("HANGS") {
+        std::thread::park();
+    }
+    panic!("too {}", if is_set("REWORDED") { "soon" } else { "early" });
 }
 
 /// The variables stand for edits of the code.

@@ -123,6 +123,7 @@ fn a_pasted_test_names_the_mistake_too() {
 
 #[test]
 fn a_property_test_names_the_mistake_too() {
+    sim::do_not_remember();
     let error =
         sim::strategies::check_plan::<Ledger>(&scenario(Mistake::IgnoresFrom).plan(0), 0).expect_err("it fails");
     assert!(error.to_string().contains("ignores `from`"), "{error}");

@@ -4,7 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use proptest::prelude::*;
+use proptest::test_runner::{Config, TestRunner};
+use serde_json::Value;
 use sim::faults::{Effect, Fault, Step};
+use sim::strategies::{check_plan, config};
 use sim::{Clients, Network, NodeSet, Scenario};
 
 use super::pings::{Bug, Pings, is_set};
@@ -14,15 +18,19 @@ use super::{Habit, MS};
 fn scenario(bug: Bug) -> Scenario<Pings> {
     let has_crashes = !is_set("NO_CRASHES");
     let down_ns = if is_set("SHORT_CRASHES") { MS / 1_000 } else { MS };
-    Scenario::new("rare", "", &[], move |choice| {
-        let crash = Step::at(20 * MS, Fault::new(NodeSet(1), Effect::Crash, down_ns));
-        let faults = Vec::from_iter((choice.below(100) == 0 && has_crashes).then_some(crash));
+    Scenario::new(if is_set("OTHER_SCENARIO") { "seldom" } else { "rare" }, "", &[], move |choice| {
+        let faults = Vec::from_iter((choice.below(100) == 0 && has_crashes).then(|| crash(20, down_ns)));
         let clients = Clients::Closed { count: 0, think_ns: (MS, MS), timeout_ns: MS };
         // After the edit, the runs of the seeds end before the first message.
         let duration_ns = if is_set("EDITED") { 30 * MS } else { 100 * MS };
         let network = Network { keeps_order: true, ..plan(bug).network };
-        sim::Plan { steps: faults, clients, duration_ns, network, ..plan(bug) }
+        let plan = sim::Plan { steps: faults, clients, duration_ns, network, ..plan(bug) };
+        if is_set("MORE_NODES") { sim::Plan { steps: plan.steps, ..sim::Plan::new(5, bug) } } else { plan }
     })
+}
+
+fn crash(at_ms: u64, down_ns: u64) -> Step {
+    Step::at(at_ms * MS, Fault::new(NodeSet(1), Effect::Crash, down_ns))
 }
 
 pub(super) fn plan(settings: Bug) -> sim::Plan<Bug> {
@@ -47,7 +55,19 @@ fn users_test() {
     if is_set("KNOWN") {
         scenario = scenario.with_known_failures(&["crash: panic: too early [...]"]);
     }
-    sim::check(&scenario, if is_set("EDITED") { 300 } else { 3 });
+    let check = || _ = sim::check(&scenario, if is_set("EDITED") { 300 } else { 3 });
+    if is_set("PROPERTY") {
+        // A crash in every case, but only a few leave time for a message after it.
+        let crashing = |at_ms| sim::Plan { steps: vec![crash(at_ms, MS)], ..scenario.plan(0) };
+        let times = prop_oneof![1_000 => Just(100), 1 => Just(20)];
+        let mut runner = TestRunner::new(Config { failure_persistence: None, ..config(20) });
+        let result = runner.run(&(times, any::<u64>()), |(at_ms, seed)| check_plan::<Pings>(&crashing(at_ms), seed));
+        result.unwrap_or_else(|error| panic!("{error}"));
+    } else if is_set("THREAD") {
+        std::thread::scope(|scope| _ = scope.spawn(check));
+    } else {
+        check();
+    }
 }
 
 struct Crate(PathBuf);
@@ -62,9 +82,13 @@ impl Crate {
 
     /// A crate whose test has found the bug once, with more seeds than it usually runs.
     fn after_failure(name: &str) -> Self {
+        Self::after_failure_with(name, &[])
+    }
+
+    fn after_failure_with(name: &str, variables: &[&str]) -> Self {
         let user = Self::new(name);
-        assert!(user.test(&[]).0, "the usual seeds miss the bug");
-        let (passes, text) = user.test(&["RAFT_SIM_SEEDS=1000"]);
+        assert!(user.test(variables).0, "the usual seeds miss the bug");
+        let (passes, text) = user.test(&[variables, &["RAFT_SIM_SEEDS=5000"]].concat());
         assert!(!passes && text.contains("\nstored: ") && user.tapes().len() == 1, "{text}");
         user
     }
@@ -73,7 +97,7 @@ impl Crate {
     fn test(&self, variables: &[&str]) -> (bool, String) {
         let mut command = Command::new(std::env::current_exe().expect("this program"));
         command.args(["--exact", "harness::remembered::users_test", "--ignored"]);
-        for name in ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_REMEMBER"] {
+        for name in ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_REMEMBER", "RAFT_SIM_SHRINK"] {
             command.env_remove(name);
         }
         command.env("CARGO_MANIFEST_DIR", &self.0).env("RAFT_SIM_ARTIFACTS", self.0.join("target"));
@@ -87,8 +111,25 @@ impl Crate {
     }
 
     fn tapes(&self) -> Vec<PathBuf> {
-        let folder = self.0.join("raft-sim-failures/main/harness-remembered-users_test");
-        fs::read_dir(folder).into_iter().flatten().map(|entry| entry.expect("an entry").path()).collect()
+        let entries = |folder| fs::read_dir(folder).into_iter().flatten().map(|entry| entry.expect("an entry").path());
+        entries(self.0.join("raft-sim-failures")).flat_map(entries).flat_map(entries).collect()
+    }
+
+    fn texts(&self) -> Vec<String> {
+        self.tapes().iter().map(|file| fs::read_to_string(file).expect("a tape")).collect()
+    }
+
+    fn edit(&self, change: fn(&mut Value)) {
+        let mut tape = self.texts()[0].parse().expect("JSON");
+        change(&mut tape);
+        fs::write(&self.tapes()[0], tape.to_string()).expect("a file");
+    }
+
+    /// The test is red, and stores nothing more.
+    fn assert_fails(&self, variables: &[&str]) -> String {
+        let (before, (passes, text)) = (self.texts(), self.test(variables));
+        assert!(!passes && text.contains("raft-sim-failures") && self.texts() == before, "{variables:?}: {text}");
+        text
     }
 
     fn assert_is_quiet(&self, variables: &[&str]) {
@@ -129,23 +170,96 @@ fn a_failure_is_remembered_even_if_the_test_ends_while_it_shrinks() {
 fn a_variation_finds_a_bug_that_an_edit_has_moved() {
     assert!(Crate::new("not-moved").test(&["EDITED"]).0, "the seeds miss the bug");
     let user = Crate::after_failure("moved");
+    // The seed and the run before shrinking last long enough to find it.
+    user.edit(|tape| (tape["origin"]["seed"], tape["original"]) = ("0x0".into(), Value::Null));
     let (passes, text) = user.test(&["EDITED"]);
     assert!(!passes && text.contains("a variation of a remembered run") && text.contains("too early"), "{text}");
     user.assert_is_quiet(&["EDITED", "FIXED"]);
 }
 
 #[test]
-fn a_tape_that_no_longer_fits_only_warns() {
-    let user = Crate::after_failure("unfit");
-    user.assert_warns_once(&["NO_CRASHES"], "no longer has the fault crash");
-    user.assert_warns_once(&["SHORT_CRASHES"], "not for so long");
-    user.assert_warns_once(&["OTHER_SETTINGS"], "no longer has its settings");
-    user.assert_warns_once(&["OTHER_SETTINGS", "TWO_CHECKS"], "no longer has its settings");
-    let (file, json) = (&user.tapes()[0], fs::read_to_string(&user.tapes()[0]).expect("a tape"));
-    fs::write(file, json.replace("Ping", "Pong")).expect("a file");
-    user.assert_warns_once(&[], "cannot be read");
-    fs::write(file, "<<<<<<< HEAD").expect("a file");
-    user.assert_warns_once(&[], "cannot be read");
+fn a_tape_is_played_with_the_settings_and_the_faults_of_today() {
+    let user = Crate::after_failure("today");
+    for edit in ["OTHER_SETTINGS", "SHORT_CRASHES", "OTHER_SCENARIO", "OTHER_CHECKER"] {
+        user.assert_fails(&[edit]);
+        user.assert_is_quiet(&[edit, "FIXED"]);
+    }
+    user.assert_is_quiet(&["NO_CRASHES"]);
+    user.assert_warns_once(&["MORE_NODES", "NO_CRASHES"], "no longer has clusters of");
+    user.assert_warns_once(&["MORE_NODES", "NO_CRASHES", "TWO_CHECKS"], "no longer has clusters of");
+}
+
+#[test]
+fn a_test_plays_the_tapes_of_other_names_that_have_its_subject_and_scenario() {
+    let user = Crate::after_failure("renamed");
+    let (old, file) = (user.0.join("raft-sim-failures/old-program/old-test"), &user.tapes()[0]);
+    fs::create_dir_all(&old).and_then(|()| fs::rename(file, old.join("a.json"))).expect("it is moved");
+    user.assert_fails(&[]);
+    user.assert_is_quiet(&["FIXED"]);
+    user.assert_is_quiet(&["OTHER_SCENARIO"]);
+    user.assert_is_quiet(&["MORE_NODES", "NO_CRASHES"]);
+}
+
+#[test]
+fn a_tape_that_cannot_be_read_fails_the_test_and_stays() {
+    let user = Crate::after_failure("unreadable");
+    let (file, json) = (&user.tapes()[0], &user.texts()[0]);
+    let later_original = json.replace("\"original\": {\"version\": 5", "\"original\": {\"version\": 99");
+    for text in ["<<<<<<< HEAD", "", &json.replacen("\"version\": 5", "\"version\": 99", 1), &later_original] {
+        fs::write(file, text).expect("a file");
+        let text = user.assert_fails(&["FIXED", "RAFT_SIM_SEEDS=1000"]);
+        assert!(text.contains("cannot be read") && text.contains("delete its file"), "{text}");
+    }
+}
+
+#[test]
+fn a_tape_outlasts_a_new_name_of_a_message() {
+    let user = Crate::after_failure("message");
+    fs::write(&user.tapes()[0], user.texts()[0].replace("Ping", "Pong")).expect("a file");
+    user.assert_fails(&[]);
+    user.assert_is_quiet(&["FIXED"]);
+}
+
+#[test]
+fn a_second_bug_of_the_same_signature_and_seed_gets_a_file_of_its_own() {
+    let user = Crate::after_failure_with("second", &["LATE_TOO"]);
+    let first = user.texts().remove(0);
+    let (passes, text) = user.test(&["LATE_TOO", "FIXED"]);
+    assert!(!passes && user.texts().len() == 2 && user.texts().contains(&first), "{text}");
+    user.assert_fails(&["LATE_TOO", "FIXED", "RAFT_SIM_SEEDS=1000"]);
+    user.assert_is_quiet(&["FIXED"]);
+}
+
+#[test]
+fn the_run_before_shrinking_is_played_even_if_its_seed_now_gives_another() {
+    let user = Crate::after_failure_with("original", &["LATE_TOO"]);
+    user.edit(|tape| tape["origin"]["seed"] = "0x0".into());
+    let text = user.assert_fails(&["LATE_TOO", "FIXED"]);
+    assert!(text.contains("fails in a remembered run as it was before shrinking"), "{text}");
+}
+
+#[test]
+fn the_failure_of_a_thread_a_property_test_an_exit_or_a_hang_is_remembered() {
+    for kind in [&["THREAD"][..], &["PROPERTY"], &["EXITS"], &["HANGS", "RAFT_SIM_WATCHDOG=1"], &["PROPERTY", "EXITS"]]
+    {
+        let user = Crate::after_failure_with(&kind.concat().replace('=', ""), kind);
+        user.assert_fails(kind);
+        user.assert_fails(&[kind, &["RAFT_SIM_SEEDS=5000"]].concat());
+        user.assert_is_quiet(&[kind, &["FIXED"]].concat());
+    }
+}
+
+#[test]
+fn a_test_that_must_not_shrink_ends_at_its_first_failure_and_a_later_one_shrinks_it() {
+    let user = Crate::new("unshrunk");
+    let (_, text) = user.test(&["RAFT_SIM_SEEDS=1000", "RAFT_SIM_SHRINK=0"]);
+    assert!(text.contains("1 of the first") && text.contains("shrink: RAFT_SIM_SHRINK=1 RAFT_SIM_SEED="), "{text}");
+    assert!(!text.contains("shrunk from") && !user.texts()[0].contains("\"original\""), "{text}");
+    let (file, whole) = (&user.tapes()[0], &user.texts()[0]);
+    fs::write(file, whole.clone() + "\n").expect("an edit");
+    user.assert_fails(&[]);
+    fs::write(file, whole).expect("a file");
+    assert!(!user.test(&[]).0 && user.tapes().len() == 1 && user.texts()[0].contains("\"original\""));
 }
 
 #[test]

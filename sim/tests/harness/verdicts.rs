@@ -107,6 +107,7 @@ fn a_test_lists_all_distinct_failures_and_shows_the_gravest() {
 
 #[test]
 fn a_property_test_has_the_switches_of_its_scenario() {
+    sim::do_not_remember();
     let strict = || scenario(Nemesis::plain(&[]), 0);
     let passes = |scenario| sim::strategies::check_plan_in(&scenario, &strict().plan(0), 0).is_ok();
     assert!(passes(strict().without(&["undecided"])) && passes(strict().with_known_failures(&[BREAKS])));

@@ -86,6 +86,7 @@ proptest! {
     #[test]
     #[ignore = "it fails, and other tests look at how"]
     fn the_fragile_store_survives_any_plan(plan in any_plan(Just(())), seed: u64) {
+        sim::do_not_remember();
         check_plan::<Fragile>(&plan, seed)?;
     }
 }

@@ -27,7 +27,8 @@ fn child_with(variables: &[(&str, &str)], body: impl FnOnce()) -> (Option<i32>, 
     let test = std::thread::current().name().unwrap().to_owned();
     let mut child = Command::new("timeout");
     child.arg("600").arg(std::env::current_exe().unwrap()).args([&test, "--exact"]);
-    child.env("PROGRAMS_CHILD", "1").env("RUST_BACKTRACE", "0").envs(variables.iter().copied());
+    child.env("PROGRAMS_CHILD", "1").env("RUST_BACKTRACE", "0").env("RAFT_SIM_REMEMBER", "0");
+    child.envs(variables.iter().copied());
     let output = child.output().unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     println!("child: {}\n{text}", output.status);
@@ -152,6 +153,32 @@ fn an_exit_in_a_tape_is_reported() {
         let tape = sim::tape::Tape { scenario: "tape".into(), seed: 42, expects, plan, decisions: Default::default() };
         sim::check_tape::<Scripted>(&tape.write::<Scripted>());
     });
+}
+
+/// Runs the calling test twice in a crate of its own. Its first run must store a tape, and its second must play that.
+fn is_remembered(action: fn()) {
+    let name = format!("raft-sim-{}-{}", std::process::id(), std::thread::current().name().unwrap().replace(':', "-"));
+    let users_crate = std::env::temp_dir().join(name);
+    let variables =
+        [("RAFT_SIM_WATCHDOG", "1"), ("RAFT_SIM_REMEMBER", "1"), ("CARGO_MANIFEST_DIR", users_crate.to_str().unwrap())];
+    let texts = [(); 2].map(|()| child_with(&variables, || check(action)).1);
+    std::fs::remove_dir_all(users_crate).unwrap();
+    assert!(texts[0].contains(".json (commit it)") && texts[1].contains(".json (delete it to forget this run)"));
+}
+
+#[test]
+fn an_exit_is_remembered() {
+    is_remembered(exit);
+}
+
+#[test]
+fn an_abort_is_remembered() {
+    is_remembered(|| std::process::abort());
+}
+
+#[test]
+fn an_endless_loop_is_remembered() {
+    is_remembered(spin);
 }
 
 #[test]

@@ -10,6 +10,9 @@ const MAX_FOUND: usize = 10;
 /// Returns the command that repeats the run of a seed. The watchdog calls it on its own thread.
 type Replay = Box<dyn Fn(u64) -> String + Send + Sync>;
 
+/// Called once the run of this thread is known to end the process. Returns further lines for its report.
+type BeforeExit = Box<dyn Fn() -> String + Send>;
+
 /// What kind of program makes the runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Host {
@@ -27,6 +30,7 @@ pub struct Caller {
     found: Mutex<Vec<(u64, String, String)>>,
     /// The source locations of the panics whose backtraces were printed.
     traced: Mutex<Vec<String>>,
+    before_exit: Mutex<Option<BeforeExit>>,
 }
 
 thread_local! {
@@ -35,7 +39,8 @@ thread_local! {
 
 impl Caller {
     pub fn new(host: Host, is_replay: bool, replay: Replay) -> Arc<Self> {
-        Arc::new(Self { host, replay, is_replay, found: Mutex::default(), traced: Mutex::default() })
+        let (found, traced, before_exit) = Default::default();
+        Arc::new(Self { host, replay, is_replay, found, traced, before_exit })
     }
 
     /// The caller of this thread. If none was [entered](Self::enter), it is a test or program that makes its own runs.
@@ -65,6 +70,16 @@ impl Caller {
         }
     }
 
+    /// Until the result is dropped, a run that ends the process calls `action`, maybe on another thread.
+    pub fn before_exit(self: Arc<Self>, action: BeforeExit) -> ExitAction {
+        *self.before_exit.lock().unwrap_or_else(PoisonError::into_inner) = Some(action);
+        ExitAction(self)
+    }
+
+    pub(super) fn take_exit_action(&self) -> Option<BeforeExit> {
+        self.before_exit.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
     pub(super) fn found(&self) -> Vec<(u64, String, String)> {
         self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -85,6 +100,16 @@ pub struct Called(Option<Arc<Caller>>);
 impl Drop for Called {
     fn drop(&mut self) {
         CURRENT.set(self.0.take());
+    }
+}
+
+/// Takes back the action of [`Caller::before_exit`] when it is dropped.
+#[must_use = "the action is taken back when this is dropped"]
+pub struct ExitAction(Arc<Caller>);
+
+impl Drop for ExitAction {
+    fn drop(&mut self) {
+        self.0.take_exit_action();
     }
 }
 

@@ -31,7 +31,8 @@ const PREFIX: &str = "RAFT_SIM_";
 pub const TAPE: &str = "RAFT_SIM_TAPE";
 /// The seconds of real time that one step may take. Only the watchdog reads it.
 pub(super) const WATCHDOG: &str = "RAFT_SIM_WATCHDOG";
-/// With the value 1, a test or `fuzz` shrinks the run of `RAFT_SIM_SEED` too.
+/// With the value 1, a test or `fuzz` shrinks the run of `RAFT_SIM_SEED` too, and a test shrinks with the whole budget of
+/// `shrink`. With 0, a test ends at its first failure.
 #[doc(hidden)]
 pub const SHRINK: &str = "RAFT_SIM_SHRINK";
 /// With the value 0, tests neither store their failures nor try the stored ones.
@@ -107,7 +108,13 @@ impl Environment {
     /// The seed of `RAFT_SIM_SEED`, unless `RAFT_SIM_SHRINK` asks to shrink its run.
     #[doc(hidden)]
     pub fn only_replayed(&self) -> Option<u64> {
-        self.seed.filter(|_| std::env::var_os(SHRINK).is_none_or(|value| value != "1"))
+        self.seed.filter(|_| Self::shrinks() != Some(true))
+    }
+
+    /// The value of `RAFT_SIM_SHRINK`, if it is set.
+    #[doc(hidden)]
+    pub fn shrinks() -> Option<bool> {
+        std::env::var_os(SHRINK).map(|value| value == "1")
     }
 
     /// The seeds to run. `usual` are the ones that run if no variable is set.

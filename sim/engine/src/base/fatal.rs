@@ -35,6 +35,10 @@ pub(super) fn report(pulse: &Pulse, cause: Cause) -> Option<u8> {
         && !std::mem::replace(&mut *is_printed, true)
     {
         write_to_stderr(&text(&run, pulse.doing(), cause));
+        // This calls the user's code, which may not return. So it comes last.
+        if let Some(action) = run.caller.take_exit_action() {
+            write_to_stderr(&format!("{}\n", action().trim_start()));
+        }
     }
     Some(match (run.caller.host, cause) {
         // The exit code of a test that panics.

@@ -20,13 +20,12 @@ pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
 pub(crate) use self::campaign::CampaignReport;
 pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested};
-pub(crate) use self::repeating::repeated_by;
+pub(crate) use self::repeating::{repeated, repeated_by};
 pub(crate) use self::scenario::Scenario;
 pub(crate) use sim_engine::simulator::trace::Totals;
 
 use std::sync::Arc;
 
-use self::repeating::repeated;
 use crate::stored::tape::{AnyTape, Tape, TapeError};
 use crate::trace::Divergence;
 use sim_engine::base::IS_HERMETIC;

@@ -15,7 +15,7 @@ type Again<'a> = &'a dyn Fn(bool) -> Result<AnyWorld, PlanError>;
 
 /// Repeats the run whose report is `first`, if it failed or `is_sampled`. Returns `first` if the runs agree, and
 /// otherwise usually a report whose failure is a divergence.
-pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) -> Result<RunReport, PlanError> {
+pub(crate) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) -> Result<RunReport, PlanError> {
     let again = |is_recorded| world().map(|world| if is_recorded { world.recorded() } else { world }.finished());
     repeated_by(first, is_sampled, &again)
 }

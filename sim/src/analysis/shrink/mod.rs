@@ -37,6 +37,7 @@ mod turn;
 
 use std::sync::Arc;
 
+pub(crate) use self::starts::SHORT;
 pub(crate) use self::tries::Sizes;
 
 use self::recording::Edit;
@@ -232,7 +233,7 @@ fn shrink_any(
         None => None,
     };
     // Handshakes alone take some steps.
-    let short = if original.is_unsafe_over_tcp() { passes::READABLE } else { starts::SHORT };
+    let short = if original.is_unsafe_over_tcp() { passes::READABLE } else { SHORT };
     let goes_on = |best: &AnyShrunk, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
     let mut best = match sooner {
         Some(best) if !goes_on(&best, &work) => best,

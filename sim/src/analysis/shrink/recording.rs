@@ -1,7 +1,5 @@
 //! Removes steps from the recording of a run, and makes tapes of it.
 
-use std::collections::BTreeMap;
-
 use litemap::LiteMap;
 
 use sim_engine::base::{MAX_HOSTS, NodeId};
@@ -205,7 +203,7 @@ impl Edit for Recording {
     }
 
     fn decisions(&self, plan: &AnyPlan) -> Decisions {
-        let mut values = BTreeMap::new();
+        let mut all = Decisions { otherwise: Otherwise::Nothing, jitter: self.jitter, ..Decisions::default() };
         let (mut timers, mut crashes, mut damages) = ([0; MAX_HOSTS], [0; MAX_HOSTS], [0; MAX_HOSTS]);
         let (mut writes, mut written_ns) = ([0; MAX_HOSTS], [0; MAX_HOSTS]);
         let done = self.done_writes();
@@ -219,25 +217,25 @@ impl Edit for Recording {
             let node = step.node;
             match step.cause {
                 Cause::Timer => {
-                    values.insert(Decision::Timer { node, number: next(&mut timers[node.index()]) }, step.at_ns);
+                    all.set(Decision::Timer { node, number: next(&mut timers[node.index()]) }, step.at_ns);
                 }
                 Cause::Message { step: parent, sent } => {
                     let sender = &self.steps[parent];
                     let (from, to, kind) = sender.sent[sent];
                     let message = Message { from, to, kind, number: numbers[parent][sent] };
                     let copies = [Decision::Latency(message), Decision::Again(message), Decision::Stale(message)];
-                    if let Some(copy) = copies.into_iter().find(|copy| !values.contains_key(copy)) {
-                        values.insert(copy, step.at_ns - sender.at_ns);
+                    if let Some(copy) = copies.into_iter().find(|copy| all.get(*copy).is_none()) {
+                        all.set(copy, step.at_ns - sender.at_ns);
                     }
                 }
                 Cause::Request { id, attempt, place, asked_ns, answer_ns } => {
                     let request = Request { client: id.client, number: id.number, attempt };
-                    values.insert(Decision::Asks(request), asked_ns);
-                    values.insert(Decision::Command(Request { attempt: 0, ..request }), place);
-                    values.insert(Decision::Target(request), u64::from(node.0) + 1);
-                    values.insert(Decision::Request(request), step.at_ns - asked_ns);
+                    all.set(Decision::Asks(request), asked_ns);
+                    all.set(Decision::Command(Request { attempt: 0, ..request }), place);
+                    all.set(Decision::Target(request), u64::from(node.0) + 1);
+                    all.set(Decision::Request(request), step.at_ns - asked_ns);
                     if let Some(answer_ns) = answer_ns {
-                        values.insert(Decision::Answer(request), answer_ns);
+                        all.set(Decision::Answer(request), answer_ns);
                     }
                 }
                 Cause::Written { .. }
@@ -263,17 +261,19 @@ impl Edit for Recording {
                     None => step.at_ns + write_ns,
                 };
                 *ends_ns = at_ns.max(*ends_ns);
-                values.insert(Decision::Disk { node, number: next(&mut writes[node.index()]) }, at_ns - step.at_ns);
+                let number = next(&mut writes[node.index()]);
+                // A write that takes the usual time needs no decision.
+                if at_ns - step.at_ns != median_ns {
+                    all.set(Decision::Disk { node, number }, at_ns - step.at_ns);
+                }
             }
             for (node, kept) in &step.crashes {
-                values.insert(Decision::Crash { node: *node, number: next(&mut crashes[node.index()]) }, *kept);
+                all.set(Decision::Crash { node: *node, number: next(&mut crashes[node.index()]) }, *kept);
             }
             for (node, place) in &step.damages {
-                values.insert(Decision::Damage { node: *node, number: next(&mut damages[node.index()]) }, *place);
+                all.set(Decision::Damage { node: *node, number: next(&mut damages[node.index()]) }, *place);
             }
         }
-        // A write that takes the usual time needs no decision.
-        values.retain(|decision, value| !matches!(decision, Decision::Disk { .. }) || *value != median_ns);
-        Decisions { otherwise: Otherwise::Nothing, jitter: self.jitter, values }
+        all
     }
 }

@@ -9,7 +9,7 @@ use sim_engine::model::findings::{Failure, FailureKind};
 use sim_engine::model::plan::{Plan, PlanError};
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.
-pub(super) const SHORT: usize = 12;
+pub(crate) const SHORT: usize = 12;
 
 /// Limits of the search: the number of runs and of events, and the number of failing runs that is enough. Of those, the
 /// `MAX_STARTS` shortest are shrunk.

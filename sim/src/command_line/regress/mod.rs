@@ -272,7 +272,7 @@ fn record(
         return Ok(());
     }
     // A tape of an earlier version is converted.
-    let counted = tape.to_json_with(Some(&evidence));
+    let counted = tape.to_json_recounted(text, &evidence).map_err(|problem| format!("--record: {problem}"))?;
     amend(path, &with_counts_of(text, &counted).unwrap_or(counted))
         .map_err(|problem| format!("--record: cannot write {problem}"))?;
     let advice = if is_enough(checked.now) { "" } else { ". A larger --budget counts more" };

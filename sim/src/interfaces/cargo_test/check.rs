@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::ops::Range;
 
 use super::distinct::{Distinct, Results, Seeds};
-use super::failure::{self, headline, hint_on_order};
+use super::failure::{FailingSeed, headline, hint_on_order};
 use super::remembered::{Again, Remembered};
 use super::replay;
 use super::workers::{self, Workers};
@@ -34,11 +34,12 @@ use sim_engine::simulator::subject::Subject;
 /// does not include these runs. Real servers and scripts have no such runs.
 ///
 /// After the first failure, the test runs further seeds, for about as many events as it spends on finding and shrinking
-/// that failure. It lists the distinct failures, and shrinks the most severe one.
+/// that failure. It lists the distinct failures, and shrinks the most severe one. `RAFT_SIM_SHRINK=1` gives that more
+/// work, and `RAFT_SIM_SHRINK=0` ends the test at its first failure.
 ///
 /// The test remembers that failure: it stores a tape in the folder `raft-sim-failures` of your crate, for you to
-/// commit. Later runs play the stored tapes before the seeds, and try variations of them afterwards. A tape with
-/// settings or faults that the test no longer has gets a warning, and is not played.
+/// commit. Later runs play the crate's tapes for this subject and scenario before the seeds, and try variations of them
+/// afterwards. They use today's settings, and leave out the faults that the test no longer has.
 /// [`do_not_remember`](crate::do_not_remember) opts out.
 ///
 /// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so. A
@@ -50,6 +51,7 @@ use sim_engine::simulator::subject::Subject;
 /// This is how the test fails:
 ///
 /// - a run fails, and its failure is not [known](Scenario::with_known_failures);
+/// - a remembered run fails, or its tape cannot be read;
 /// - `seeds` is 0, no run has an event, or none of several runs of a Raft elects a leader;
 /// - the subject has an [invariant](Subject::invariant) or reports what it has [decided](Subject::decided), but the
 ///   simulator never calls that method;
@@ -87,13 +89,12 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if !is_replay {
         check_faults(scenario)?;
     }
-    let remembered = Remembered::read(scenario, &environment);
-    if let Some(again) = remembered.play() {
-        return Err(text_of(&again, seeds, &environment));
-    }
+    let remembered = Remembered::unless_replayed(scenario, &environment)?;
+    let test = Test { scenario, seeds: seeds.end - seeds.start, environment: &environment };
+    test.try_again(&remembered, &seeds)?;
     let work_before = work_of_thread();
     let first = (Some(Sample::default()), Workers::new(&environment, seeds.end));
-    let Results { report, known, sample, .. } = passing(scenario, &mut seeds.clone(), first, None, &environment)?;
+    let Results { report, known, sample, .. } = test.passing(&mut seeds.clone(), first, None)?;
     let mut checkers =
         ActiveCheckers::with_sample(scenario, &mut seeds.clone(), sample.unwrap_or_default()).map_err(in_plan)?;
     checkers.add_totals(&report.totals);
@@ -108,7 +109,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         let seeds = first_half(seeds);
         let workers = Workers::new(&environment, seeds.end).by_priority();
         let mut seeds = seeds.filter(|seed| allows_any_order(&by_priority, *seed));
-        passing(&by_priority, &mut seeds, (None, workers), None, &environment)?;
+        Test { scenario: &by_priority, ..test }.passing(&mut seeds, (None, workers), None)?;
     }
     if let Some(again) = remembered.vary(work_of_thread() - work_before) {
         return Err(again.text(&environment));
@@ -121,18 +122,6 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     Ok(report)
 }
 
-/// The text for a remembered failure. While its seed fails too, that is the text of the seed, with all its files.
-fn text_of(again: &Again<'_>, seeds: Range<u64>, environment: &Environment) -> String {
-    let (scenario, first) = (&again.stored.scenario, again.stored.seed);
-    let is_run =
-        |seed: &u64| *seed != first && (scenario.engine() == Engine::Time || allows_any_order(scenario, *seed));
-    let mut seeds = [first].into_iter().chain(seeds.filter(is_run));
-    let of_seed = again
-        .has_failing_seed()
-        .then(|| passing(scenario, &mut seeds, (None, Workers::none()), Some(again), environment).err());
-    of_seed.flatten().unwrap_or_else(|| again.text(environment))
-}
-
 /// Further lines with the stages of the recovery phase.
 fn stages_of(report: &CampaignReport) -> String {
     let lines = stages_in_words(&report.totals.features.stages, false, |runs| runs.to_string());
@@ -140,38 +129,85 @@ fn stages_of(report: &CampaignReport) -> String {
     lines.iter().fold(head.to_owned(), |text, line| format!("{text}\n  {}", wrapped_within(line, 2, SCREEN_WIDTH)))
 }
 
-/// Runs `seeds`, and adds the first runs to `sample`. An error is the text of the failing test.
-fn passing(
-    scenario: &AnyScenario,
-    seeds: &mut dyn Iterator<Item = u64>,
-    (sample, workers): (Option<Sample>, Workers),
-    again: Option<&Again<'_>>,
-    environment: &Environment,
-) -> Result<Results, String> {
-    let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
-    let seeds = Seeds::run_to_first_failure(scenario, known, seeds, sample, workers);
-    let seeds = RefCell::new(seeds.map_err(|problem| format!("{}: {problem}", scenario.name))?);
-    let found = loop {
-        let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };
-        let is_gravest = || seeds.borrow_mut().run_due().is_some_and(|gravest| gravest.seed == seed);
-        if let Some(found) = failure::of_seed(scenario, seed, &failure, again, environment, &is_gravest) {
-            break Some((seed, found));
+/// A call of [`check`], in one order of events.
+#[derive(Clone, Copy)]
+struct Test<'a> {
+    scenario: &'a AnyScenario,
+    /// The number of its seeds.
+    seeds: u64,
+    environment: &'a Environment,
+}
+
+impl Test<'_> {
+    /// Tries what has failed before: the short runs, then their seeds, then their runs before shrinking. An error
+    /// is the text of the failing test.
+    fn try_again(self, remembered: &Remembered<'_>, seeds: &Range<u64>) -> Result<(), String> {
+        if let Some(again) = remembered.play() {
+            return Err(self.text_of(&again, seeds.clone()));
         }
-    };
-    let results = seeds.into_inner().results;
-    let (all, order) = (results.report.runs, if scenario.engine() == Engine::Time { "" } else { " under PCT" });
-    for Distinct { seed, failure, runs } in &results.known {
-        let signature = &failure.signature;
-        warn(
-            scenario,
-            &format!("a known failure has ended {runs} of {all} runs{order}, such as seed {seed:#x}: {signature}"),
-        );
-        known.iter().filter_map(|stored| failure.renamed_from(stored)).for_each(|warning| warn(scenario, &warning));
+        let by_priority = by_priority(self.scenario);
+        for scenario in [self.scenario].into_iter().chain(&by_priority) {
+            let mut seeds = remembered.seeds(scenario.engine() != Engine::Time);
+            seeds.retain(|seed| has_run(scenario, *seed));
+            Test { scenario, ..self }.passing(&mut seeds.into_iter(), (None, Workers::none()), None)?;
+        }
+        remembered.play_originals().map_or(Ok(()), |again| Err(again.text(self.environment)))
     }
-    let Some((seed, found)) = found else { return Ok(results) };
-    run_warnings(&results.report.totals).for_each(|warning| warn(scenario, &warning));
-    let hints = results.hint(scenario.subject()) + hint_on_order(scenario);
-    Err(found.text(scenario.subject(), &headline(scenario, seed), &hints, &format!("\n\n{}", results.text())))
+
+    /// The text for a remembered failure. While its seed fails too, that is the text of the seed, with all its files.
+    fn text_of(self, again: &Again<'_>, seeds: Range<u64>) -> String {
+        let of_seed = again.scenario_of_seed().and_then(|scenario| {
+            let others = seeds.filter(|seed| *seed != again.seed() && has_run(&scenario, *seed));
+            let mut seeds = [again.seed()].into_iter().chain(others);
+            Test { scenario: &scenario, ..self }.passing(&mut seeds, (None, Workers::none()), Some(again)).err()
+        });
+        of_seed.unwrap_or_else(|| again.text(self.environment))
+    }
+
+    /// Runs `seeds`, and adds the first runs to `sample`. An error is the text of the failing test.
+    fn passing(
+        self,
+        seeds: &mut dyn Iterator<Item = u64>,
+        (sample, workers): (Option<Sample>, Workers),
+        again: Option<&Again<'_>>,
+    ) -> Result<Results, String> {
+        let (Self { scenario, environment, .. }, work_before) = (self, work_of_thread());
+        let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
+        let seeds = Seeds::run_to_first_failure(scenario, known, seeds, sample, workers, environment);
+        let seeds = RefCell::new(seeds.map_err(|problem| format!("{}: {problem}", scenario.name))?);
+        let green =
+            ((work_of_thread() - work_before) / seeds.borrow().results.report.runs.max(1)).saturating_mul(self.seeds);
+        let found = loop {
+            let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };
+            let failing_seeds = &|| {
+                seeds.borrow_mut().run_due();
+                Vec::from_iter(seeds.borrow().results.failures.iter().map(|one| one.seed))
+            };
+            let failing = FailingSeed { scenario, seed, failure: &failure, green, failing_seeds };
+            if let Some(found) = failing.found(again, environment) {
+                break Some((seed, found));
+            }
+        };
+        let results = seeds.into_inner().results;
+        let (all, order) = (results.report.runs, if scenario.engine() == Engine::Time { "" } else { " under PCT" });
+        for Distinct { seed, failure, runs } in &results.known {
+            let signature = &failure.signature;
+            warn(
+                scenario,
+                &format!("a known failure has ended {runs} of {all} runs{order}, such as seed {seed:#x}: {signature}"),
+            );
+            known.iter().filter_map(|stored| failure.renamed_from(stored)).for_each(|warning| warn(scenario, &warning));
+        }
+        let Some((seed, found)) = found else { return Ok(results) };
+        run_warnings(&results.report.totals).for_each(|warning| warn(scenario, &warning));
+        let hints = results.hint(scenario.subject()) + hint_on_order(scenario);
+        Err(found.text(scenario.subject(), &headline(scenario, seed), &hints, &format!("\n\n{}", results.text())))
+    }
+}
+
+/// False for a seed that a test leaves out under PCT.
+fn has_run(scenario: &AnyScenario, seed: u64) -> bool {
+    scenario.engine() == Engine::Time || allows_any_order(scenario, seed)
 }
 
 /// Replays `seed` in each order of events that a campaign has.

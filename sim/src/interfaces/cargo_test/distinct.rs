@@ -5,12 +5,13 @@
 
 use std::fmt::Write;
 
+use super::remembered::OnExit;
 use super::workers::{Answer, Workers};
 use crate::analysis::report::active_checkers::Sample;
 use crate::analysis::report::connection::likely_mistake;
 use crate::analysis::run::any_world::work_of_thread;
 use crate::analysis::run::{AnyScenario, CampaignReport};
-use sim_engine::base::{sort_by_key, wrapped};
+use sim_engine::base::{Environment, sort_by_key, wrapped};
 use sim_engine::model::findings::{Class, Failure};
 use sim_engine::model::plan::PlanError;
 use sim_engine::simulator::subject::SubjectInfo;
@@ -30,6 +31,7 @@ pub(super) struct Distinct {
 
 #[derive(Default)]
 pub(super) struct Results {
+    on_exit: OnExit,
     pub(super) report: CampaignReport,
     /// The gravest comes first.
     pub(super) failures: Vec<Distinct>,
@@ -57,8 +59,10 @@ impl<'a> Seeds<'a> {
         seeds: &'a mut dyn Iterator<Item = u64>,
         sample: Option<Sample>,
         mut workers: Workers,
+        environment: &Environment,
     ) -> Result<Self, PlanError> {
-        let (due_at, mut results) = (work_of_thread(), Results { sample, ..Results::default() });
+        let on_exit = OnExit::new(environment);
+        let (due_at, mut results) = (work_of_thread(), Results { on_exit, sample, ..Results::default() });
         while results.failures.is_empty()
             && let Some(seed) = seeds.next()
         {
@@ -78,7 +82,8 @@ impl<'a> Seeds<'a> {
         if results.failures.is_empty() {
             results.run_again(scenario, known, workers.finish())?;
         }
-        Ok(Self { scenario, known, rest: Some(seeds), due_at, results })
+        let rest = Some(seeds).filter(|_| Environment::shrinks() != Some(false));
+        Ok(Self { scenario, known, rest, due_at, results })
     }
 
     /// Runs the seeds that are due, and returns the gravest failure so far.
@@ -103,6 +108,7 @@ impl<'a> Seeds<'a> {
 impl Results {
     /// Runs `seed`, and returns its trace hash if it passes.
     fn run(&mut self, scenario: &AnyScenario, known: &[String], seed: u64) -> Result<Option<u64>, PlanError> {
+        let _stores = self.on_exit.of_seed(scenario, seed);
         let mut run = match self.sample.as_mut().filter(|sample| sample.wants_run(scenario)) {
             Some(sample) => scenario.run_once_and(seed, &mut |world, adapter| sample.offer(world, adapter, seed))?,
             None => scenario.run_once(seed)?,

@@ -3,7 +3,8 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use super::remembered::{self, Again};
+use super::budget;
+use super::remembered::{Again, Check, Memory};
 use super::screen::Screen;
 use crate::analysis::report::nearby::{Search, counts_in_words};
 use crate::analysis::run::{AnyScenario, AnyWorld, RunReport};
@@ -12,21 +13,19 @@ use crate::analysis::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, warnings_of, write_counts,
     write_original_text, write_run, write_tape,
 };
-use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
+use crate::analysis::shrink::{AnyShrunk, Effort, SHORT, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::interfaces::cargo_test;
 use crate::stored::tape::{AnyTape, Evidence};
 use crate::support::outputs::Place;
 use sim_engine::base::Environment;
+use sim_engine::base::environment::SHRINK;
 use sim_engine::model::findings::{Failure, FailureKind};
 use sim_engine::model::plan::Engine;
 use sim_engine::simulator::subject::SubjectInfo;
 use sim_engine::simulator::trace::lines_only_in;
 
-/// Shrinking takes a while, and the user may stop it. So this first remembers the `whole` run, and prints the finding
-/// and the line on the `saved` tape.
-fn announce(scenario: &AnyScenario, seed: u64, failure: &Failure, whole: &AnyTape, saved: &str) {
-    // The report has the line on this.
-    remembered::store(scenario, seed, &[(whole, None)]);
+/// Shrinking takes a while, and the user may stop it. So this first prints the finding, and the line on the `saved` tape.
+fn announce(scenario: &AnyScenario, seed: u64, failure: &Failure, saved: &str) {
     // Unlike `eprintln`, this is shown while the test still runs.
     let _ = writeln!(
         io::stderr(),
@@ -41,6 +40,11 @@ fn announce(scenario: &AnyScenario, seed: u64, failure: &Failure, whole: &AnyTap
 
 pub(crate) fn replay_command(seed: u64) -> String {
     cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref())
+}
+
+/// A line with the command that shrinks the run of `seed` as far as possible, after a line break.
+pub(crate) fn shrink_line(seed: u64) -> String {
+    format!("\nshrink: {SHRINK}=1 {}", replay_command(seed))
 }
 
 /// The folder for the files of a failing seed, and a line with a warning if it is not the usual one.
@@ -103,84 +107,118 @@ impl Found {
     }
 }
 
-/// Shrinks the run of a failing seed, writes its files, and remembers it. `is_gravest` is called between the tries of
-/// the shrinker. Once it is false, the result is `None`. `again` is a remembered failure that is still there.
-pub(super) fn of_seed(
-    scenario: &AnyScenario,
-    seed: u64,
-    failure: &Failure,
-    again: Option<&Again<'_>>,
-    environment: &Environment,
-    is_gravest: &dyn Fn() -> bool,
-) -> Option<Found> {
-    let (folder, mut warnings) = folder_of(scenario, seed, failure, environment);
-    let original = scenario.failing_tape(seed, &failure.signature);
-    let saved = save_original(&original, &folder);
-    let (mut shrunk, mut remembered) = (None, None);
-    if let Some((again, (known, evidence))) = again.and_then(|again| Some((again, again.as_shrunk(failure)?))) {
-        (shrunk, remembered) = (Some(known), Some((evidence, again.stored_line())));
-    } else if failure.kind != FailureKind::Divergence {
-        // Otherwise the run cannot be shrunk, because two runs of its seed differ.
-        announce(scenario, seed, failure, &original, &saved);
-        let how = Effort { may_go_on: is_gravest, ..Effort::of(small_budget(scenario.subject())) };
-        shrunk = shrink_any_seed(scenario, seed, &how).ok().flatten();
-    }
-    if !is_gravest() {
-        return None;
-    }
-    // A test whose budget was enough prints the same text, whatever earlier runs have left.
-    if let Some(shrunk) = shrunk.as_mut().filter(|shrunk| shrunk.is_cut) {
-        warnings += &cargo_test::warning_line(keep_shorter(&folder, shrunk));
-    }
-    let whole = scenario.record(seed).ok();
-    Some(Saved { scenario, seed, original, folder, saved, warnings, remembered }.finish(failure, whole, shrunk))
+/// A seed of a test that has failed.
+pub(super) struct FailingSeed<'a> {
+    pub(super) scenario: &'a AnyScenario,
+    pub(super) seed: u64,
+    pub(super) failure: &'a Failure,
+    /// The work of the test if it passes.
+    pub(super) green: u64,
+    /// Runs the further seeds that are due. Returns the first seed of each failure so far, the gravest first.
+    pub(super) failing_seeds: &'a dyn Fn() -> Vec<u64>,
 }
 
-/// The same for the `whole` run of a seed that only `tape` repeats.
+impl FailingSeed<'_> {
+    /// Shrinks its run, writes its files, and remembers it. `None` if a graver failure is found meanwhile. `again` is a
+    /// remembered failure that is still there.
+    pub(super) fn found(&self, again: Option<&Again<'_>>, environment: &Environment) -> Option<Found> {
+        let Self { scenario, seed, failure, green, failing_seeds } = *self;
+        let is_gravest = &|| failing_seeds().first() == Some(&seed);
+        let (folder, mut warnings) = folder_of(scenario, seed, failure, environment);
+        let original = scenario.failing_tape(seed, &failure.signature);
+        let saved = save_original(&original, &folder);
+        let budget = budget::for_shrinking(scenario.subject(), green);
+        let known = again.filter(|_| Environment::shrinks().is_none());
+        let (mut shrunk, stored) = match known.and_then(|again| Some((again, again.as_shrunk(failure)?))) {
+            Some((again, (shrunk, evidence))) => {
+                (Some(shrunk), Stored::Before(Box::new(evidence), again.stored_line()))
+            }
+            None => {
+                let memory = Memory::of(Check::Seeds(scenario), seed, &original, failure);
+                // If two runs of its seed differ, the run cannot be shrunk.
+                let shrunk = budget.filter(|_| failure.kind != FailureKind::Divergence).and_then(|budget| {
+                    announce(scenario, seed, failure, &saved);
+                    shrink_any_seed(scenario, seed, &Effort { may_go_on: is_gravest, ..Effort::of(budget) }).ok()?
+                });
+                (shrunk, Stored::Now(Box::new(memory)))
+            }
+        };
+        let seeds = failing_seeds();
+        let Some(others) = seeds.strip_prefix(&[seed]) else {
+            if let Stored::Now(memory) = stored {
+                memory.withdraw();
+            }
+            return None;
+        };
+        // A test whose budget was enough prints the same text, whatever earlier runs have left.
+        if let Some(shrunk) = shrunk.as_mut().filter(|shrunk| shrunk.is_cut) {
+            warnings += &cargo_test::warning_line(keep_shorter(&folder, shrunk));
+        }
+        let saved = Saved { scenario, seed, folder, saved, warnings, budget, stored, others };
+        Some(saved.finish(failure, scenario.record(seed).ok(), shrunk))
+    }
+}
+
+/// The same for the `whole` run of a seed that only `tape` repeats. `green` is the work of the test if it passes.
 pub(crate) fn of_tape(
     scenario: &AnyScenario,
     tape: AnyTape,
     whole: (AnyWorld, RunReport),
-    failure: &Failure,
+    (failure, green): (&Failure, u64),
     environment: &Environment,
 ) -> Found {
     let seed = whole.1.seed;
     let usual = cargo_test::run_folder(environment, tape.subject().name, &tape.label(), seed);
     let Place { path: folder, warning } = Claim::of_tape(&tape).folder(&usual);
     let (saved, warnings) = (save_original(&tape, &folder), cargo_test::warning_line(warning));
-    announce(scenario, seed, failure, &tape, &saved);
-    let how = Effort::of(small_budget(tape.subject()));
-    let shrunk = shrink_tape_to(tape.clone(), Sizes::default(), &how).ok().flatten();
-    Saved { scenario, seed, original: tape, folder, saved, warnings, remembered: None }.finish(
-        failure,
-        Some(whole),
-        shrunk,
-    )
+    let stored = Stored::Now(Box::new(Memory::of(Check::Seeds(scenario), seed, &tape, failure)));
+    let budget = budget::for_shrinking(tape.subject(), green);
+    let shrunk = budget.and_then(|budget| {
+        announce(scenario, seed, failure, &saved);
+        shrink_tape_to(tape, Sizes::default(), &Effort::of(budget)).ok()?
+    });
+    Saved { scenario, seed, folder, saved, warnings, budget, stored, others: &[] }.finish(failure, Some(whole), shrunk)
+}
+
+/// Where a failure is remembered.
+enum Stored<'a> {
+    /// Its shrunk run is a remembered one. With the counts of its variations, and the line that names its file.
+    Before(Box<Evidence>, String),
+    Now(Box<Memory<'a>>),
 }
 
 /// A failing run whose tape is in its folder.
 struct Saved<'a> {
     scenario: &'a AnyScenario,
     seed: u64,
-    original: AnyTape,
     folder: PathBuf,
     /// The line that names the tape.
     saved: String,
     warnings: String,
-    /// If the shrunk run is a remembered one: the counts of its variations, and the line that names its file.
-    remembered: Option<(Evidence, String)>,
+    /// For counting variations.
+    budget: Option<u64>,
+    stored: Stored<'a>,
+    /// The seeds of the test's other failures.
+    others: &'a [u64],
 }
 
 impl Saved<'_> {
     /// Writes the other files, and remembers the failure.
     fn finish(self, failure: &Failure, whole: Option<(AnyWorld, RunReport)>, shrunk: Option<AnyShrunk>) -> Found {
-        let Self { scenario, seed, ref original, ref folder, saved, warnings, remembered } = self;
+        let Self { scenario, seed, ref folder, saved, warnings, budget, stored, others } = self;
+        let known = if let Stored::Before(evidence, _) = &stored { Some(Evidence::clone(evidence)) } else { None };
+        let store = |short| match stored {
+            Stored::Before(_, line) => line,
+            Stored::Now(memory) => memory.complete(short, others),
+        };
         let (replay, failure) = (replay_command(seed), failure.clone());
-        let foot = format!("{warnings}replay: {replay}");
+        let is_cut = shrunk.as_ref().map_or(budget.is_none(), |shrunk| shrunk.is_cut || shrunk.steps.1 > SHORT);
+        let further = if is_cut && Environment::shrinks() != Some(true) { shrink_line(seed) } else { String::new() };
+        let foot = format!("{warnings}replay: {replay}{further}");
         let text = whole.as_ref().and_then(|(world, _)| write_original_text(folder, world, &failure).ok());
         let Some(shrunk) = shrunk else {
             let more = text.map_or_else(String::new, |file| format!("\nmore:   {}", cargo_test::shown(&file)));
-            let (world, foot) = (whole.map(|(world, _)| world), format!("{foot}\n{saved}{more}"));
+            let (world, foot) = (whole.map(|(world, _)| world), format!("{foot}\n{saved}{more}{}", store(None)));
             return Found { failure, shrunk: None, hints: String::new(), world, log_lines: String::new(), foot };
         };
         let world = shrunk.tape.record().ok().map(|(world, _)| world);
@@ -190,10 +228,9 @@ impl Saved<'_> {
         let page = whole.and_then(|run| original_page(run, &scenario.label(), &replay));
         let written = write_run(folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
         // The failure is remembered even if its other files cannot be written.
-        let (known, stored) = remembered.unzip();
         let evidence = written.and_then(|()| match known {
             Some(known) => write_counts(folder, &shrunk, known),
-            None => record_variations(folder, &shrunk, Search::USUAL),
+            None => record_variations(folder, &shrunk, Search { may_go_on: &budget::lasts(budget), ..Search::USUAL }),
         });
         let files = match &evidence {
             Ok(_) => format!(
@@ -206,8 +243,7 @@ impl Saved<'_> {
         let evidence = evidence.ok().filter(|evidence| evidence.counts.tried > 0);
         let counts =
             evidence.as_ref().map_or_else(String::new, |it| format!("\n        {}", counts_in_words(it.counts)));
-        let tapes = [(&shrunk.tape, evidence.as_ref()), (original, None)];
-        let stored = stored.unwrap_or_else(|| remembered::store(scenario, seed, &tapes));
+        let stored = store(Some((&shrunk.tape, evidence.as_ref())));
         let summary = summary_of(&shrunk) + if shrunk.is_cut { ". Shrinking has used up its budget." } else { "" };
         let (hints, foot) = (warnings_of(&shrunk.tape, &shrunk.failure), [foot, files, counts, stored].concat());
         Found { failure, shrunk: Some((shrunk.failure, summary)), hints, world, log_lines, foot }

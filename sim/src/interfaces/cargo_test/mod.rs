@@ -1,6 +1,7 @@
 //! What a test can find out about itself under `cargo test`: its name, the command that runs it again, and where its
 //! files belong.
 
+mod budget;
 #[cfg(all(feature = "io", feature = "tokio"))]
 pub(crate) mod builder;
 pub(crate) mod check;

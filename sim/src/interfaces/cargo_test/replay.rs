@@ -3,14 +3,13 @@
 //! A test cannot hide what its program prints. So one run gives both the verdict and the timeline, and any further run
 //! is announced.
 
-use super::failure::{folder_of, headline, hint_on_order, replay_command, save_original};
+use super::failure::{folder_of, headline, hint_on_order, replay_command, save_original, shrink_line};
 use super::screen::Screen;
 use crate::analysis::run::{AnyScenario, RunReport};
 use crate::analysis::shrink::folder::{ORIGINAL_PAGE, original_page_of, write_original_text};
 use crate::interfaces::cargo_test;
 use crate::support::{checksums::write_with, whole::write};
 use sim_engine::base::Environment;
-use sim_engine::base::environment::SHRINK;
 
 /// Returns the report of a clean run, or the text of the failing test.
 pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<RunReport, String> {
@@ -29,7 +28,7 @@ pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) 
     }
     let Some(failure) = &report.failure else { return Ok(report) };
     let (replay, (folder, warning)) = (replay_command(seed), folder_of(scenario, seed, failure, environment));
-    let mut foot = format!("replay: {replay}\nshrink: {SHRINK}=1 {replay}\n{warning}");
+    let mut foot = format!("replay: {replay}{}\n{warning}", shrink_line(seed));
     foot += &save_original(&scenario.failing_tape(seed, &failure.signature), &folder);
     if let Ok(file) = write_original_text(&folder, &world, failure) {
         foot += &format!("\nmore:   {}", cargo_test::shown(&file));

@@ -10,11 +10,10 @@ use crate::analysis::report::ledger::Ledger;
 use crate::analysis::run::{AnyScenario, AnyWorld, CampaignReport, RunReport, repeated_by};
 use crate::analysis::shrink::spelled_out;
 use crate::interfaces::cargo_test;
-use crate::interfaces::cargo_test::failure::{of_tape, replay_command};
-use crate::interfaces::cargo_test::remembered::Remembered;
+use crate::interfaces::cargo_test::failure::{of_tape, replay_command, shrink_line};
+use crate::interfaces::cargo_test::remembered::{OnExit, Remembered};
 use crate::interfaces::cargo_test::screen::{Screen, files_of};
 use sim_engine::base::Environment;
-use sim_engine::base::environment::SHRINK;
 use sim_engine::model::findings::Class;
 use sim_engine::model::plan::PlanError;
 
@@ -28,9 +27,10 @@ impl Story {
         environment: &Environment,
     ) -> Result<(), String> {
         let (scenario, mut report) = (self.scenario()?, CampaignReport::default());
-        let subject = scenario.subject().name;
+        let (subject, on_exit) = (scenario.subject().name, OnExit::new(environment));
         let run = |seed, is_recorded| {
             let _called = cargo_test::runs_seed(seed);
+            let _stores = on_exit.of_seed(&scenario, seed);
             let (world, outcome) = self.run(&scenario, Purpose::Fork { fork, seed }, is_recorded, script)?;
             match outcome.ending {
                 Some(Ending::HandedOver) => Ok(world),
@@ -40,13 +40,15 @@ impl Story {
                 )),
             }
         };
-        let (remembered, mut work) = (Remembered::read(&scenario, environment), 0);
-        let (seeds, mut again) = (environment.seeds_or(0..seeds), remembered.play());
+        let (remembered, mut work) = (Remembered::unless_replayed(&scenario, environment)?, 0);
+        let (seeds, mut again) =
+            (environment.seeds_or(0..seeds), remembered.play().or_else(|| remembered.play_originals()));
         // A seed that runs anyway gives the fuller report, and shrinks a run that was stored whole.
         if let Some(again) = again.take_if(|again| !seeds.contains(&again.seed())) {
             return Err(again.text(environment));
         }
-        for seed in seeds {
+        let earlier = remembered.seeds(false).into_iter().filter(|seed| !seeds.contains(seed));
+        for seed in seeds.clone().chain(earlier) {
             let world = run(seed, false)?;
             world.within_limits().map_err(|problem| problem.to_string())?;
             let again = |is_recorded| run(seed, is_recorded).map_err(|problem| PlanError { field: "story", problem });
@@ -56,10 +58,11 @@ impl Story {
                 let head = format!("Seed {seed:#x} fails for {subject} after the story at {at}");
                 let foot = &format!("replay: {}", replay_command(seed));
                 let screen = Screen { foot, ..Screen::new(scenario.subject(), &head, failure) };
+                let green = ((work + world.work()) / (report.runs + 1)).saturating_mul(seeds.end - seeds.start);
                 return Err(match failure.class() {
                     // No timeline and no tape would repeat the run.
                     Class::Divergence => screen.text(),
-                    _ => failure_text(&scenario, run(seed, true)?, seed, screen, environment),
+                    _ => failure_text(&scenario, run(seed, true)?, (seed, green), screen, environment),
                 });
             }
             work += world.work();
@@ -88,7 +91,7 @@ impl Story {
 fn failure_text(
     scenario: &AnyScenario,
     mut world: AnyWorld,
-    seed: u64,
+    (seed, green): (u64, u64),
     screen: Screen<'_>,
     environment: &Environment,
 ) -> String {
@@ -100,12 +103,12 @@ fn failure_text(
         Screen { world: Some(world), foot, ..screen }.text()
     };
     if environment.only_replayed().is_some() {
-        return unshrunk(&world, &format!("shrink: {SHRINK}=1 {}", replay_command(seed)));
+        return unshrunk(&world, shrink_line(seed).trim_start());
     }
     let (plan, recording) = (world.plan().clone(), world.take_recording());
     let tape = spelled_out(&scenario.tape(SEED, scenario.plan(seed)), &plan, &recording, Some(&failure));
     if !tape.run_once().is_ok_and(|run| run.failure.is_some_and(|failure| failure.signature == tape.expects)) {
         return unshrunk(&world, "warning: no tape repeats this run, so it is not shrunk");
     }
-    of_tape(scenario, tape, (world, report), &failure, environment).text(screen.subject, screen.head, "", "")
+    of_tape(scenario, tape, (world, report), (&failure, green), environment).text(screen.subject, screen.head, "", "")
 }

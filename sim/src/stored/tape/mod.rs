@@ -5,7 +5,7 @@
 //! clients ask for. Each of these is a [`Decision`] with a name of its own, so adding or removing one leaves all others
 //! as they are.
 
-mod origin;
+mod remembered;
 mod unknown_keys;
 pub(crate) mod variations;
 
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-pub(crate) use self::origin::Origin;
+pub(crate) use self::remembered::{Origin, RememberedTape, Seed, StoredRun};
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub use self::variations::Variations;
 pub(crate) use self::variations::{Evidence, MAX_REPEATS, MAX_VARIATIONS, TestPlan};
@@ -88,6 +88,9 @@ struct Written<P, T> {
     without: Vec<String>,
     decisions: InOrder,
     plan: P,
+    /// In a remembered failure: the tape of the run before shrinking.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    original: Option<Box<RawValue>>,
 }
 
 /// A tape as it is read, in any format.
@@ -120,7 +123,12 @@ impl<'a> Current<RawSettings<'a>> {
             without: stored.without,
             decisions: stored.decisions,
             plan,
+            original: stored.original,
         })
+    }
+
+    fn seed(&self) -> Result<u64, TapeError> {
+        parse_seed(&self.seed).map_err(|problem| TapeError(format!("seed: {problem}")))
     }
 }
 
@@ -298,28 +306,17 @@ impl AnyTape {
         written.evidence()?;
         let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
-        Self::of_written(subject, written, settings).map(Self::strict_as_expected)
-    }
-
-    /// Reads a remembered tape. It gets the settings that its test has `drawn`, unless its own ones `are_simplified`.
-    /// The test decides what is only advice.
-    pub(crate) fn for_test(json: &str, drawn: AnySettings, are_simplified: bool) -> Result<Self, TapeError> {
-        let (written, subject) = (Current::parse(json)?, Arc::clone(&drawn.subject));
-        let mut settings = match are_simplified {
-            true => read_settings(&subject, without_mark(json), written.plan.settings.0)?,
-            false => drawn,
-        };
-        settings.subject = Arc::clone(&subject);
-        Self::of_written(&subject, written, settings)
+        Self::of_written(subject, subject.message_kinds, written, settings).map(Self::strict_as_expected)
     }
 
     fn of_written(
         subject: &SubjectInfo,
+        message_kinds: &[&str],
         written: Current<RawSettings<'_>>,
         settings: AnySettings,
     ) -> Result<Self, TapeError> {
         let wrong = |text| Err(TapeError(text));
-        let seed = parse_seed(&written.seed).map_err(|problem| TapeError(format!("seed: {problem}")))?;
+        let seed = written.seed()?;
         written.plan.validate().map_err(|problem| TapeError::of_plan(&problem))?;
         let setup = Setup {
             node: NodeId(0),
@@ -341,7 +338,7 @@ impl AnyTape {
         }
         let mut values = BTreeMap::new();
         for (text, value) in written.decisions.0 {
-            let decision = Decision::parse(&text, subject.message_kinds).and_then(|decision| {
+            let decision = Decision::parse(&text, message_kinds).and_then(|decision| {
                 decision.check(value, written.plan.nodes, LONGEST_NS)?;
                 Ok(decision)
             });
@@ -375,23 +372,19 @@ impl AnyTape {
 
     /// The same with the counts of its variations.
     pub(crate) fn to_json_with(&self, evidence: Option<&Evidence>) -> String {
-        self.text(None, evidence)
+        self.text(None, None, evidence)
     }
 
-    /// The same for a remembered failure.
-    pub(crate) fn to_json_from(&self, origin: &Origin, evidence: Option<&Evidence>) -> String {
-        self.text(Some(origin), evidence)
-    }
-
-    fn text(&self, origin: Option<&Origin>, evidence: Option<&Evidence>) -> String {
+    fn text(&self, origin: Option<Origin>, original: Option<String>, evidence: Option<&Evidence>) -> String {
         // This cannot fail: a plan is plain data, and its maps have text as keys.
-        let written = self.written(origin, evidence);
+        let written = self.written(origin, original, evidence);
         written.and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
     }
 
     fn written(
         &self,
-        origin: Option<&Origin>,
+        origin: Option<Origin>,
+        original: Option<String>,
         evidence: Option<&Evidence>,
     ) -> serde_json::Result<Current<Box<RawValue>>> {
         let (subject, decisions) = (self.subject(), self.decisions.values.iter());
@@ -404,7 +397,7 @@ impl AnyTape {
             without: self.plan.without.iter().map(|name| (*name).to_owned()).collect(),
             seed: format!("{:#x}", self.seed),
             expects: self.expects.clone(),
-            origin: origin.cloned(),
+            origin,
             variations,
             test,
             otherwise: self.decisions.otherwise,
@@ -413,6 +406,7 @@ impl AnyTape {
                 decisions.map(|(decision, value)| (decision.in_words(subject.message_kinds), *value)).collect(),
             ),
             plan: self.plan.with_json_settings("    ")?,
+            original: original.map(RawValue::from_string).transpose()?,
         })
     }
 }

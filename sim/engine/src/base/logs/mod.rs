@@ -180,19 +180,19 @@ impl Drop for SingleRun {
 mod without_feature {
     /// Without the feature `logs`, every line goes to the user's subscriber or logger.
     #[derive(Clone, Debug, Default)]
-    pub(crate) enum Route {
+    pub enum Route {
         #[default]
         Nowhere,
         Timeline,
     }
 
     impl Route {
-        pub(crate) fn of_new_run() -> Self {
+        pub fn of_new_run() -> Self {
             Self::Nowhere
         }
 
-        pub(crate) fn open(&self) -> impl Sized + use<> {}
+        pub fn open(&self) -> impl Sized + use<> {}
 
-        pub(crate) fn open_for_facts(&self) -> impl Sized + use<> {}
+        pub fn open_for_facts(&self) -> impl Sized + use<> {}
     }
 }

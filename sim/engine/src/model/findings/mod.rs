@@ -96,7 +96,8 @@ impl Code {
         table::ROWS.iter().map(|row| row.code)
     }
 
-    pub(crate) fn class(self) -> Class {
+    #[doc(hidden)]
+    pub fn class(self) -> Class {
         self.row().class
     }
 

@@ -149,12 +149,17 @@ impl Search<'_> {
         self.run(tape, test, Results::default(), &|so_far| so_far.nearby.is_none() && wants_more(so_far))
     }
 
-    /// Like [`find`](Self::find), until the runs have cost `budget`. Returns their cost too.
-    pub(crate) fn find_within(tape: &AnyTape, recorded: Option<&Evidence>, budget: u64) -> (u64, Option<Nearby>) {
+    /// Like [`find`](Self::find), for any failure that `counts`, until the runs have cost `budget`. Returns their cost too.
+    pub(crate) fn find_within(
+        tape: &AnyTape,
+        recorded: Option<&Evidence>,
+        budget: u64,
+        counts: &dyn Fn(&Failure) -> bool,
+    ) -> (u64, Option<Nearby>) {
         let spent = Cell::new(0);
         let (watch, may_go_on) = (&|_, work| spent.set(spent.get() + work), &|| spent.get() < budget);
-        let nearby = Search { watch, may_go_on, ..Search::USUAL }.find(tape, recorded).nearby;
-        (spent.get(), nearby)
+        let Results { nearby, others, .. } = Search { watch, may_go_on, ..Search::USUAL }.find(tape, recorded);
+        (spent.get(), nearby.into_iter().chain(others).find(|nearby| counts(&nearby.failure)))
     }
 
     /// Adds the next variations to `results`.

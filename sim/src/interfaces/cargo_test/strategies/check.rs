@@ -7,12 +7,15 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
+use super::remembering::after_case;
 use crate::analysis::report::ledger::checked_in_part;
 use crate::analysis::run::Scenario;
+use crate::analysis::run::any_world::work_of_thread;
 use crate::analysis::shrink::claim::Claim;
 use crate::analysis::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
 use crate::analysis::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::interfaces::cargo_test;
+use crate::interfaces::cargo_test::remembered::{OnExit, PROPERTY};
 use crate::interfaces::cargo_test::screen::Screen;
 use crate::stored::tape::{AnyTape, MAX_BYTES, Tape, warnings};
 use crate::support::checksums::{is_unchanged, write_with};
@@ -41,6 +44,9 @@ const CASES_WITHOUT_PROGRESS: u32 = 8;
 /// A case that fails is saved as a tape, `case.json` in a folder of its own for each test. The folder is in
 /// `target/raft-sim`, or in `RAFT_SIM_ARTIFACTS` if that is set. While proptest shrinks a failure, each simpler case that
 /// fails replaces the one before, so that the simplest is left. A case with another failure gets a numbered folder.
+///
+/// The first case that fails is also [remembered](crate::check) in your crate. Later runs of the test play its tape
+/// between their cases.
 ///
 /// Progress is checked only if the plan has a [recovery phase](crate::plan::RecoveryPhase), or the subject has
 /// conditions. The plans of [`any_plan`](super::any_plan) have no such phase. A test with only such plans gets one
@@ -94,19 +100,25 @@ fn check_any_plan(
         Tape { scenario: test.name.clone(), seed, expects: String::new(), plan, decisions: Decisions::default() }
             .without(off);
     let _called = saves_before_exit(tape.clone(), test.clone());
+    let (whole, before) = (tape.clone(), work_of_thread());
+    let stores = OnExit::new(&Environment::default()).of_run(PROPERTY, seed, Box::new(move || whole.clone()));
     let run = tape.run()?;
+    drop(stores);
+    let is_known = |failure: &Failure| known.iter().any(|signature| failure.has_signature(signature));
+    let (work, new) = (work_of_thread() - before, run.failure.as_ref().filter(|failure| !is_known(failure)));
+    let stored = after_case((&tape, &caller.to_string()), work, new, known).map_err(TestCaseError::fail)?;
     run.totals.features.advice.iter().for_each(|advice| warn_once(&advice.code, &advice.to_string()));
     checked_in_part(&run.totals).inspect(|warning| warn_once(warning, warning));
     let Some(failure) = run.failure else {
         note_progress(&test, !run.totals.features.stages.is_empty() || off.contains(&"liveness"));
         return Ok(());
     };
-    if known.iter().any(|signature| failure.has_signature(signature)) {
+    if is_known(&failure) {
         warn_once(&failure.signature, &format!("cases end in a known failure: {}", failure.signature));
         return Ok(());
     }
     tape.expects.clone_from(&failure.signature);
-    let mut text = format!("signature: {}\n", failure.signature);
+    let mut text = format!("signature: {}{stored}\n", failure.signature);
     let saved = save(&tape, Some(&failure), &test);
     text += &cargo_test::warning_line(saved.as_ref().ok().and_then(|place| place.warning.clone()));
     text += &match saved.map(|place| place.path) {

@@ -102,19 +102,20 @@
 //! it ([`check_plan`]).
 
 mod check;
+mod remembering;
 mod shrinking;
 mod simpler;
 
 use std::fmt::Debug;
 
 use proptest::strategy::Strategy;
-use proptest::test_runner::FileFailurePersistence;
 
 pub use self::check::{check_plan, check_plan_in};
+use self::remembering::SeedsOfCrate;
 use self::shrinking::Drawn;
 use crate::nemesis::Nemesis;
 use sim_engine::base::environment::TAPE;
-use sim_engine::base::{Choice, MAX_NODES, static_name};
+use sim_engine::base::{Choice, Environment, MAX_NODES};
 use sim_engine::model::plan::{Clients, DiskPlan, FaultClass, Network, Plan, RecoveryPhase, Step, TimedOperation};
 
 /// Faults that every protocol for unreliable networks and machines survives. It need not trust clocks for that, or have
@@ -148,17 +149,19 @@ const USUAL_TIMEOUT_NS: (u64, u64) = (150_000_000, 300_000_000);
 /// other ones.
 ///
 /// Proptest remembers the seed of a failing case in the folder `raft-sim-failures` of your crate, and tries it first in
-/// later runs. To opt out, set `failure_persistence` to `None`, or the variable `RAFT_SIM_REMEMBER` to 0.
+/// later runs. [`check_plan`] stores a tape there too. To opt out of both, call
+/// [`do_not_remember`](crate::do_not_remember) before this function, or set the variable `RAFT_SIM_REMEMBER` to 0.
 ///
 /// # Panics
 /// If one of these variables has an invalid value.
 #[must_use]
 pub fn config(cases: u32) -> proptest::test_runner::Config {
     // While a tape is replayed, the cases that proptest draws mean nothing.
-    let folder = super::remembered::folder().filter(|_| std::env::var_os(TAPE).is_none());
-    let file = folder.and_then(|folder| folder.join("proptest.txt").into_os_string().into_string().ok());
-    let failure_persistence = file.map(|file| Box::new(FileFailurePersistence::Direct(static_name(&file))) as _);
-    proptest::test_runner::Config { failure_persistence, ..crate::support::property::property(cases) }
+    let folder = super::remembered::files::folder().filter(|_| std::env::var_os(TAPE).is_none());
+    let failure_persistence = folder.map(|folder| Box::new(SeedsOfCrate(folder)) as _);
+    let usual = crate::support::property::property(cases);
+    let max_shrink_iters = if Environment::shrinks() == Some(false) { 0 } else { usual.max_shrink_iters };
+    proptest::test_runner::Config { failure_persistence, max_shrink_iters, ..usual }
 }
 
 /// Any plan that every protocol must survive: three or five nodes and a few clients, with lost, repeated and late

@@ -46,3 +46,18 @@ pub struct Decisions {
     /// The value of each decision that the tape names.
     pub values: BTreeMap<Decision, u64>,
 }
+
+/// The shrinker calls these for each step of each try. Compiled in its own crate, the map would not be optimised.
+#[doc(hidden)]
+impl Decisions {
+    #[inline(never)]
+    pub fn set(&mut self, decision: Decision, value: u64) {
+        self.values.insert(decision, value);
+    }
+
+    #[inline(never)]
+    #[must_use]
+    pub fn get(&self, decision: Decision) -> Option<u64> {
+        self.values.get(&decision).copied()
+    }
+}
