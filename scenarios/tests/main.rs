@@ -13,6 +13,7 @@ mod known_failures;
 mod long_campaigns;
 mod narrowing;
 mod outputs;
+mod pages;
 mod printed_runs;
 mod readme;
 mod regress;

@@ -102,7 +102,7 @@ fn a_violation_of_election_safety_shrinks_to_three_nodes_without_faults() {
 
 #[test]
 fn a_violation_of_log_matching_shrinks_to_three_nodes_with_few_faults() {
-    assert_shrinks_to(Bug::IgnoresPreviousTerm, "log_matching", "in the other log", |plan| {
+    assert_shrinks_to(Bug::IgnoresPreviousTerm, "log_matching", "the entry before it", |plan| {
         plan.nodes <= 3 && disturbances(plan) <= 3 && plan.duration_ns < 1_000 * MS
     });
 }

@@ -3,8 +3,11 @@
 import { head, line } from './shapes.js';
 import { BAND, BAR, LEFT } from './sizes.js';
 
-/** If more arrows are in view, only those that led to the failure are drawn. */
+/** If more arrows are in view, a sample is drawn. Those that led to the failure get up to SLICE_SHARE of it. */
 const MOST_ARROWS = 1000;
+const SLICE_SHARE = 0.7;
+/** A sample also has an arrow for each column of the picture in which any ends, so that a quiet time does not look empty. */
+const COLUMNS = 100;
 /** If more arrows are in view, only those that led to the failure have labels. */
 const MOST_LABELS = 40;
 /** Where on an arrow its label may stand, as a share of its length, best first. */
@@ -14,15 +17,31 @@ const LABEL_HEIGHT = 13;
 const FEW_ARROWS = 12;
 const LEAST_RUN = 24;
 
-/** The arrows to draw behind the bars and in front of them, those to label, and the number that is left out. */
+/**
+ * The arrows to draw behind the bars and in front of them, and those to label. Also the numbers of arrows in view that
+ * the filters hide, and that have no room.
+ */
 export function chooseArrows(view) {
-  const inView = view.arrows.filter((arrow) => view.isInView(arrow) && view.isShown(arrow.event));
+  const all = view.arrows.filter((arrow) => view.isInView(arrow));
+  const inView = all.filter((arrow) => view.isShown(arrow.event));
   const current = inView.filter((arrow) => arrow.event === view.current);
-  const inSlice = inView.filter((arrow) => arrow.isInSlice && arrow.event !== view.current).slice(-MOST_ARROWS);
-  const behind = inView.length > MOST_ARROWS ? [] : inView.filter((arrow) => !arrow.isInSlice && arrow.event !== view.current);
+  const [causes, others] = [true, false].map((isInSlice) =>
+    inView.filter((arrow) => arrow.isInSlice === isInSlice && arrow.event !== view.current));
+  const inSlice = sample(view, causes, Math.max(MOST_ARROWS * SLICE_SHARE, MOST_ARROWS - others.length));
+  const behind = sample(view, others, Math.max(MOST_ARROWS * (1 - SLICE_SHARE), MOST_ARROWS - inSlice.length));
   const inFront = [...inSlice, ...current];
   const labelled = [[...behind, ...inFront], inFront].find((arrows) => arrows.length <= MOST_LABELS) ?? current;
-  return { behind, inFront, labelled, leftOut: inView.length - behind.length - inFront.length };
+  return { behind, inFront, labelled, filtered: all.length - inView.length, leftOut: inView.length - behind.length - inFront.length };
+}
+
+/** About `most` of the arrows, from all parts of the picture. Busy times get more of them. */
+function sample(view, arrows, most) {
+  if (arrows.length <= most) return arrows;
+  const every = Math.ceil(arrows.length / most);
+  const columnOf = (place) => Math.floor((Math.min(view.x(arrows[place].to), view.width) * COLUMNS) / view.width);
+  // A fixed distance could keep in step with the protocol, and show only one link. So the place in each group varies.
+  const isChosen = (place) => place % every === Math.floor(((Math.floor(place / every) * 0.618034) % 1) * every);
+  return arrows.filter((_, place) => place === 0 || isChosen(place) || columnOf(place) !== columnOf(place - 1));
 }
 
 /** The two ends of an arrow. Null if one of them is at a client that has no row. */

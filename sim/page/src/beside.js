@@ -1,5 +1,7 @@
 // Two runs beside each other: the first event in which they differ, and the other run as a page of its own.
 
+import { inMs } from './words.js';
+
 /** The first event that is not the same in both runs. Null if the runs are the same. */
 export function firstDifference(events, others) {
   for (let event = 0; event < Math.max(events.length, others.length); event++) {
@@ -15,7 +17,7 @@ export function firstDifference(events, others) {
 export function inWords(event) {
   if (!event) return 'the run has ended';
   const { at, words, changes = [] } = event;
-  return [`${words.trim()}, at ${(at / 1e6).toFixed(3)} ms`, ...changes].join('; ');
+  return [`${words.trim()}, at ${inMs(at)} ms`, ...changes].join('; ');
 }
 
 /** The source of `page` with the data of another run. `page` is a page on which nothing has been shown yet. */

@@ -2,6 +2,7 @@
 
 import { element } from './dom.js';
 import { nodeName } from './run.js';
+import { inMs } from './words.js';
 
 /** More effects than these are only counted. */
 const MOST_EFFECTS = 12;
@@ -27,5 +28,5 @@ export function eventDetails(run, number, choose) {
 /** The time between a cause and its effect, which shows a late message. Empty if it is unknown or less than a microsecond. */
 function delay(cause, effect) {
   const ns = effect.at - cause.at;
-  return ns < 1000 || cause.kind === 'gap' ? '' : `${(ns / 1e6).toFixed(3)} ms earlier `;
+  return ns < 1000 || cause.kind === 'gap' ? '' : `${inMs(ns)} ms earlier `;
 }

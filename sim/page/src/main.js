@@ -1,15 +1,19 @@
 // Puts the page together: the parts show one current event, which buttons, keys and clicks change.
 
+import { addressWriter, followAddress, fragmentOf, numberIn } from './address.js';
 import { firstDifference, inWords, pageWith } from './beside.js';
 import { callsView } from './calls.js';
+import { diagnosisView } from './diagnosis.js';
 import { byId, element, refill } from './dom.js';
 import { eventDetails } from './event.js';
+import { eventNamed, passing } from './filters.js';
 import { EventList, placeOf } from './list.js';
-import { Run, nodeName, searchable } from './run.js';
-import { activeFaults, blockedLinks, stateTable } from './state.js';
+import { Run, nodeName } from './run.js';
+import { activeFaults, blockedLinks, showState } from './state.js';
 import { loadView, storyView } from './story.js';
 import { Timeline } from './timeline.js';
 import { unpack } from './unpack.js';
+import { counted, grouped, inMs } from './words.js';
 
 const run = new Run(unpack(JSON.parse(byId('data').textContent)));
 const { data, events, failure } = run;
@@ -25,8 +29,12 @@ let current = 0;
 /** The last log index in the table of nodes, once the user has chosen one. */
 let logsUntil;
 
+/** The event at which the page opens, unless its address names another. */
+const opening = Math.min(difference ?? failure?.event ?? 0, run.last);
+const saveView = addressWriter(view);
+
 run.difference = difference;
-const timeline = new Timeline(run, byId('canvas'), byId('crowded'), choose);
+const timeline = new Timeline(run, byId('canvas'), byId('missing'), choose, saveView);
 const list = new EventList(run, byId('list'), choose);
 
 // ---- The head of the page ----
@@ -34,13 +42,18 @@ const list = new EventList(run, byId('list'), choose);
 document.title = data.title;
 byId('title').textContent = data.title;
 byId('note').textContent = data.note || (failure ? '' : 'Nothing was violated in this run.');
-byId('replay').textContent = data.replay;
+const command = (text) => `${data.change_of_folder ?? ''}${text}`;
+for (const id of ['replay', 'replay_original']) {
+  byId(id).hidden = !data[id];
+  byId(id).querySelector('code').textContent = command(data[id]);
+}
 if (failure) {
   byId('failure').hidden = false;
   byId('failure-name').textContent = `${failure.checker} (${failure.kind}) after event ${data.failure.event}, at ${failure.virtual_ms} ms`;
   byId('failure-detail').textContent = failure.detail;
   const reference = failure.reference ? ` (${failure.reference})` : '';
   byId('failure-rule').textContent = failure.rule ? `The rule: ${failure.rule}${reference}.` : '';
+  byId('diagnosis').append(...diagnosisView(run, choose));
 }
 const unfinished = timeline.writes.some((write) => write.isUnfinished);
 const signs = { slice: run.slice.size, unfinished, writes: timeline.writes.length, cuts: timeline.cuts.length, roles: run.showsRoles };
@@ -57,16 +70,18 @@ if (data.load) {
   byId('load').append(...loadView(data.load, failure?.virtual_ms));
 }
 
-if (run.gaps.length) {
-  const leftOut = run.gaps.reduce((sum, gap) => sum + events[gap].left_out, 0);
+const leftOut = run.gaps.reduce((sum, gap) => sum + events[gap].left_out, 0);
+if (leftOut) {
   byId('excerpt').hidden = false;
-  byId('excerpt').append(`To stay small, this page leaves out ${leftOut.toLocaleString('en')} events. It has the start of the run, `
-    + 'its last faults, and the events before the failure. ', ...wayToAllEvents());
+  byId('excerpt').append(`To stay small, this page leaves out ${counted(leftOut, 'event')}. It has the start of the run, `
+    + 'its last faults, the last events that led to the failure, and the end. ', ...wayToAllEvents());
 }
 
 function wayToAllEvents() {
-  if (data.whole) return [element('a', { href: data.whole }, data.whole), ' in this folder has all events.'];
-  if (data.replay) return ['For all events, run ', element('code', {}, `${data.replay} --html whole.html`)];
+  // That page has its events at other places, so it gets the view without the zoom.
+  const keepView = ({ target }) => { target.href = data.whole + fragmentOf({ ...view(), spacing: '', from: '', to: '' }); };
+  if (data.whole) return [element('a', { href: data.whole, onclick: keepView }, data.whole), ' in this folder has all events.'];
+  if (data.replay) return ['For all events, run ', element('code', {}, `${command(data.replay)} --html whole.html`)];
   return ['trace.jsonl in this folder has more events. For all of them, pass tape.json to sim::record_tape.'];
 }
 
@@ -85,20 +100,26 @@ if (comparison) {
 function choose(event) {
   current = Math.max(0, Math.min(event, run.last));
   byId('state-event').textContent = run.numbers[current];
-  showState(logsUntil);
+  showLogsUntil(logsUntil);
   byId('links').textContent = blockedLinks(run.stateAt(current));
   byId('faults').textContent = activeFaults(timeline.faults, current);
-  const ms = (events[current].at / 1e6).toFixed(3);
-  byId('event-title').textContent = `Event ${run.numbers[current]} of ${run.numbers.at(-1)}, at ${ms} ms`;
+  showTitle();
   refill(byId('event'), ...eventDetails(run, current, choose));
   timeline.show(current);
   list.show(current);
 }
 
-function showState(until) {
-  logsUntil = until;
-  refill(byId('state'), stateTable(run, current, until, showState));
+function showTitle() {
+  byId('event-title').textContent = `Event ${run.numbers[current]} of ${run.numbers.at(-1)}, at ${inMs(events[current].at)} ms`
+    + (shown[placeOf(shown, current)] === current ? '' : ' (not in the list)');
 }
+
+function showLogsUntil(until) {
+  logsUntil = until;
+  showState(byId('state'), run, current, until, showLogsUntil);
+  saveView();
+}
+addEventListener('resize', () => showLogsUntil(logsUntil));
 
 /** Goes so many events forwards or backwards, among those that pass the filters. */
 function step(by) {
@@ -117,48 +138,57 @@ function leap(direction) {
 // ---- Filters ----
 
 function addOptions(id, names) {
-  byId(id).append(...names.map(([value, text]) => element('option', { value }, text)));
+  byId(id).append(...names.map((name) => element('option', { value: name }, name)));
   byId(id).closest('label').hidden = names.length === 0;
 }
 
-/** The number of events that have an effect. The others are never listed. */
-const listed = events.filter(({ kind }) => kind !== 'lapses').length;
+const FIELDS = ['node', 'message', 'key', 'search'];
+const withEffect = events.filter((event, index) => event.kind !== 'gap' && run.hasEffect(index)).length;
 
-function filter() {
-  const [node, message, key, text] = ['node', 'message', 'key', 'search'].map((id) => byId(id).value);
-  const onlySlice = byId('only-slice').checked;
-  const wanted = searchable(text.trim());
-  const concerns = (event) => event.node === Number(node) || event.link?.includes(Number(node))
-    || event.states?.some((state) => state.node === Number(node));
-  const isShown = (number) => {
-    const event = events[number];
-    return (!onlySlice || run.slice.has(number)) && (!node || concerns(event)) && (!message || event.message === message)
-      && (!key || event.key === Number(key)) && (!wanted || run.text(number).includes(wanted));
-  };
-  shown = [];
-  for (let number = 0; number <= run.last; number++) {
-    if (events[number].kind !== 'lapses' && isShown(number)) shown.push(number);
-  }
-  const isAll = !onlySlice && !node && !message && !key && !wanted;
-  const passing = new Set(isAll ? [] : shown);
-  timeline.isShown = (event) => isAll || passing.has(event);
-  byId('count').textContent = `${shown.length.toLocaleString('en')} of ${listed.toLocaleString('en')} events`;
-  list.setEvents(shown);
-  list.show(current);
-  timeline.draw();
+function filters() {
+  return { slice: byId('only-slice').checked ? '1' : '', ...Object.fromEntries(FIELDS.map((id) => [id, byId(id).value])) };
 }
 
-addOptions('node', Array.from({ length: run.nodes }, (_, node) => [node, nodeName(node)]));
-addOptions('message', [...new Set(events.map((event) => event.message).filter(Boolean))].sort().map((name) => [name, name]));
-addOptions('key', [...new Set(events.map((event) => event.key).filter((key) => key !== undefined))]
-  .sort((one, other) => one - other).map((key) => [key, String(key)]));
+/** A filter that is missing in `values`, or that this run has no option for, is switched off. */
+function setFilters(values) {
+  byId('only-slice').checked = Boolean(values.slice) && run.slice.size > 0;
+  for (const id of FIELDS) {
+    byId(id).value = values[id] ?? '';
+    if (byId(id).selectedIndex === -1) byId(id).value = '';
+  }
+  filter();
+}
+
+function filter() {
+  shown = passing(run, filters());
+  const isAll = !Object.values(filters()).some(Boolean);
+  const passes = new Set(isAll ? [] : shown);
+  timeline.isShown = (event) => isAll || passes.has(event);
+  const count = shown.filter((event) => events[event].kind !== 'gap').length;
+  const outdated = events.length - run.gaps.length - withEffect;
+  byId('count').textContent = `${grouped(count)} of ${counted(withEffect, 'event')}`;
+  byId('unlisted').textContent = [
+    leftOut && `This page lacks ${grouped(leftOut)} more, which no filter or search finds.`,
+    outdated && `Not listed: ${counted(outdated, 'outdated event')} without any effect.`,
+  ].filter(Boolean).join(' ');
+  byId('clear').hidden = isAll;
+  list.setEvents(shown);
+  list.show(current);
+  showTitle();
+  timeline.draw();
+  saveView();
+}
+
+const valuesOf = (field) => [...new Set(events.map((event) => event[field]))].filter((value) => value !== undefined);
+addOptions('node', Array.from({ length: run.nodes }, (_, node) => nodeName(node)));
+addOptions('message', valuesOf('message').sort());
+addOptions('key', valuesOf('key').sort((one, other) => one - other).map(String));
 byId('only-slice').closest('label').hidden = run.slice.size === 0;
 for (const id of ['node', 'message', 'key', 'only-slice']) byId(id).addEventListener('change', filter);
 byId('search').addEventListener('input', filter);
 
 // ---- Buttons and keys ----
 
-byId('even').checked = timeline.isEven;
 byId('even').addEventListener('change', () => {
   timeline.setEven(byId('even').checked);
   timeline.show(current);
@@ -166,18 +196,22 @@ byId('even').addEventListener('change', () => {
 
 // The frame has the other run, or the run before it was shrunk.
 const nameOfOther = data.beside ? 'the other run' : 'the run before shrinking';
-function toggleOther() {
+function showOther(isShown) {
   const frame = byId('other');
-  if (data.beside) frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference, comparison: inWords(events[difference]) });
-  else frame.src ||= data.original;
-  frame.hidden = !frame.hidden;
-  document.body.classList.toggle('two', !frame.hidden);
-  byId('beside').textContent = `${frame.hidden ? 'Show' : 'Hide'} ${nameOfOther}`;
+  if (isShown && data.beside) frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference, comparison: inWords(events[difference]) });
+  else if (isShown) frame.src ||= data.original;
+  frame.hidden = !isShown;
+  document.body.classList.toggle('two', isShown);
+  byId('beside').textContent = `${isShown ? 'Hide' : 'Show'} ${nameOfOther}`;
+  // The tables have another width now.
+  showLogsUntil(logsUntil);
 }
 byId('beside').hidden = !data.original && !data.beside;
-byId('beside').textContent = `Show ${nameOfOther}`;
-byId('beside').addEventListener('click', toggleOther);
-if (data.beside) toggleOther();
+byId('beside').addEventListener('click', () => {
+  showOther(byId('other').hidden);
+  // In a narrow window, it is below this run.
+  if (byId('other').offsetTop > 0) byId('other').scrollIntoView();
+});
 
 const actions = {
   previous: () => step(-1),
@@ -185,7 +219,11 @@ const actions = {
   'zoom-in': () => timeline.zoomBy(2),
   'zoom-out': () => timeline.zoomBy(0.5),
   'zoom-all': () => timeline.showAll(),
-  help: () => byId('help-text').showModal(),
+  clear: () => setFilters({}),
+  help: () => {
+    byId('help-text').showModal();
+    byId('help-start').focus();
+  },
 };
 for (const [id, action] of Object.entries(actions)) byId(id).addEventListener('click', action);
 
@@ -208,8 +246,12 @@ const keys = {
   '/': () => byId('search').focus(),
 };
 byId('search').addEventListener('keydown', ({ key, target }) => {
-  if (key === 'Enter') choose(shown[placeOf(shown, current + 1)] ?? shown[0] ?? current);
-  if (key === 'Escape') target.blur();
+  if (key === 'Enter') {
+    choose(eventNamed(run, target.value) ?? shown[placeOf(shown, current + 1)] ?? shown[0] ?? current);
+  } else if (key === 'Escape') {
+    setFilters({ ...filters(), search: '' });
+    target.blur();
+  }
 });
 document.addEventListener('keydown', (press) => {
   const needsKeys = press.target.matches('input[type=search], select, .scrolls');
@@ -219,5 +261,33 @@ document.addEventListener('keydown', (press) => {
   action(press);
 });
 
-filter();
-choose(difference ?? failure?.event ?? 0);
+// ---- The address ----
+
+/** What the page shows, as texts. Those that are as in a page without an address are empty. */
+function view() {
+  const [from, to] = timeline.range()?.map((end) => String(Number(end.toFixed(5)))) ?? [];
+  const hasOther = !byId('other').hidden;
+  return {
+    event: current === opening ? '' : String(run.numbers[current]),
+    ...filters(),
+    spacing: timeline.isEven === timeline.isUsuallyEven ? '' : timeline.isEven ? 'even' : 'time',
+    from,
+    to,
+    logs: logsUntil === Infinity ? 'last' : String(logsUntil ?? ''),
+    other: hasOther === Boolean(data.beside) ? '' : hasOther ? 'shown' : 'hidden',
+  };
+}
+
+/** The reverse of `view`. It ignores texts that make no sense. */
+function showView(wanted) {
+  const [event, from, to, logs] = [wanted.event, wanted.from, wanted.to, wanted.logs].map(numberIn);
+  logsUntil = wanted.logs === 'last' ? Infinity : logs && Math.floor(logs);
+  showOther(data.beside ? wanted.other !== 'hidden' : Boolean(data.original) && wanted.other === 'shown');
+  byId('even').checked = wanted.spacing === 'even' || (timeline.isUsuallyEven && wanted.spacing !== 'time');
+  timeline.setEven(byId('even').checked);
+  setFilters(wanted);
+  choose(event === undefined ? opening : run.indexOf(Math.floor(event)));
+  if (from < to) timeline.showRange([from, to]);
+}
+
+followAddress(showView);

@@ -7,14 +7,17 @@ import { nodeNames } from './run.js';
 const MOST_CLIENTS = 8;
 const MOST_FAULT_ROWS = 4;
 
-/** The clients that have a row of their own. If there are too many: those that led to the failure, then the busiest. */
+/**
+ * The clients that have a row of their own. If there are too many: those that led to the failure, then the busiest.
+ * `leftOut` counts the others.
+ */
 export function clientsOf(run) {
   const requests = new Map();
   run.events.forEach(({ kind, request }, event) => {
     if (kind === 'ask') requests.set(request[0], (requests.get(request[0]) ?? 0) + (run.slice.has(event) ? run.last : 1));
   });
   const busiest = [...requests].sort((one, other) => other[1] - one[1]).slice(0, MOST_CLIENTS);
-  return busiest.map(([client]) => client).sort((one, other) => one - other);
+  return { rows: busiest.map(([client]) => client).sort((one, other) => one - other), leftOut: requests.size - busiest.length };
 }
 
 /** Rows are named `n0`, `c0` for nodes and clients. */

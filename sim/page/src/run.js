@@ -14,8 +14,6 @@ export const nodeName = (node) => names[node] ?? `n${node + 1}`;
 /** The names of `nodes`, in order. Of more than seven, it names the first, and counts the others. */
 export const nodeNames = (nodes) => (nodes.length > 7 ? `${nodeName(nodes[0])} and ${nodes.length - 1} more` : nodes.map(nodeName).join(' '));
 export const clientName = (client) => `c${client + 1}`;
-/** Text as the search compares it: in lower case, and with single spaces, as the browser shows it. */
-export const searchable = (text) => text.toLowerCase().replace(/ {2,}/g, ' ');
 
 export class Run {
   constructor(data) {
@@ -32,6 +30,11 @@ export class Run {
     for (const event of this.events) event.cause &&= this.indexOf(event.cause);
     this.slice = new Set(data.slice.map((event) => this.indexOf(event)));
     this.failure = data.failure && { ...data.failure, event: this.indexOf(data.failure.event) };
+    // The first list has the sides of a contradiction, if the failure is one.
+    this.sides = (data.contradiction?.nodes ?? []).map((node, place) => {
+      const { event, says } = data.lists[0].rows[place];
+      return { node, says, event: this.indexOf(event), letter: 'AB'[place] };
+    });
     this.stored = [];
     this.roles = Array.from({ length: this.nodes }, () => []);
     // Roles that come from log lines are unknown until a node states one, and the term 0 is unknown too.
@@ -111,15 +114,15 @@ export class Run {
   effects(number) {
     const effects = [];
     for (let event = number + 1; event <= this.last; event++) {
-      if (this.events[event].cause === number && this.events[event].kind !== 'lapses') effects.push(event);
+      if (this.events[event].cause === number && this.hasEffect(event)) effects.push(event);
     }
     return effects;
   }
 
-  /** All text of an event, for the search. */
-  text(number) {
-    const { words, changes = [], lines = [] } = this.events[number];
-    return searchable(`${words} ${[...changes, ...lines].join(' ')}`);
+  /** False for an outdated event that changes and logs nothing. It is listed only if its number is searched for. */
+  hasEffect(number) {
+    const { kind, changes, lines } = this.events[number];
+    return kind !== 'lapses' || Boolean(changes ?? lines) || number === this.failure?.event;
   }
 }
 

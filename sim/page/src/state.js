@@ -1,46 +1,67 @@
 // The state of the cluster after an event: a row for each node, with its log.
 
-import { element } from './dom.js';
+import { element, refill } from './dom.js';
 import { nodeName, termColour } from './run.js';
 
-/** The number of log entries that are shown at a time. */
+/** The most log entries that are shown at a time. */
 const ENTRIES = 10;
 /** More blocked links than these are only counted. Seven nodes have no more. */
 const MOST_LINKS = 21;
 
-/** The table of nodes after an event. The logs are shown up to the index `until`; `showUntil` is called to change it. */
-export function stateTable(run, event, until, showUntil) {
+/**
+ * Fills `parent` with the tables of nodes and of logs after an event. The logs are shown up to the index `until`;
+ * `showUntil` is called to change it.
+ */
+export function showState(parent, run, event, until, showUntil) {
+  const scrolled = parent.querySelector('.scrolls')?.scrollLeft ?? 0;
   const { nodes } = run.stateAt(event);
   const before = event > 0 ? run.stateAt(event - 1).nodes : nodes;
   const changed = new Set((run.events[event].states ?? []).map(({ node }) => node));
-  const rows = (cells) => element('tbody', {}, ...nodes.map((node, index) =>
-    element('tr', { class: changed.has(index) && 'changed' },
-      element('th', { scope: 'row' }, nodeName(index)), ...cells(node, before[index]))));
-  if (!run.showsRoles) return element('table', {}, rows((node) => [element('td', { class: 'status' }, run.label(node))]));
+  const table = (titles, cells) => element('table', {},
+    titles && element('thead', {}, element('tr', {}, ...titles.map((title) => element('th', { scope: 'col' }, title)))),
+    element('tbody', {}, ...nodes.map((node, index) => element('tr', { class: changed.has(index) && 'changed' },
+      element('th', { scope: 'row' }, nodeName(index)), ...cells(node, index)))));
+  if (!run.showsRoles) {
+    refill(parent, table(null, (node) => [element('td', { class: 'status' }, run.label(node))]));
+    return;
+  }
 
-  const longest = Math.max(...nodes.map((node) => node.log.length));
-  const last = Math.min(longest, Math.max(ENTRIES, until ?? indexAtFault(run, event) + ENTRIES / 2));
-  const first = Math.max(1, last - ENTRIES + 1);
-  const indexes = Array.from({ length: last - first + 1 }, (_, place) => first + place);
   const columns = columnsOf(run);
-  const head = element('tr', {},
-    ...['', 'role', ...columns.map(([title]) => title)].map((title) => element('th', { scope: 'col' }, title)),
-    ...indexes.map((index) => element('th', { scope: 'col', class: 'index' }, String(index))));
-  const body = rows((node, earlier) => [
+  const states = element('div', { class: 'scrolls' }, table(['', 'role', ...columns.map(([title]) => title)], (node, index) => [
     element('td', {}, run.hasRole(node) || !node.isUp ? role(node) : run.label(node)),
-    ...columns.map(([, valueOf]) => element('td', {}, run.hasRole(node) || node.log.length ? value(valueOf, node, earlier) : null)),
-    ...indexes.map((index) => element('td', { class: 'cell' }, index <= node.log.length ? entry(node, index, run) : null)),
-  ]);
-  return element('div', {},
-    element('div', { class: 'scrolls' }, element('table', {}, element('thead', {}, head), body)),
-    longest > ENTRIES ? pager(first, last, longest, showUntil) : null,
-    longest > 0 ? legend(run) : null,
-    ...configurations(nodes));
+    ...columns.map(([, valueOf]) => element('td', {}, run.hasRole(node) || node.log.length ? value(valueOf, node, before[index]) : null)),
+  ]));
+  const longest = Math.max(...nodes.map((node) => node.log.length));
+  const sides = sidesAt(run, event, nodes);
+  // Entries are never cut off: a narrow window gets fewer of them.
+  for (let count = ENTRIES; count > 0; count--) {
+    const last = Math.min(longest, Math.max(count, until ?? indexAtFault(run, event) + Math.floor(count / 2)));
+    const first = Math.max(1, last - count + 1);
+    const indexes = Array.from({ length: last - first + 1 }, (_, place) => first + place);
+    const cell = (node, place, index) => element('td', {},
+      index <= node.log.length ? entry(node, index, run, sides.find((side) => side.node === place && side.index === index)) : null);
+    const logs = element('div', { class: 'logs', hidden: longest === 0 },
+      table(['', ...indexes.map(String)], (node, place) => indexes.map((index) => cell(node, place, index))));
+    refill(parent, element('div', { class: 'tables' }, states, logs),
+      ...[longest > count && pager(first, last, longest, showUntil), longest > 0 && legend(run)].filter(Boolean),
+      ...configurations(nodes));
+    if (logs.scrollWidth <= logs.clientWidth) break;
+  }
+  states.scrollLeft = scrolled;
 }
 
-/** The first log index that the failure names, if `event` is the failure. Infinity otherwise. */
-function indexAtFault({ failure }, event) {
-  return Number((failure?.event === event && failure.detail.match(/(?:entry|index) (\d+)/)?.[1]) || Infinity);
+/** The log index at which the failure is, if `event` is the failure or a side of it. Infinity otherwise. */
+function indexAtFault({ failure, sides, data }, event) {
+  if (event !== failure?.event && sides.every((side) => side.event !== event)) return Infinity;
+  return data.contradiction?.index ?? Number(failure.detail.match(/(?:entry|index) (\d+)/)?.[1] || Infinity);
+}
+
+/** The sides of a contradiction whose entries are in the logs of `nodes` after `event`, the latest first. */
+function sidesAt(run, event, nodes) {
+  const index = run.data.contradiction?.index;
+  const termOn = (all, { node }) => all[node].log[index - 1];
+  const isThere = (side) => side.event <= event && termOn(nodes, side) === termOn(run.stateAt(side.event).nodes, side);
+  return index ? run.sides.filter(isThere).map((side) => ({ ...side, index })).reverse() : [];
 }
 
 /** The title of each column, and the function that gives its value for a node. */
@@ -49,6 +70,7 @@ function columnsOf(run) {
   return [
     ['term', (node) => run.term(node.term)],
     ['vote', (node) => (node.vote === null ? '–' : nodeName(node.vote))],
+    ['last entry', ({ log }) => (log.length ? `${log.length}/t${run.term(log.at(-1))}` : '–')],
     ['commit', (node) => node.commit],
     ['applied', (node) => node.applied],
     showsDisk && ['on disk', (node) => node.durable],
@@ -71,8 +93,8 @@ function value(valueOf, node, earlier) {
 function pager(first, last, longest, showUntil) {
   const button = (id, name, until) => element('button', { id, onclick: () => showUntil(until) }, name);
   return element('p', { class: 'group' }, `Entries ${first} to ${last} of ${longest}`,
-    button('log-first', 'First', 0), button('log-earlier', 'Earlier', last - ENTRIES),
-    button('log-later', 'Later', last + ENTRIES), button('log-last', 'Last', Infinity));
+    button('log-first', 'First', 0), button('log-earlier', 'Earlier', first - 1),
+    button('log-later', 'Later', 2 * last - first + 1), button('log-last', 'Last', Infinity));
 }
 
 function legend({ showsDisk }) {
@@ -91,7 +113,7 @@ function configurations(nodes) {
   });
 }
 
-function entry({ isUp, log, commit, applied, durable, snapshot }, index, run) {
+function entry({ isUp, log, commit, applied, durable, snapshot }, index, run, side) {
   const { showsDisk } = run;
   const term = log[index - 1];
   const isOnDisk = !showsDisk || index <= durable;
@@ -101,9 +123,11 @@ function entry({ isUp, log, commit, applied, durable, snapshot }, index, run) {
     index <= applied && 'applied',
     showsDisk && (isOnDisk ? 'on the disk' : 'not on the disk'),
     index <= snapshot && 'in the snapshot',
+    side?.says,
   ];
   const looks = ['entry', termColour(term), index <= commit && 'committed', !isOnDisk && 'volatile', !isUp && 'gone'];
-  return element('span', { class: looks.filter(Boolean).join(' '), title: facts.filter(Boolean).join(', ') }, run.term(term));
+  return element('span', { class: looks.filter(Boolean).join(' '), title: facts.filter(Boolean).join(', ') },
+    run.term(term), side ? element('b', { class: 'side' }, side.letter) : null);
 }
 
 /** The blocked links in words. Two nodes that hear nothing of each other are named once. */

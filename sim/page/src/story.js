@@ -2,6 +2,7 @@
 
 import { scaleLinear } from 'd3-scale';
 import { element } from './dom.js';
+import { inMs } from './words.js';
 
 const WIDTH = 560;
 const HEIGHT = 120;
@@ -13,7 +14,7 @@ const TOP = 8;
 /** `choose` takes the number of an event. */
 export function storyView(rows, choose) {
   const line = ({ event, at_ns: at, kind, text }) => element('li', { class: `story-${kind}` },
-    element('button', { title: `Go to event ${event}`, onclick: () => choose(event) }, (Math.floor(at / 1e3) / 1e3).toFixed(3)),
+    element('button', { title: `Go to event ${event}`, onclick: () => choose(event) }, inMs(at)),
     element('span', {}, kind === 'failure' ? `✗ ${text}` : text));
   const hasLines = rows.some(({ kind }) => kind === 'line');
   return [

@@ -9,6 +9,7 @@ import { arrowsOf, clientsOf, cutsOf, faultsOf, operationsOf, requestsOf, stalls
 import { clientName, nodeName } from './run.js';
 import { line } from './shapes.js';
 import { BAND, BAR, CLIENT, FAULT, LANE, LEFT, NARROW_LANE, TOP, makeRoomForName } from './sizes.js';
+import { counted, grouped, inMs } from './words.js';
 
 const FAILURE = '✗ failure';
 
@@ -16,9 +17,9 @@ const FAILURE = '✗ failure';
 const LEAST_MS = 0.02;
 
 export class Timeline {
-  /** `choose` is called with an event that the user has clicked on. */
-  constructor(run, canvas, crowded, choose) {
-    Object.assign(this, { run, canvas, crowded, choose, current: 0, boxes: [], isEven: true, isShown: () => true });
+  /** `choose` is called with an event that the user has clicked on, and `moved` when another part of the run is in view. */
+  constructor(run, canvas, notice, choose, moved) {
+    Object.assign(this, { run, canvas, notice, choose, current: 0, boxes: [], isEven: true, isShown: () => true });
     this.arrows = arrowsOf(run);
     this.faults = faultsOf(run);
     this.stalls = stallsOf(this.faults);
@@ -33,13 +34,19 @@ export class Timeline {
       this.transform = transform;
       this.place();
       this.draw();
+      moved();
     });
     select(canvas).call(this.zoom).on('dblclick.zoom', null);
     canvas.addEventListener('click', (click) => this.pick(click));
     canvas.addEventListener('mousemove', (move) => { canvas.title = this.labelAt(move); });
-    new ResizeObserver(() => this.resize()).observe(canvas.parentElement);
+    new ResizeObserver(() => {
+      this.resize();
+      // That has emptied the canvas, and this frame would be shown without a picture.
+      this.drawNow();
+    }).observe(canvas.parentElement);
     matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => this.draw());
-    this.setEven(run.last < 400 || run.gaps.length > 0);
+    this.isUsuallyEven = run.last < 400 || run.gaps.length > 0;
+    this.setEven(this.isUsuallyEven);
   }
 
   placeRows() {
@@ -54,7 +61,7 @@ export class Timeline {
       const bars = has(this.cuts, node) ? 1 + Math.sign(this.stalls.length) : Number(has(this.stalls, node));
       y += this.run.nodes > 7 ? NARROW_LANE + bars * BAR : LANE + (this.stalls.length && this.cuts.length ? BAR : 0);
     }
-    for (const client of this.clients) {
+    for (const client of this.clients.rows) {
       this.rows.set(`c${client}`, y);
       y += CLIENT;
     }
@@ -71,7 +78,7 @@ export class Timeline {
 
   resize() {
     const width = Math.max(this.canvas.parentElement.clientWidth, 300);
-    const ratio = devicePixelRatio || 1;
+    const [ratio, range] = [devicePixelRatio || 1, this.range()];
     this.width = width;
     Object.assign(this.canvas, { width: width * ratio, height: this.height * ratio });
     Object.assign(this.canvas.style, { width: `${width}px`, height: `${this.height}px` });
@@ -81,12 +88,25 @@ export class Timeline {
     this.base = scaleLinear([-margin, end + (this.isEven ? Math.max(1, 4 * margin) : margin)], [LEFT, width - 10]);
     const extent = [[LEFT, 0], [width - 10, this.height]];
     this.zoom.extent(extent).translateExtent(extent).scaleExtent([1, Math.max(this.isEven ? end : end / LEAST_MS, 1)]);
-    this.place();
-    this.draw();
+    this.showRange(range);
+  }
+
+  /** The times in view, or the places of events if those have the same distance. Null if the whole run is in view. */
+  range() {
+    return this.transform.k > 1 ? this.transform.rescaleX(this.base).domain() : null;
+  }
+
+  /** Shows a result of `range`, or what comes closest to it. */
+  showRange(range) {
+    const [[left, right], [from, to]] = [this.base.range(), (range ?? this.base.domain()).map(this.base)];
+    const k = Math.min((right - left) / (to - from), this.zoom.scaleExtent()[1]);
+    const wanted = range && k > 1 ? zoomIdentity.translate(left - k * from, 0).scale(k) : zoomIdentity;
+    const extent = this.zoom.translateExtent();
+    select(this.canvas).call(this.zoom.transform, this.zoom.constrain()(wanted, extent, extent));
   }
 
   showAll() {
-    select(this.canvas).call(this.zoom.transform, zoomIdentity);
+    this.showRange(null);
   }
 
   zoomBy(factor) {
@@ -125,7 +145,7 @@ export class Timeline {
     let best = null;
     for (let event = 0; event <= this.run.last; event++) {
       const across = Math.abs(this.x(event) - offsetX);
-      if (across > 30 || this.run.events[event].kind === 'lapses') continue;
+      if (across > 30 || !this.run.hasEffect(event)) continue;
       const { node, request, kind } = this.run.events[event];
       const row = kind === 'ask' || kind === 'answer' ? `c${request[0]}` : `n${node}`;
       const y = this.rows.get(row);
@@ -145,13 +165,12 @@ export class Timeline {
 
   /** Draws before the next frame, however often it is called until then. */
   draw() {
-    this.frame ??= requestAnimationFrame(() => {
-      this.frame = null;
-      this.drawNow();
-    });
+    this.frame ??= requestAnimationFrame(() => this.drawNow());
   }
 
   drawNow() {
+    cancelAnimationFrame(this.frame);
+    this.frame = null;
     const context = this.canvas.getContext('2d');
     const ratio = devicePixelRatio || 1;
     const style = getComputedStyle(document.documentElement);
@@ -170,16 +189,28 @@ export class Timeline {
     context.rect(LEFT, 0, this.width - LEFT, this.height);
     context.clip();
     this.drawTicks(context);
-    const { behind, inFront, labelled, leftOut } = chooseArrows(this);
+    const { behind, inFront, labelled, filtered, leftOut } = chooseArrows(this);
     behind.forEach((arrow) => drawArrow(this, context, arrow));
     this.boxes = drawBars(this, context);
     inFront.forEach((arrow) => drawArrow(this, context, arrow));
     this.drawGaps(context);
     this.drawCursor(context);
     drawLabels(this, context, labelled, this.boxes);
-    this.crowded.textContent = leftOut ? `Zoom in to see ${leftOut.toLocaleString('en')} more messages.` : '';
+    this.notice.textContent = this.whatIsMissing(filtered, leftOut, behind.length + inFront.length);
     context.restore();
     this.drawNames(context);
+  }
+
+  /** Says what the picture does not show of the time in view. The arguments count messages. */
+  whatIsMissing(filtered, leftOut, drawn) {
+    const faults = this.faults.bars.filter((bar) => bar.row >= this.faults.rows && this.isInView(bar)).length;
+    return [
+      leftOut && `This is a sample of ${grouped(drawn)} of ${counted(drawn + leftOut, 'message')}: zoom in to see all.`,
+      filtered && `The filters hide ${counted(filtered, 'message')} here.`,
+      faults && `There is no room for ${counted(faults, 'fault')}.`,
+      this.clients.leftOut && `There is no room for ${counted(this.clients.leftOut, 'client')} and their messages.`,
+      (faults || this.clients.leftOut) && 'See the list of events.',
+    ].filter(Boolean).join(' ');
   }
 
   /** True if a mark between these events is in view. */
@@ -194,7 +225,7 @@ export class Timeline {
     for (const tick of scale.ticks(Math.max(2, Math.floor(this.width / 130)))) {
       if (tick < 0 || (this.isEven && (tick > this.run.last || tick % 1))) continue;
       const x = scale(tick);
-      const ms = this.isEven ? this.run.events[tick].at / 1e6 : tick;
+      const ms = this.isEven ? Number(inMs(this.run.events[tick].at)) : tick;
       context.fillText(`${Number(ms.toFixed(3)).toLocaleString('en')} ms`, x + 4, 11);
       if (this.isEven) context.fillText(String(this.run.numbers[tick]), x + 4, 26);
       line(context, x, 4, x, this.height);

@@ -8,6 +8,9 @@ import { after } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { drawn, startBrowser } from '../browser.mjs';
 
+export const root = new URL('../../../', import.meta.url).pathname;
+export const target = process.env.CARGO_TARGET_DIR ?? join(root, 'target');
+
 const browser = await startBrowser();
 const folder = mkdtempSync(join(tmpdir(), 'pages-'));
 let written = 0;
@@ -41,9 +44,10 @@ export async function open(file, use, options = {}) {
 /** Runs in the page, and records what `lastPicture` returns. */
 function recordPictures() {
   const listeners = {
-    clearRect: () => { window.picture = { texts: [], lines: 0 }; },
+    clearRect: () => { window.picture = { texts: [], lines: 0, arrowsAt: [] }; },
     fillText: (words) => window.picture.texts.push(words),
     lineTo: () => window.picture.lines++,
+    moveTo: (x, y) => y > 40 && window.picture.arrowsAt.push(Math.round(x)),
   };
   for (const [name, listener] of Object.entries(listeners)) {
     const method = CanvasRenderingContext2D.prototype[name];
@@ -54,7 +58,7 @@ function recordPictures() {
   }
 }
 
-/** The texts and the number of lines that the timeline has drawn last. */
+/** What the timeline has drawn last: its texts, the number of its lines, and where those that are no marks begin. */
 export async function lastPicture(page) {
   await drawn(page);
   return page.evaluate(() => window.picture);
@@ -62,3 +66,5 @@ export async function lastPicture(page) {
 
 export const text = (page, selector) => page.textContent(selector);
 export const eventNumber = async (page) => Number((await text(page, '#event-title')).match(/Event (\d+)/)[1]);
+/** The numbers of the events in the visible part of the list. */
+export const listed = async (page) => (await page.locator('#list .number').allTextContents()).map(Number);

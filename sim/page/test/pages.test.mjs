@@ -9,10 +9,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { drawn } from '../browser.mjs';
 import { unpack } from '../src/unpack.js';
-import { eventNumber, open, text, writePage } from './opening.mjs';
+import { eventNumber, open, root, target, text, writePage } from './opening.mjs';
 
-const root = new URL('../../../', import.meta.url).pathname;
-const target = process.env.CARGO_TARGET_DIR ?? join(root, 'target');
 // Doc tests write to the first folder.
 const folders = [join(root, 'sim/target/raft-sim'), join(target, 'raft-sim')];
 
@@ -27,7 +25,7 @@ function pageOf(name) {
 
 test('a failure of a Raft is shown with its rule, its state and its cause', () => open(pageOf('small-raft'), async (page) => {
   assert.match(await text(page, '#failure-rule'), /The rule: .+ \(Raft paper, /);
-  const rows = await page.locator('#state tbody tr').count();
+  const rows = await page.locator('#state .scrolls tbody tr').count();
   assert.ok(rows >= 3, `${rows} nodes`);
   assert.ok(await page.locator('#state .entry').count() > 0);
   const failing = await eventNumber(page);
@@ -42,6 +40,12 @@ test('a failure of a Raft is shown with its rule, its state and its cause', () =
   assert.ok(cause < failing);
   await page.locator('#event .event-link').last().click();
   assert.notEqual(await eventNumber(page), cause);
+}));
+
+test('the help of a failing test has the command that repeats it', () => open(pageOf('small-raft'), async (page) => {
+  await page.click('#help');
+  assert.match(await page.innerText('#replay_original code'), /^cd .+ && RAFT_SIM_SEED=0x\w+ cargo test/);
+  assert.ok(await page.isHidden('#replay'));
 }));
 
 test('filters and the search leave only what is asked for', () => open(pageOf('small-raft'), async (page) => {
@@ -135,9 +139,11 @@ test('an excerpt says what it leaves out, and shows the failure as the whole pag
   const shown = () => Promise.all(['#failure', '#event-title', '#event', '#state'].map((part) => text(page, part)));
   assert.match(await text(page, '#excerpt'), /leaves out [\d,]+ events/);
   assert.ok(await page.isVisible('[data-sign=unfinished]'));
+  assert.match(await text(page, '#unlisted'), /lacks [\d,]+ more/);
+  await page.fill('#search', 'timer');
   const inExcerpt = await shown();
   await page.click('#excerpt a');
-  await page.waitForURL(/whole.html$/);
+  await page.waitForURL(/whole.html#search=timer$/);
   assert.ok(await page.isHidden('#excerpt'));
   assert.deepEqual(inExcerpt, await shown());
 }));

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eventNumber, lastPicture, open, text, writePage } from './opening.mjs';
+import { eventNumber, lastPicture, listed, open, text, writePage } from './opening.mjs';
 
 /** A run of two nodes. `events` follow event 0, one each millisecond, and the last of them fails. */
 function runOf(events, detail = 'something is wrong') {
@@ -139,5 +139,71 @@ test('facts show only the roles and terms that lines have stated, and quoted lin
     assert.deepEqual(await page.locator('#state td .entry').allTextContents(), ['?', '2']);
     assert.equal(await page.locator('img').count(), 0);
     assert.ok((await page.locator('body').innerText()).includes(line));
+  });
+});
+
+const pings = (count) => Array.from({ length: count }, (_, cause) => ({ kind: 'delivery', cause, link: [0, 1], message: 'Ping' }));
+
+test('a storm of messages is drawn from its beginning, and the picture says what it leaves out', () => {
+  const run = runOf(pings(20_000));
+  return openRun({ ...run, slice: [...run.events.keys()].filter((event) => event % 5 === 0) }, async (page) => {
+    assert.equal(new Set((await lastPicture(page)).arrowsAt.map((x) => Math.floor(x / 100))).size, 13);
+    assert.match(await text(page, '#missing'), /sample of [\d,]+ of 20,000 messages/);
+    await page.check('#only-slice');
+    await lastPicture(page);
+    assert.match(await text(page, '#missing'), /filters hide 16,000 messages/);
+    await page.click('#clear');
+    assert.equal(await text(page, '#count'), '20,001 of 20,001 events');
+  });
+});
+
+test('the page counts the clients, faults and events that it does not show', () => openRun(runOf([
+  ...Array.from({ length: 10 }, (_, client) => ({ kind: 'ask', request: [client, 0] })),
+  ...Array.from({ length: 5 }, (_, fault) => ({ kind: 'fault', fault })),
+  { kind: 'lapses' },
+  { kind: 'lapses', changes: ['n1 starts'] },
+  {},
+]), async (page) => {
+  await lastPicture(page);
+  assert.match(await text(page, '#missing'), /no room for 1 fault\..*no room for 2 clients/);
+  assert.match(await text(page, '#unlisted'), /1 outdated event /);
+  assert.deepEqual((await listed(page)).slice(-3), [15, 17, 18]);
+  await page.fill('#search', '#16');
+  assert.deepEqual(await listed(page), [16]);
+}));
+
+test('the last of very many events can be reached in the list', () => {
+  const run = runOf([]);
+  const packed = { values: [['at', 'kind', 'words'], 'timer'], events: Array(400_000).fill([-1, 0, -2, -2]) };
+  return openRun({ ...run, ...packed }, async (page) => {
+    await page.keyboard.press('End');
+    const [row, list] = await Promise.all(['#list .current', '#list'].map((part) => page.locator(part).boundingBox()));
+    assert.equal(await text(page, '#list .current .number'), '399999');
+    assert.ok(row.y >= list.y && row.y + row.height <= list.y + list.height + 1);
+  });
+});
+
+test('an address with nonsense or markup shows the run, and stays text', () => openRun(runOf(pings(9)), async (page) => {
+  const markup = '<img src=x onerror=alert(1)>';
+  const go = async (fragment) => {
+    await page.evaluate((hash) => { location.hash = hash; }, fragment);
+    await lastPicture(page);
+  };
+  for (const value of [markup, '-1', '1e99', '2.5', '%']) {
+    await go(['event', 'node', 'message', 'from', 'logs', 'other', 'spacing'].map((name) => `${name}=${value}&`).join('') + 'to=3');
+    assert.equal(await text(page, '#count'), '10 of 10 events', value);
+    assert.ok((await listed(page)).includes(await eventNumber(page)), value);
+  }
+  await go(`event=4&search=${markup}`);
+  assert.deepEqual([await eventNumber(page), await page.inputValue('#search'), await page.locator('img').count()], [4, markup, 0]);
+}));
+
+test('the diagnosis has the notes and warnings of the text, as text', () => {
+  const markup = '<img src=x onerror=alert(1)>';
+  const lists = [{ title: 'These repeat', left_out: 3, rows: [{ event: 1, says: markup }] }];
+  return openRun({ ...runOf([{}, {}]), lists, notes: `\nWhat the tasks wait for: ${markup}`, warnings: 'Warning: a hint.' }, async (page) => {
+    assert.match(await text(page, '#diagnosis'), /without 3 earlier rows.*<img.*Warning: a hint.*tasks wait for: <img/);
+    await page.click('#diagnosis button');
+    assert.deepEqual([await eventNumber(page), await page.locator('img').count()], [1, 0]);
   });
 });

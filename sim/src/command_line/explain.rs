@@ -191,7 +191,7 @@ impl Page<'_> {
         self.print(&match &shrunk {
             Some(shrunk) => format!(
                 "{}\n{}\nIn the run of this seed, {events} led to the failure:\n  {replay} --slice\n",
-                wrapped(&format!("The shortest failing run found: {}", summary_of(shrunk)), 0),
+                wrapped(&format!("The shortest failing run found: {}", summary_of(shrunk, tape.seed)), 0),
                 lines(&shrunk.tape.record()?.0, &shrunk.failure, Length::Page)
             ),
             None => format!(

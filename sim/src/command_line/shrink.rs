@@ -31,6 +31,7 @@ struct Document<'a> {
     scenario: &'a str,
     subject: &'a str,
     seed: u64,
+    shrunk_seed: u64,
     steps_before: usize,
     steps: usize,
     nodes: u8,
@@ -102,7 +103,7 @@ enum Start<'a> {
     },
 }
 
-/// The folder for the `shrunk` run, whose report has `seed` and `replay`.
+/// The folder for the `shrunk` run. Its usual name has `seed`, and its report has `replay`.
 fn folder_for(
     session: &Session,
     args: &ShrinkArgs,
@@ -153,11 +154,11 @@ fn shrink_and_show(
         let advice = if watch.is_interrupted() { "" } else { ": a longer --shrink-time may find a shorter run" };
         warn(&format!("shrinking {}{advice}", watch.cause()));
     }
-    let (seed, page) = match start {
-        Start::Seed { seed, page, .. } => (*seed, page()),
-        Start::Tape { .. } => (shrunk.tape.seed, None),
+    let (seed, in_name, page) = match start {
+        Start::Seed { seed, page, .. } => (*seed, *seed, page()),
+        Start::Tape { seed, .. } => (*seed, shrunk.tape.seed, None),
     };
-    let folder = folder_for(session, args, start, &shrunk, (seed, replay));
+    let folder = folder_for(session, args, start, &shrunk, (in_name, replay));
     keep_shorter(&folder, &mut shrunk).inspect(|warning| warn(warning));
     let tape = &shrunk.tape;
     let file = folder.join(TAPE).to_string_lossy().into_owned();
@@ -185,6 +186,7 @@ fn shrink_and_show(
             scenario: &tape.scenario,
             subject: shrunk.tape.subject().name,
             seed,
+            shrunk_seed: tape.seed,
             steps_before: shrunk.steps.0,
             steps: shrunk.steps.1,
             nodes: tape.plan.nodes,
@@ -220,7 +222,7 @@ fn shrink_and_show(
                 }
             ),
         };
-        let summary = wrapped_within(&summary_of(&shrunk), 0, width());
+        let summary = wrapped_within(&summary_of(&shrunk, seed), 0, width());
         print(&format!("{lines}\nFAILED: {}\n{summary}\n\n{saved}", shrunk.failure.with_detail_within(8, width())))
     };
     exit::conclude(exit::of_failure(&shrunk.failure), printed.err().as_slice())

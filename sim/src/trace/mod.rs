@@ -4,12 +4,14 @@
 //! these records as a timeline, or in the formats of other tools.
 
 mod brief;
+mod contradiction;
 pub(crate) mod current;
 mod decisive;
 pub(crate) mod divergence;
 #[cfg(feature = "command-line")]
 pub(crate) mod elle;
 mod gaps;
+mod lists;
 mod mentions;
 mod mermaid;
 mod named;
@@ -22,8 +24,10 @@ mod standstill;
 mod timeline;
 
 pub(crate) use brief::brief_events;
+pub(crate) use contradiction::{Contradiction, quoted_in};
 pub(crate) use decisive::decisive_events;
 pub use divergence::{Difference, Divergence};
+pub(crate) use lists::List;
 pub use mermaid::mermaid;
 pub(crate) use named::{Named, history_lines};
 #[cfg(feature = "command-line")]

@@ -4,6 +4,7 @@
 //! request to the client. Of what happened on a node before, it takes only the events that gave the node its role and
 //! its term, its last configuration, and the log entries that the violation names. If a history is not
 //! linearizable, the search also starts at the operations that the violation lists, and at the writes of their values.
+//! For a contradiction, it starts at both sides.
 //!
 //! It does not follow a deadline to the event that set it. Otherwise every heartbeat would be in the slice.
 //!
@@ -12,6 +13,8 @@
 
 use std::collections::BTreeSet;
 
+use super::contradiction::{Contradiction, commits};
+use super::lists::{List, MAX_ROWS};
 use super::standstill::Standstill;
 use super::timeline::has_roles;
 use sim_engine::base::{HostSet, MAX_HOSTS, NodeId, sort_by_key};
@@ -27,6 +30,7 @@ const LONGEST_PAST: usize = 30;
 pub struct Slice {
     events: BTreeSet<u64>,
     pub(super) standstill: Standstill,
+    pub(crate) contradiction: Contradiction,
 }
 
 impl Slice {
@@ -51,6 +55,11 @@ impl Slice {
             let terms = last.node.into_iter().chain(nodes.iter());
             named.terms.extend(terms.filter_map(|node| term_at(records, node, last.event)));
         }
+        let contradiction = {
+            let _names = names.enter();
+            Contradiction::of(records, &finding, last)
+        };
+        named.indexes.extend(contradiction.index);
         for numbers in [&mut named.terms, &mut named.indexes] {
             sort_by_key(numbers, Clone::clone);
             numbers.dedup();
@@ -58,6 +67,7 @@ impl Slice {
         let (found, open, histories) = (BTreeSet::new(), Vec::new(), vec![None; MAX_HOSTS]);
         let mut search = Search { records, named: &named, is_standstill, found, open, histories };
         search.add(last.event);
+        contradiction.rows.iter().for_each(|side| search.add(side.event));
         nodes.iter().for_each(|node| search.add_history(node, last.event + 1));
         for &index in &named.indexes {
             // The checker compared the failing node with the first commit of that index, so that event matters too.
@@ -82,7 +92,12 @@ impl Slice {
         if !names.all().is_empty() {
             search.found.extend(super::stall::faults_and_end(records, last));
         }
-        Self { events: search.found, standstill }
+        Self { events: search.found, standstill, contradiction }
+    }
+
+    /// The lists that explain the failure: the sides of a contradiction, or why a Raft is stuck.
+    pub(crate) fn lists(&self) -> Vec<List<'_>> {
+        self.contradiction.list().into_iter().chain(self.standstill.lists(MAX_ROWS)).collect()
     }
 
     /// A slice with exactly these events, for a run without a failure.
@@ -340,11 +355,6 @@ impl<'a> Search<'a> {
 fn term_at(records: &[Record], node: NodeId, event: u64) -> Option<u64> {
     let until = &records[..(event as usize + 1).min(records.len())];
     until.iter().rev().find_map(|record| record.state_change(node)?.term)
-}
-
-/// True if `change` sets a node's commit index to `index` or higher.
-fn commits(change: &Change, index: u64) -> bool {
-    matches!(change, Change::State(state) if state.commit_index.is_some_and(|commit| commit >= index))
 }
 
 /// True if `node` starts in `record`.

@@ -4,15 +4,11 @@
 use std::fmt::Write;
 
 use super::brief;
-use sim_engine::base::{HostSet, MAX_NODES, NodeId, PerNode, one_line, sort_by_key, wrapped};
+use super::lists::{self, HEAD, List, MAX_ROWS, Row};
+use sim_engine::base::{HostSet, MAX_NODES, NodeId, PerNode, sort_by_key, wrapped};
 use sim_engine::model::findings::{Awaited, Concerns};
 use sim_engine::simulator::subject::Role;
 use sim_engine::simulator::trace::{Change, Record, Sent, What};
-
-/// A list has at most this many rows, the last ones.
-const MAX_ROWS: usize = 12;
-/// The width of the columns for the time and the number of the event.
-const HEAD: usize = 21;
 
 /// The lists for one failure. All are empty unless it is a failure of liveness after the faults.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -22,12 +18,6 @@ pub(super) struct Standstill {
     members: Vec<Row>,
     stopped: Vec<Row>,
     cycle: Vec<Row>,
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-struct Row {
-    event: u64,
-    says: String,
 }
 
 /// A message, and what became of it.
@@ -100,12 +90,7 @@ impl Standstill {
         shown(&self.cycle).iter().any(|row| row.event == event)
     }
 
-    /// The lists as text. Each list is a paragraph, with an empty line before it.
-    pub(super) fn text(&self, records: &[Record]) -> String {
-        self.lists(records, MAX_ROWS, &|row| wrapped(&one_line(&row.says), HEAD))
-    }
-
-    /// Like `text`, but in at most `room` lines and with short messages.
+    /// The lists as text, in at most `room` lines and with short messages.
     pub(super) fn brief_text(&self, records: &[Record], room: usize) -> String {
         let says = |Row { event, says }: &Row| {
             let record = records.get(*event as usize);
@@ -117,31 +102,19 @@ impl Standstill {
             };
             wrapped(&brief::cut(&says, brief::MAX_OF_LINE), HEAD)
         };
-        let mut texts = (1..=MAX_ROWS).rev().map(|most| self.lists(records, most, &says));
+        let mut texts = (1..=MAX_ROWS).rev().map(|most| lists::text(&self.lists(most), records, &says));
         texts.find(|text| text.lines().count() <= room).unwrap_or_default()
     }
 
-    /// Renders the last `most` rows of each list below its title. `says` renders the text of one row.
-    fn lists(&self, records: &[Record], most: usize, says: &dyn Fn(&Row) -> String) -> String {
-        let mut text = String::new();
-        for (title, rows) in [
+    /// The lists that have rows, each with its last `most`.
+    pub(super) fn lists(&self, most: usize) -> Vec<List<'_>> {
+        let lists = [
             ("Requests and their outcomes", &self.open),
             ("The configuration of each node", &self.members),
             ("The last message of each kind that does not repeat", &self.stopped),
             ("These messages repeat until the end", &self.cycle),
-        ] {
-            if !rows.is_empty() {
-                let _ = writeln!(text, "\n{title}:");
-            }
-            if rows.len() > most {
-                let _ = writeln!(text, "{:>19} {} more", "...", rows.len() - most);
-            }
-            for row in &rows[rows.len().saturating_sub(most)..] {
-                let us = records.get(row.event as usize).map_or(0, |record| record.at_ns / 1_000);
-                let _ = writeln!(text, "{:>8}.{:03} {:>6}  {}", us / 1_000, us % 1_000, row.event, says(row));
-            }
-        }
-        text
+        ];
+        lists.into_iter().filter_map(|(title, rows)| List::of(title, rows, most)).collect()
     }
 }
 

@@ -4,7 +4,8 @@ use std::fmt::Write;
 
 use super::Slice;
 use super::gaps::{Gap, idle_ticks, is_bare_tcp};
-use sim_engine::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped_within};
+use super::lists::{self, MAX_ROWS};
+use sim_engine::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped, wrapped_within};
 use sim_engine::simulator::subject::Role;
 use sim_engine::simulator::trace::log_lines::{MAX_SHOWN, Selection, counted};
 use sim_engine::simulator::trace::{Change, Record, What, has_raft_facts, names_in};
@@ -189,7 +190,10 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     if let Some(why) = records.first().and_then(|start| start.details.lines.why_missing) {
         let _ = writeln!(text, "{}", wrapped_within(&format!("({why})"), 0, width));
     }
-    text + &selection.note() + &slice.standstill.text(records)
+    // A finding about facts quotes the lines of both sides itself.
+    let has_sides = style != Style::Stable && !has_raft_facts(records);
+    let lists = if has_sides { slice.lists() } else { slice.standstill.lists(MAX_ROWS) };
+    text + &selection.note() + &lists::text(&lists, records, &|row| wrapped(&one_line(&row.says), lists::HEAD))
 }
 
 /// The column at which the text of an event begins.

@@ -10,6 +10,7 @@ use sim::{
 };
 
 use crate::checkers::nodes::{N1, N2, N3};
+use crate::checkers::sides::assert_sides;
 
 const NAME: &str = "decided";
 
@@ -120,6 +121,13 @@ impl Subject for Decider {
 
 /// A run of three nodes that does this, act by act, and then ends. The client asks one of them for commands 1 to 9 before.
 fn play(script: &[(NodeId, Act)]) -> Option<Failure> {
+    let plan = plan_of(script);
+    // The first seed of which the first request goes to n1.
+    let mut runs = (0..100).map(|seed| run_plan::<Decider>(&plan, seed).expect("the plan makes sense"));
+    runs.find(|_| FIRST_ASKED.take() == Some(N1)).expect("one seed in three").failure
+}
+
+fn plan_of(script: &[(NodeId, Act)]) -> Plan<()> {
     const CLIENT_NS: u64 = ACT_NS / 20;
     let crash = |(act, (node, _)): (usize, &(NodeId, Act))| {
         let fault = Fault::new(NodeSet::default().with(*node), Effect::Crash, ACT_NS / 2);
@@ -133,9 +141,7 @@ fn play(script: &[(NodeId, Act)]) -> Option<Failure> {
         ..Plan::new(3, ())
     };
     SCRIPT.set(script.to_vec());
-    // The first seed of which the first request goes to n1.
-    let mut runs = (0..100).map(|seed| run_plan::<Decider>(&plan, seed).expect("the plan makes sense"));
-    runs.find(|_| FIRST_ASKED.take() == Some(N1)).expect("one seed in three").failure
+    plan
 }
 
 #[track_caller]
@@ -164,6 +170,13 @@ fn a_lawful_run_of_deciders_is_refused_by_nobody() {
 #[test]
 fn a_run_in_which_two_nodes_disagree_is_refused() {
     assert_refused(&[(N1, Shows(&[1, 2])), (N2, Shows(&[2]))], NAME, &["n2", "digest 2 at position 1", "n1"]);
+}
+
+#[test]
+fn a_report_has_the_decisions_of_both_nodes() {
+    let plan = plan_of(&[(N1, Shows(&[0])), (N2, Shows(&[2]))]);
+    let scenario = sim::Scenario::<Decider>::new("script", "nodes that decide", &[], move |_| plan.clone());
+    assert_sides(&scenario, 1, ["n1 decides position 1: no command", "n2 decides position 1"]);
 }
 
 #[test]

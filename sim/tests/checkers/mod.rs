@@ -30,6 +30,7 @@ mod relayed_reads;
 mod relied_on;
 mod restarted_leaders;
 mod scripted_raft;
+mod sides;
 mod ticks;
 mod unfinished_steps;
 mod whole_runs;

@@ -16,6 +16,7 @@ use sim::{
 
 use crate::checkers::disks::{PaperDisk, PaperWrite};
 use crate::checkers::entries::{entry, forged, given, log};
+use crate::checkers::sides::assert_sides;
 
 /// What a server does, one act a millisecond.
 #[derive(Clone, Debug)]
@@ -275,6 +276,18 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
     first: Option<Membership>,
     script: Script,
 ) -> RunReport {
+    run_seed(&scenario_of::<LEARNS_COMMITS, HAS_DUTIES>(first, script), 1).expect("a plan that makes sense")
+}
+
+/// The script ends in a contradiction with these sides.
+pub(crate) fn assert_contradicts(script: Script, sides: [&str; 2]) {
+    assert_sides(&scenario_of::<false, false>(None, script), 1, sides);
+}
+
+fn scenario_of<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
+    first: Option<Membership>,
+    script: Script,
+) -> Scenario<Puppet<LEARNS_COMMITS, HAS_DUTIES>> {
     FIRST.set(first);
     let strikes = |(act, (node, what)): (usize, &(NodeId, Act))| {
         let fault = match what {
@@ -308,9 +321,7 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
         ..Plan::new(3, ())
     };
     SCRIPT.set(script);
-    let scenario =
-        Scenario::<Puppet<LEARNS_COMMITS, HAS_DUTIES>>::new("script", "servers that act", &[], move |_| plan.clone());
-    run_seed(&scenario.without(MANNERS.get().without), 1).expect("a plan that makes sense")
+    Scenario::new("script", "servers that act", &[], move |_| plan.clone()).without(MANNERS.get().without)
 }
 
 /// A server that acts.

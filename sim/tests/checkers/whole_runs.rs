@@ -11,7 +11,9 @@ use crate::checkers::puppets::Act::{
     Answers, Crashes, EndsOperation, Follows, HandsOver, IsAsked, Promises, Refuses, Rewrites, Shows, Stores, Votes,
     WakesWith, WouldVote,
 };
-use crate::checkers::puppets::{ACT_NS, Act, Manners, TOO_LARGE, play, play_learning_commits, play_with, shows};
+use crate::checkers::puppets::{
+    ACT_NS, Act, Manners, TOO_LARGE, assert_contradicts, play, play_learning_commits, play_with, shows,
+};
 
 /// The acts after `node` was elected in `term` with the votes of itself and `voter`, and leads with the log of these
 /// terms.
@@ -491,6 +493,18 @@ fn states(of_n1: u64, of_n2: u64) -> Vec<(NodeId, Act)> {
 fn same_state_is_told_of_what_was_applied() {
     assert_refused(states(7, 8), "same_state", &["n2 and n1 have both applied up to entry 1"]);
     assert_eq!(play(states(7, 7)), None);
+}
+
+#[test]
+fn a_report_has_both_sides_of_a_contradiction() {
+    assert_contradicts(states(7, 8), ["n1 reaches one state after entry 1", "n2 reaches another state after entry 1"]);
+    let commits = |term, terms| (N3, Shows(shows(term).log(terms).committed(1)));
+    let other = then(one_commit(), [commits(2, &[2])]);
+    assert_contradicts(other, ["n1 commits entry 1 of term 1", "n3 commits entry 1 of term 2"]);
+    let overwritten = then(one_commit(), [commits(1, &[1]), commits(2, &[2])]);
+    assert_contradicts(overwritten, ["n3 commits entry 1 of term 1", "n3 replaces it with entry 1 of term 2"]);
+    let logs = vec![(N1, Shows(shows(3).log(&[1, 3]))), (N2, Shows(shows(3).log(&[2, 3])))];
+    assert_contradicts(logs, ["n1 gets entry 2 of term 3", "n2 gets entry 2 of term 3"]);
 }
 
 #[test]

@@ -80,7 +80,7 @@ impl Lane {
         let from = self.shown.min(self.log.len());
         self.shown = self.log.len();
         let changed = (from < self.log.len().max(length)).then(|| (from as u64 + 1, self.log[from..].to_vec()));
-        trace.note_log(LogDetails { node, changed, applied: self.applied_index, durable: 0 });
+        trace.note_log(LogDetails { node, changed, digests: Vec::new(), applied: self.applied_index, durable: 0 });
         note_stated(trace, change);
     }
 

@@ -49,8 +49,8 @@ impl Entries {
         if let Some(previous) = fact.previous_term.filter(|previous| *previous > term) {
             results.add([quote, quote], None, &|node, _| Finding::FallingTerms { node, index, term, previous });
         }
-        let same_digest = |both, node, _| rules::same_entry(node, at, both);
-        let same_previous = |both, node, _| rules::same_predecessor(node, at, both);
+        let same_digest = |both, node, other| rules::same_entry((node, other), at, both);
+        let same_previous = |both, node, other| rules::same_predecessor((node, other), at, both);
         let is_compared = self.appended_digests.compare(at, fact.digest, quote, results, &same_digest)
             | self.previous_terms.compare(at, fact.previous_term, quote, results, &same_previous);
         results.counts.compared_entries += u64::from(is_compared);

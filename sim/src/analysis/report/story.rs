@@ -12,13 +12,13 @@ use serde::Serialize;
 
 use super::timestamps::without_time;
 use crate::analysis::run::AnyWorld;
-use crate::trace::concerns_of;
+use crate::trace::{concerns_of, quoted_in};
 use sim_engine::base::logs::{Line, MachineFact};
 use sim_engine::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use sim_engine::model::findings::{Code, Failure};
 use sim_engine::model::plan::{Effect, WriteError};
 use sim_engine::simulator::subject::{Role, ShownClient};
-use sim_engine::simulator::trace::quotes::{Place, Quote};
+use sim_engine::simulator::trace::quotes::Quote;
 use sim_engine::simulator::trace::{Change, Record, ShownRequest, What, has_raft_facts};
 
 /// How many of each a story has at most.
@@ -157,10 +157,7 @@ fn suspect(world: &AnyWorld, at_fault: Option<&ShownRequest>, servers: u8) -> Op
 /// The lines whose facts contradict each other, if the run has failed for that.
 fn contradicting_lines(records: &[Record]) -> Vec<Row> {
     let row = |quote: &Quote| {
-        let (Place::Time(at_ns), Some(node)) = (&quote.place, quote.speaker.host()) else { return None };
-        let mut then = records.iter().skip_while(|record| record.at_ns < *at_ns);
-        let own = then.clone().take_while(|record| record.at_ns == *at_ns).find(|record| record.node == Some(node));
-        let record = own.or_else(|| then.next())?;
+        let (node, record) = quoted_in(records, quote)?;
         Some(Row::at(record, Kind::Machine, format!("{node}: {}", without_time(&quote.text))))
     };
     records[0].details.finding.quotes.iter().filter_map(|quote| row(quote)).collect()

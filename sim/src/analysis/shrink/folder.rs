@@ -19,9 +19,9 @@ use crate::stored::tape::{AnyTape, Evidence, Tape, Variations};
 use crate::support::checksums::{is_unchanged, write_tree, write_with};
 use crate::support::outputs::head_of;
 use crate::support::whole::{Draft, replace, write};
-use crate::trace::{Length, Named, Slice, history_lines, with_all_ticks, with_legend};
+use crate::trace::{Length, MAX_ON_A_PAGE, Named, Slice, history_lines, with_all_ticks, with_legend};
 use sim_engine::base::{NodeId, WIDTH, wrapped};
-use sim_engine::model::findings::Failure;
+use sim_engine::model::findings::{Failure, FailureKind};
 use sim_engine::model::plan::parts::Part;
 use sim_engine::model::plan::{Otherwise, Plan, PlanError};
 use sim_engine::simulator::subject::{AnyAdapter, Subject};
@@ -39,7 +39,7 @@ pub const FILES: &[(&str, &str)] = &[
 ];
 
 /// The report for programs. It says which failure a folder belongs to.
-pub(super) const REPORT: &str = "report.json";
+pub(crate) const REPORT: &str = "report.json";
 /// The file with the test that plays the tape.
 const TEST: &str = "test.rs";
 /// The file with the shrunk run as a tape.
@@ -72,7 +72,9 @@ pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
 struct Report<'a> {
     subject: &'a str,
     scenario: &'a str,
+    /// The seed that has failed, and that of the shrunk run.
     seed: String,
+    shrunk_seed: String,
     failure: &'a Failure,
     nodes: u8,
     steps_before: usize,
@@ -95,11 +97,13 @@ struct Report<'a> {
 pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
     let Shrunk { ref tape, ref failure, steps, tries, is_done } = *shrunk;
     let (tape, failure) = (AnyTape::of::<S>(tape), failure.clone());
-    write_any_folder(folder, &AnyShrunk { tape, failure, steps, tries, is_done, is_cut: false, original: None }, replay)
+    let shrunk = AnyShrunk { tape, failure, steps, tries, is_done, is_cut: false, original: None };
+    write_any_folder(folder, &shrunk, shrunk.tape.seed, replay)
 }
 
-pub(crate) fn write_any_folder(folder: &Path, shrunk: &AnyShrunk, replay: &str) -> Result<(), String> {
-    write_run(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)?;
+/// `seed` is that of the run before shrinking.
+pub(crate) fn write_any_folder(folder: &Path, shrunk: &AnyShrunk, seed: u64, replay: &str) -> Result<(), String> {
+    write_run(folder, shrunk, &Original { seed, is_changed: false, replay, page: None }, None)?;
     let may_go_on = &|| !shrunk.tape.subject().platform.is_slow;
     record_variations(folder, shrunk, Search { may_go_on, ..Search::USUAL }).map(drop)
 }
@@ -183,10 +187,13 @@ pub(crate) fn write_run(
     let problem = |error: PlanError| error.to_string();
     let (world, report) = shrunk.tape.record().map_err(problem)?;
     let (is_long, _names) = (world.records().len() > MAX_RECORDS, shrunk.tape.plan.settings.names().enter());
+    let warnings = warnings_of(&shrunk.tape, &shrunk.failure);
     let title = Title {
-        title: &title_of(&world, &shrunk.tape.label(), original.seed),
-        note: &summary_of(shrunk),
+        title: &format!("{}, {}", world.plan().settings.title(&shrunk.tape.label()), seeds_in_words(shrunk, original)),
+        note: &summary_of(shrunk, original.seed),
         replay: replay_tape.unwrap_or_default(),
+        replay_original: original.replay,
+        warnings: &warnings,
         original: if original.page.is_some() { ORIGINAL_PAGE } else { "" },
         ..Title::default()
     };
@@ -194,7 +201,7 @@ pub(crate) fn write_run(
     let contents = [
         // The report comes first, so that a folder says whose it is even if the process is killed.
         report_json(shrunk, &report, original),
-        report_text(shrunk, &world, original, replay_tape),
+        report_text(shrunk, original, replay_tape) + &warnings + &timeline_of(&world, &shrunk.failure),
         with_stored_counts(&folder.join(TAPE), shrunk.tape.to_json()),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
         json_lines(world.records()[world.records().len().saturating_sub(MAX_RECORDS)..].iter().map(Named::record)),
@@ -234,9 +241,9 @@ pub(crate) fn whole_text(world: &AnyWorld, failure: &Failure) -> String {
     format!("{}\n\n{}", failure.paragraph(), timeline_of(world, failure))
 }
 
-/// A run as a page of the usual size.
-pub(crate) fn page_of(world: &AnyWorld, failure: &Failure, title: &str) -> String {
-    let title = Title { title, ..Title::default() };
+/// A run as a page of the usual size. `test` is the command that runs the test which has found it.
+pub(crate) fn page_of(world: &AnyWorld, failure: &Failure, title: &str, test: &str) -> String {
+    let title = Title { title, replay_original: test, ..Title::default() };
     match world.records().len() > MAX_EVENTS_ON_A_PAGE {
         true => excerpt_page(world, failure, title),
         false => run_page(world, Some(failure), title),
@@ -284,7 +291,8 @@ fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, O
     (excerpt_page(world, failure, Title { whole: WHOLE_PAGE, ..title }), Some(whole))
 }
 
-/// One sentence that says how much shorter the run became, after how many attempts, and why shrinking stopped.
+/// One sentence that says how much shorter the run became, after how many attempts, and why shrinking stopped. The
+/// seed of the shrunk run is that of its tape, and may be another than the one that has failed.
 #[must_use]
 pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
     match shrunk.failure.code.is_failure_to_recover() {
@@ -311,12 +319,33 @@ fn steps_summary((before, after): (usize, usize), tries: u64, otherwise: Otherwi
     format!("shrunk from {before} steps to {after} in {tries} tries, and {end}")
 }
 
-/// Like [`shrink_summary`], for a run whose subject is known.
-pub(crate) fn summary_of(&AnyShrunk { ref tape, ref failure, steps, tries, is_done, .. }: &AnyShrunk) -> String {
-    match tape.subject().platform.shrinks_steps && !failure.code.is_failure_to_recover() {
-        true => steps_summary(steps, tries, tape.decisions.otherwise, is_done),
+/// Like [`shrink_summary`], for a run whose subject is known. It also says if the shrunk run has another seed than
+/// `original_seed`, the one that has failed.
+pub(crate) fn summary_of(shrunk: &AnyShrunk, original_seed: u64) -> String {
+    let &AnyShrunk { ref tape, ref failure, steps, tries, is_done, .. } = shrunk;
+    let mut text = match tape.subject().platform.shrinks_steps && !failure.code.is_failure_to_recover() {
+        true => steps_summary(steps, tries, tape.decisions.otherwise, is_done) + &uncounted_events(shrunk),
         // The plan of machines may begin when they are ready, so its times are not those of the report.
         false => recovery_summary(&tape.plan.with_settings(()), tries, tape.plan.settings.deployment.is_none()),
+    };
+    if tape.seed != original_seed {
+        text += &format!(
+            ". This run has seed {:#x}, not {original_seed:#x}: it fails with the same signature, but may have another \
+             cause",
+            tape.seed
+        );
+    }
+    text
+}
+
+/// A sentence for a run with few steps and many events, because it fails in its recovery phase. Otherwise nothing.
+fn uncounted_events(AnyShrunk { tape, failure, steps, .. }: &AnyShrunk) -> String {
+    let counts_all = tape.plan.recovery.is_none() || tape.subject().uses_tcp && failure.kind != FailureKind::Liveness;
+    let is_recovering =
+        failure.kind == FailureKind::Liveness || failure.virtual_ms >= tape.plan.duration_ns / 1_000_000;
+    match !counts_all && is_recovering && (steps.1 == 0 || failure.event > MAX_ON_A_PAGE as u64) {
+        true => format!(". Steps count only until the faults end: with the rest, the run has {} events", failure.event),
+        false => String::new(),
     }
 }
 
@@ -335,12 +364,22 @@ fn recovery_summary(plan: &Plan<()>, tries: u64, shows_time: bool) -> String {
     format!("{start} {faults} {}{time}{lasting}", if faults == 1 { "fault" } else { "faults" })
 }
 
-fn report_text(shrunk: &AnyShrunk, world: &AnyWorld, original: &Original<'_>, replay_tape: Option<&str>) -> String {
+/// The seed of the shrunk run for a heading, and that of the original run if it is another.
+fn seeds_in_words(shrunk: &AnyShrunk, &Original { seed, is_changed, .. }: &Original<'_>) -> String {
+    match (shrunk.tape.seed, is_changed) {
+        (own, false) if own == seed => format!("seed {seed:#x}"),
+        (own, true) if own == seed => format!("changed from seed {seed:#x}"),
+        (own, false) => format!("seed {own:#x} in place of seed {seed:#x}"),
+        (own, true) => format!("seed {own:#x} in place of a run changed from seed {seed:#x}"),
+    }
+}
+
+/// The beginning of `report.txt`.
+fn report_text(shrunk: &AnyShrunk, original: &Original<'_>, replay_tape: Option<&str>) -> String {
     let Failure { event, virtual_ms, signature, .. } = &shrunk.failure;
     let (checker, kind) = (shrunk.failure.checker_in_words(), shrunk.failure.kind_in_words());
     let Tape { scenario, plan, .. } = &shrunk.tape;
-    let Original { seed, is_changed, replay, .. } = original;
-    let run = format!("{}seed {seed:#x}", if *is_changed { "changed from " } else { "" });
+    let (run, replay) = (seeds_in_words(shrunk, original), original.replay);
     let detail = shrunk.failure.indented_detail(2, WIDTH);
     let nodes = match (shrunk.tape.subject().platform.server, plan.nodes - shrunk.tape.subject().client_hosts) {
         (Some(server), 1) => format!("1 {server}"),
@@ -352,16 +391,13 @@ fn report_text(shrunk: &AnyShrunk, world: &AnyWorld, original: &Original<'_>, re
         true => "copy test.rs and tape.json to your crate's tests folder (without a lib.rs: see test.rs)",
         false => "commit tape.json, and let CI run `raft-sim regress` on it",
     };
-    let mut text = format!(
+    format!(
         "{}, {run}, fails in {checker} ({kind})\n\n  {detail}\n  after event {event}, at \
          {virtual_ms} ms\n\nsignature  {signature}\nrun        {}\noriginal   {replay}\n{shrunk_again}\
          test       {test}\n\n",
         plan.settings.title(scenario),
-        wrapped(&format!("{nodes}, {}", summary_of(shrunk)), 11),
-    );
-    text += &warnings_of(&shrunk.tape, &shrunk.failure);
-    text += &timeline_of(world, &shrunk.failure);
-    text
+        wrapped(&format!("{nodes}, {}", summary_of(shrunk, original.seed)), 11),
+    )
 }
 
 /// One paragraph for each mistake of the subject that may have misled the checkers in the run of `tape`, which ends in
@@ -376,6 +412,7 @@ fn report_json(shrunk: &AnyShrunk, report: &RunReport, original: &Original<'_>) 
         subject: shrunk.tape.subject().name,
         scenario: &shrunk.tape.scenario,
         seed: format!("{:#x}", original.seed),
+        shrunk_seed: format!("{:#x}", shrunk.tape.seed),
         failure: &shrunk.failure,
         nodes: shrunk.tape.plan.nodes,
         steps_before: shrunk.steps.0,

@@ -3,6 +3,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use serde_json::Value;
+
 use super::counters::{counts, states};
 use super::properties;
 use super::report::Reporter;
@@ -10,8 +12,10 @@ use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::conclusion::Conclusion;
-use crate::analysis::shrink::folder::PAGE;
+use crate::analysis::report::page::change_of_folder;
+use crate::analysis::shrink::folder::{PAGE, REPORT};
 use crate::command_line::numbers::{counted, grouped, readable};
+use crate::support::outputs::head_of;
 use sim_engine::base::escaping::escaped;
 use sim_engine::model::findings::checker_in;
 
@@ -76,7 +80,9 @@ pub(super) fn campaign_page(
         super::servers::rows(&mut rows, tally, true);
         let _ = writeln!(page, "<pre>{}</pre>", escaped(&rows));
     }
-    let _ = writeln!(page, "<pre>{}</pre>", escaped(&properties::text(scenario.subject(), tally, checkers)));
+    let properties = escaped(&properties::whole_text(scenario.subject(), tally, checkers));
+    let properties = properties.replace("VIOLATED", "<span class=\"never\">VIOLATED</span>");
+    let _ = writeln!(page, "<pre id=\"properties\">{properties}</pre>");
     let folder = triage.file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
     if !triage.ways.is_empty() {
         page += "<h2>The failures in detail</h2>\n";
@@ -147,29 +153,40 @@ fn add_table(page: &mut String, triage: &Triage) {
 
 /// A failure, with links to its run. `compares`: with how it compares with the earlier campaign.
 fn add_failure(page: &mut String, (number, way): (u32, &DistinctFailure), folder: &Path, compares: bool) {
-    let DistinctFailure { signature, detail, runs, replay, shrunk, state, .. } = way;
+    let DistinctFailure { signature, detail, runs, seed, replay, shrunk, state, .. } = way;
     let state = if compares { format!("{}: ", state.name()) } else { String::new() };
     let _ = writeln!(
         page,
-        "<article class=\"{}\" id=\"failure-{number}\"><p><b>{state}{}</b>, {}</p><p>{}</p><p class=\"faint\">Signature: {}</p>",
+        "<article class=\"{}\" id=\"failure-{number}\"><p><b>{state}{}</b>, {}</p>\
+         <p class=\"faint\">Signature: {}</p><p>Seed {seed:#x}: {}</p>",
         way.state.name(),
         escaped(checker_in(signature)),
         counted(*runs, "run"),
+        escaped(signature),
         escaped(detail).replace('\n', "<br>"),
-        escaped(signature)
     );
+    let _ = writeln!(page, "<p><code>{}</code></p>", escaped(&(change_of_folder() + replay)));
     // Runs of an earlier campaign may be in another folder.
     let run = way.folder.as_deref().and_then(|run| Some(link(&folder.canonicalize().ok()?, &run.canonicalize().ok()?)));
     if let Some(run) = run {
-        let shrunk = shrunk.as_deref().map_or(String::new(), |shrunk| format!(" ({})", escaped(shrunk)));
         let _ = writeln!(
             page,
-            "<p><a href=\"{run}/{PAGE}\">Look at the run</a>{shrunk}, <a href=\"{run}/report.txt\">report</a></p>"
+            "<p><a href=\"{run}/{PAGE}\">The shrunk run</a> (<a href=\"{run}/report.txt\">as text</a>){}</p>\
+             <p class=\"faint\">{}</p>",
+            escaped(&way.folder.as_deref().and_then(shrunk_run_in).unwrap_or_default()),
+            escaped(shrunk.as_deref().unwrap_or_default()),
         );
     } else if !way.is_fixed() {
-        *page += "<p>To look at the run, add <code>--html run.html</code> to this command:</p>\n";
+        *page += "<p>To look at the run, add <code>--html run.html</code> to this command.</p>\n";
     }
-    let _ = writeln!(page, "<p><code>{}</code></p></article>", escaped(replay));
+    *page += "</article>\n";
+}
+
+/// What the report in `folder` says of its shrunk run, which may have other nodes than the original run.
+fn shrunk_run_in(folder: &Path) -> Option<String> {
+    let report: Value = head_of(&folder.join(REPORT))?.parse().ok()?;
+    let detail = report["failure"]["detail"].as_str()?.lines().next()?;
+    Some(format!(" has {}: {detail}", counted(report["nodes"].as_u64()?, "node")))
 }
 
 /// The relative URL of `target` for a page in `folder`. Both paths are canonical.

@@ -2,10 +2,11 @@
 
 use std::fmt::Write;
 
-use super::tally::Tally;
+use super::tally::{Group, Tally};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::command_line::numbers::{counted, grouped};
 use sim_engine::base::{SCREEN_WIDTH, wrapped_within};
+use sim_engine::simulator::checkers::rule_of;
 use sim_engine::simulator::subject::SubjectInfo;
 use sim_histories::raft_facts::RULES;
 
@@ -13,18 +14,31 @@ use sim_histories::raft_facts::RULES;
 const INDENT: usize = 24;
 
 /// A row of the table.
-struct Property {
-    name: String,
-    checker: &'static str,
+struct Property<'a> {
+    checker: &'a str,
     /// The number of occasions on which the property could have failed. `None` if they were not counted.
     count: Option<u64>,
     /// What these occasions are.
     unit: String,
 }
 
-/// The table, with its heading. Empty if it would have no row.
+/// The table of the main properties, with its heading. Empty if it would have no row.
 pub(super) fn text(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -> String {
-    let properties = properties(subject, tally, checkers);
+    table(properties(subject, tally, checkers), tally, checkers)
+}
+
+/// Like [`text`], with a row for each further property that is violated. A screen has no room for these.
+pub(super) fn whole_text(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -> String {
+    let mut rows = properties(subject, tally, checkers);
+    for Group { failure, .. } in tally.groups() {
+        if rule_of(subject, failure).is_some() && rows.iter().all(|row| row.checker != failure.checker) {
+            rows.push(Property { checker: &failure.checker, count: None, unit: String::new() });
+        }
+    }
+    table(rows, tally, checkers)
+}
+
+fn table(properties: Vec<Property<'_>>, tally: &Tally, checkers: &ActiveCheckers) -> String {
     if properties.is_empty() {
         return String::new();
     }
@@ -35,14 +49,14 @@ pub(super) fn text(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveChecke
     };
     let digits = properties.iter().filter_map(|row| row.count).map(|count| grouped(count).len()).max().unwrap_or(0);
     let mut text = format!("{heading}, and evidence:\n");
-    for Property { name, checker, count, unit } in properties {
-        let failed = tally.failed(|failure| failure.checker == checker);
+    for Property { checker, count, unit } in properties {
+        let name = checker.replace('_', " ").replace("append only", "append-only");
+        // The checkers of the unlisted runs are unknown.
+        let failed = tally.failed(|failure| failure.checker == checker) - tally.unlisted;
         let evidence = match count {
+            _ if failed > 0 => format!("VIOLATED in {}", counted(failed, "run")),
             _ if checkers.off.contains(&checker) => "NOT CHECKED: it is switched off".to_owned(),
             None => "not counted by the version that ran the shards".to_owned(),
-            Some(0) if failed > 0 => {
-                format!("VIOLATED in {}", counted(failed, "run"))
-            }
             Some(0) => format!("NOT TESTED: no {unit}"),
             Some(count) if !checkers.lacks(checker).is_empty() => {
                 format!("{:>digits$} {unit}; IN PART", grouped(count))
@@ -56,16 +70,11 @@ pub(super) fn text(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveChecke
     text
 }
 
-fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -> Vec<Property> {
+fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -> Vec<Property<'static>> {
     let (totals, evidence) = (&tally.report.totals, tally.report.totals.features.evidence);
     let mut rows = Vec::new();
     let mut add = |checker: &'static str, count: Option<u64>, unit: &str| {
-        rows.push(Property {
-            name: checker.replace('_', " ").replace("append only", "append-only"),
-            checker,
-            count,
-            unit: unit.to_owned(),
-        });
+        rows.push(Property { checker, count, unit: unit.to_owned() });
     };
     let is_listed = |checker| checkers.active.contains(&checker) || checkers.off.contains(&checker);
     let if_known = |count| Some(count).filter(|_| !tally.lacks_evidence);

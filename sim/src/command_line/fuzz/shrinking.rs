@@ -140,7 +140,7 @@ fn shrink(
     let folder = reporter.folder_of(group);
     keep_shorter(&folder, &mut shrunk).inspect(|warning| warn(warning));
     way.shrunk_steps = Some(shrunk.steps.1);
-    way.shrunk = Some(summary_of(&shrunk));
+    way.shrunk = Some(summary_of(&shrunk, group.seed));
     let replay_tape = session.replay_tape(&folder.join(TAPE).to_string_lossy());
     let original = Original { seed: group.seed, is_changed: group.tape.is_some(), replay: &way.replay, page };
     write_run(&folder, &shrunk, &original, Some(&replay_tape))?;

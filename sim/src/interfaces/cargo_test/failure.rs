@@ -244,7 +244,8 @@ impl Saved<'_> {
         let counts =
             evidence.as_ref().map_or_else(String::new, |it| format!("\n        {}", counts_in_words(it.counts)));
         let stored = store(Some((&shrunk.tape, evidence.as_ref())));
-        let summary = summary_of(&shrunk) + if shrunk.is_cut { ". Shrinking has used up its budget." } else { "" };
+        let summary =
+            summary_of(&shrunk, seed) + if shrunk.is_cut { ". Shrinking has used up its budget." } else { "" };
         let (hints, foot) = (warnings_of(&shrunk.tape, &shrunk.failure), [foot, files, counts, stored].concat());
         Found { failure, shrunk: Some((shrunk.failure, summary)), hints, world, log_lines, foot }
     }

@@ -122,8 +122,9 @@ fn left_out(lines: usize) -> String {
 
 /// Writes a run that needs no tape into `folder`. Returns the lines that name its files, each after a line break.
 pub(crate) fn files_of(world: &AnyWorld, failure: &Failure, title: &str, folder: &Path) -> String {
+    let page = page_of(world, failure, title, &cargo_test::plain_command());
     let written = write_unless_edited(&folder.join(TIMELINE), &whole_text(world, failure))
-        .and_then(|timeline| Ok((timeline, write_unless_edited(&folder.join(PAGE), &page_of(world, failure, title))?)));
+        .and_then(|timeline| Ok((timeline, write_unless_edited(&folder.join(PAGE), &page)?)));
     match written {
         Ok((timeline, page)) => {
             format!(

@@ -6,17 +6,21 @@ use crate::model::findings::{Checked, Finding};
 
 /// Log Matching (Figure 3): an index and a term determine the entry.
 #[inline]
-pub fn same_entry(node: NodeId, (index, term): (u64, u64), (digest, known): (u64, u64)) -> Checked {
-    if digest == known { Ok(()) } else { Err(Finding::OtherEntry { node, term, index }.boxed()) }
+pub fn same_entry((node, other): (NodeId, NodeId), (index, term): (u64, u64), (digest, known): (u64, u64)) -> Checked {
+    if digest == known { Ok(()) } else { Err(Finding::OtherEntry { node, other, term, index }.boxed()) }
 }
 
 /// Log Matching: they also determine the term of the entry before it, and so by induction all earlier entries.
 #[inline]
-pub fn same_predecessor(node: NodeId, (index, term): (u64, u64), (previous, known): (u64, u64)) -> Checked {
+pub fn same_predecessor(
+    (node, other): (NodeId, NodeId),
+    (index, term): (u64, u64),
+    (previous, known): (u64, u64),
+) -> Checked {
     if previous == known {
         return Ok(());
     }
-    Err(Finding::OtherPredecessor { node, term, index, previous, known }.boxed())
+    Err(Finding::OtherPredecessor { node, other, term, index, previous, known }.boxed())
 }
 
 /// State Machine Safety (Figure 3). An entry is given by its term and its digest. `earlier` says who has

@@ -163,12 +163,12 @@ findings! {
 
     // ---- Logs and commits ----
     Safety "log_matching" {
-        OtherPredecessor { node: Host, term: Term, index: Index, previous: Term, known: Term }
-            "{node} and another log both have an entry of term {term} at index {index}, but the entry before it has \
-             term {previous} on {node} and term {known} in the other log",
-        OtherEntry { node: Host, term: Term, index: Index }
-            "{node} has an entry of term {term} at index {index}, but another log has had a different entry with the \
-             same index and term",
+        OtherPredecessor { node: Host, other: Host, term: Term, index: Index, previous: Term, known: Term }
+            "{node} has an entry of term {term} at index {index}, as {other} has had, but the entry before it has \
+             term {previous} on {node} and had term {known} on {other}",
+        OtherEntry { node: Host, other: Host, term: Term, index: Index }
+            "{node} has an entry of term {term} at index {index}, but {other} has had a different entry with the same \
+             index and term",
         FallingTerms { node: Host, index: Index, term: Term, previous: Term }
             "{node} has an entry of term {term} at index {index} after one of term {previous}, but terms never fall \
              within a log",

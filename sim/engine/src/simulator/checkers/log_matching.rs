@@ -22,17 +22,17 @@ pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
 .source("Raft paper, section 5.3 and figure 3")
 .needs(&[Part::State])];
 
-/// Checks that two logs have the same entry at `index`, and the same term before it. `node` has `link`, and another log
+/// Checks that two logs have the same entry at `index`, and the same term before it. One log has `link`, and another
 /// has had `known`, which is of the same term.
 ///
 /// # Errors
 /// If the two differ.
 #[inline]
-pub(super) fn check_same_link(node: NodeId, index: u64, link: Link, known: Link) -> Checked {
+pub(super) fn check_same_link(index: u64, link: Link, known: Link) -> Checked {
     debug_assert_eq!(link.entry.term, known.entry.term, "the caller looks `known` up by index and term");
-    let at = (index, link.entry.term);
-    rules::same_entry(node, at, (link.entry.digest, known.entry.digest))?;
-    rules::same_predecessor(node, at, (link.previous_term, known.previous_term))
+    let (nodes, at) = ((link.node, known.node), (index, link.entry.term));
+    rules::same_entry(nodes, at, (link.entry.digest, known.entry.digest))?;
+    rules::same_predecessor(nodes, at, (link.previous_term, known.previous_term))
 }
 
 /// Checks that `node` has not changed its entry at `index` without reporting it. `entry` is the entry that it reported
@@ -71,7 +71,7 @@ impl Observer for Checker {
         let &Appended { index, entry, previous_term, known, .. } = appended;
         match known {
             None => Ok(()),
-            Some(known) => check_same_link(change.node, index, Link { entry, previous_term }, known),
+            Some(known) => check_same_link(index, Link { entry, previous_term, node: change.node }, known),
         }
     }
 

@@ -63,6 +63,10 @@ impl Record {
 pub struct Details {
     /// The logs that have changed.
     pub logs: Vec<LogDetails>,
+    /// The digest and the words of each command that a client sends.
+    pub commands: Vec<(u64, String)>,
+    /// For a protocol that shows only what it decides: the last position that no node had decided before, or 0.
+    pub decided: u64,
     /// The node of each write that has started, without writes that take no time.
     pub writes: Vec<NodeId>,
     /// The subject's short description of the event's message, from `Subject::meaning_in_words`.
@@ -136,10 +140,21 @@ pub struct LogDetails {
     /// The first index at which the log has changed, and the terms of its entries from there on. `None` where no entry
     /// has changed.
     pub changed: Option<(u64, Vec<u64>)>,
+    /// The digests of these entries. Empty if the log is known only from log lines.
+    pub digests: Vec<u64>,
     /// The index of the last entry that the node has applied.
     pub applied: u64,
     /// The index of the last entry on its disk.
     pub durable: u64,
+}
+
+impl LogDetails {
+    /// The term and the digest of the entry at `index`, if that is among the new ones.
+    pub fn entry(&self, index: u64) -> Option<(u64, Option<u64>)> {
+        let (from, terms) = self.changed.as_ref()?;
+        let place = index.checked_sub(*from)? as usize;
+        Some((*terms.get(place)?, self.digests.get(place).copied()))
+    }
 }
 
 /// What [`What::Waits`] says of a write that waits because the disk is stalled. The node itself goes on.

@@ -16,10 +16,11 @@ use serde_json::Value;
 use self::events::{Event, excerpt};
 use self::load::Load;
 use self::packing::Packed;
+use super::notes::notes_on;
 use super::story::Story;
 use crate::analysis::run::AnyWorld;
-use crate::trace::Slice;
-use sim_engine::base::NodeId;
+use crate::trace::{Contradiction, List, Slice};
+use sim_engine::base::{NodeId, quoted};
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::checkers;
 use sim_engine::simulator::checkers::Definition;
@@ -45,8 +46,12 @@ pub(crate) struct Title<'a> {
     pub(crate) title: &'a str,
     /// How far the run was shrunk, or nothing.
     pub(crate) note: &'a str,
-    /// The command that repeats the run.
+    /// The command that repeats the run, or nothing.
     pub(crate) replay: &'a str,
+    /// The command that repeats the run from which this one comes, or nothing.
+    pub(crate) replay_original: &'a str,
+    /// Paragraphs on mistakes of the subject that may have misled the checkers.
+    pub(crate) warnings: &'a str,
     /// The file with the page of the run before it was shrunk, in the same folder. Empty if there is none.
     pub(crate) original: &'a str,
     /// For an excerpt, the file with the page of all events, in the same folder. Empty if there is none.
@@ -60,6 +65,8 @@ pub(crate) struct Title<'a> {
 struct Data<'a> {
     #[serde(flatten)]
     title: Title<'a>,
+    /// What comes before a command: see [`change_of_folder`].
+    change_of_folder: String,
     nodes: u8,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     names: &'a [String],
@@ -68,6 +75,10 @@ struct Data<'a> {
     failure: Option<Violated<'a>>,
     /// The numbers of the events that led to the failure.
     slice: Vec<u64>,
+    /// The lists and the notes with which the timeline of a failing run ends.
+    lists: Vec<List<'a>>,
+    notes: String,
+    contradiction: &'a Contradiction,
     /// True if events are left out.
     is_excerpt: bool,
     /// In order. Event 0 is the start of the nodes.
@@ -97,15 +108,16 @@ struct Violated<'a> {
 
 /// The page of a recorded run.
 pub(crate) fn run_page(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>) -> String {
-    page_of(world, failure, title, None)
+    let slice = failure.map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
+    page_of(world, failure, &slice, title, None)
 }
 
 /// The page of an [`excerpt`] of a recorded run, shortened until it fits into [`SMALL_PAGE_BYTES`].
 pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> String {
-    let mut count = MAX_EXCERPT_EVENTS;
+    let (slice, mut count) = (Slice::of(world.records(), failure), MAX_EXCERPT_EVENTS);
     loop {
-        let kept = excerpt::choose(world.records(), failure.event as usize, count);
-        let page = page_of(world, Some(failure), title, Some(&kept));
+        let kept = excerpt::choose(world.records(), failure.event as usize, &slice, count);
+        let page = page_of(world, Some(failure), &slice, title, Some(&kept));
         if page.len() < SMALL_PAGE_BYTES || count == 1 {
             return page;
         }
@@ -114,17 +126,23 @@ pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>
 }
 
 /// `kept` says for each event whether the page has it. `None` keeps all.
-fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
+fn page_of(
+    world: &AnyWorld,
+    failure: Option<&Failure>,
+    slice: &Slice,
+    title: Title<'_>,
+    kept: Option<&[bool]>,
+) -> String {
     let (records, history) = (world.records(), world.history());
     let names = world.plan().settings.names();
     let _names = names.enter();
     let mut keys = BTreeMap::new();
     keys.extend(history.ops().iter().map(|op| (RequestId { client: op.client, number: op.number }, op.access.key)));
-    let slice = failure.map_or(Slice::default(), |failure| Slice::of(records, failure));
     let event_of = |record: &Record| Event::of(record, &keys);
     let puzzle = failure.and_then(|failure| history.puzzle_of(failure));
     let data = Data {
         title,
+        change_of_folder: change_of_folder(),
         nodes: world.plan().nodes,
         names: names.all(),
         members: NodeId::all(world.plan().nodes)
@@ -145,6 +163,9 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
             .events()
             .filter(|event| kept.is_none_or(|kept| kept.get(*event as usize) == Some(&true)))
             .collect(),
+        lists: slice.lists(),
+        notes: failure.map_or(String::new(), |_| notes_on(world)),
+        contradiction: &slice.contradiction,
         is_excerpt: kept.is_some(),
         events: match kept {
             None => Packed::of(records.iter().map(event_of)),
@@ -156,6 +177,12 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
     };
     // Plain data can always be serialised.
     page_with(&serde_json::to_string(&data).unwrap_or_default())
+}
+
+/// `cd FOLDER && ` for the current folder. The commands on a page have paths that are relative to it, and the reader of
+/// the page is elsewhere. Empty if the folder is unknown.
+pub(crate) fn change_of_folder() -> String {
+    std::env::current_dir().map_or(String::new(), |folder| format!("cd {} && ", quoted(&folder.to_string_lossy())))
 }
 
 /// Puts JSON into the template. `<` only occurs in strings, and would otherwise let a text end the script that it is in.

@@ -272,13 +272,13 @@ fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), St
     let Place { path: folder, warning } = Claim { failure, run, in_use: &[file], ..Claim::of_tape(&shrunk.tape) }
         .named_folder(beside.unwrap_or(Path::new(".")), &run_name(subject.name, &shrunk.tape.scenario, seed));
     let place = cargo_test::warning_line(warning)
-        + &match write_any_folder(&folder, &shrunk, &replay) {
+        + &match write_any_folder(&folder, &shrunk, seed, &replay) {
             Ok(()) => format!("a report, and a test to paste, are in {}", folder.display()),
             Err(problem) => format!("warning: there is no report: {problem}"),
         };
     let foot = format!(
         "{}\n{place}\nThe tape has replaced the case of proptest, so ignore the input that it prints below",
-        wrapped(&summary_of(&shrunk), 0),
+        wrapped(&summary_of(&shrunk, seed), 0),
     );
     Err(failure_text(&shrunk.tape, &shrunk.failure, &foot))
 }

@@ -37,21 +37,21 @@ impl Logs {
 #[test]
 fn another_command_at_the_same_index_and_term_is_rejected() {
     let mut logs = Logs::default().log(N1, &[1, 1, 2]);
-    let expected = Finding::OtherEntry { node: N2, term: 1, index: 2 };
+    let expected = Finding::OtherEntry { node: N2, other: N1, term: 1, index: 2 };
     assert_rejected(logs.0.appended(N2, 2, forged(2, 1), 1), NAME, &expected);
 }
 
 #[test]
 fn another_first_entry_of_the_same_term_is_rejected() {
     let mut logs = Logs::default().log(N1, &[1]);
-    let expected = Finding::OtherEntry { node: N2, term: 1, index: 1 };
+    let expected = Finding::OtherEntry { node: N2, other: N1, term: 1, index: 1 };
     assert_rejected(logs.0.appended(N2, 1, forged(1, 1), 0), NAME, &expected);
 }
 
 #[test]
 fn an_entry_after_one_of_another_term_is_rejected() {
     let logs = Logs::default().log(N1, &[1, 1, 3]).log(N2, &[1, 2]);
-    let expected = Finding::OtherPredecessor { node: N2, term: 3, index: 3, previous: 2, known: 1 };
+    let expected = Finding::OtherPredecessor { node: N2, other: N1, term: 3, index: 3, previous: 2, known: 1 };
     assert_rejected(logs.try_tail(N2, 3, 2, &[3]), NAME, &expected);
 }
 
@@ -59,7 +59,7 @@ fn an_entry_after_one_of_another_term_is_rejected() {
 fn a_shared_entry_over_an_older_difference_is_rejected_where_the_logs_join() {
     // The logs differ at 1 and share the entry of term 3 at index 3. The step from 2 to 3 looks the same in both.
     let logs = Logs::default().log(N1, &[1, 2, 3]);
-    let expected = Finding::OtherPredecessor { node: N2, term: 2, index: 2, previous: 2, known: 1 };
+    let expected = Finding::OtherPredecessor { node: N2, other: N1, term: 2, index: 2, previous: 2, known: 1 };
     assert_rejected(logs.try_log(N2, &[2, 2, 3]), NAME, &expected);
 }
 
@@ -67,21 +67,21 @@ fn a_shared_entry_over_an_older_difference_is_rejected_where_the_logs_join() {
 fn a_log_is_held_against_logs_that_are_long_gone() {
     let logs = Logs::default().log(N1, &[1, 1]).log(N1, &[1, 2]).log(N2, &[1, 2]).log(N3, &[1, 2, 4]);
     let mut logs = logs.log(N1, &[1, 2, 4]);
-    let expected = Finding::OtherEntry { node: N4, term: 1, index: 2 };
+    let expected = Finding::OtherEntry { node: N4, other: N1, term: 1, index: 2 };
     assert_rejected(logs.0.appended(N4, 2, forged(2, 1), 1), NAME, &expected);
 }
 
 #[test]
 fn a_server_is_held_against_its_own_past() {
     let mut logs = Logs::default().log(N1, &[1, 1]).log(N1, &[1, 2]);
-    let expected = Finding::OtherEntry { node: N1, term: 1, index: 2 };
+    let expected = Finding::OtherEntry { node: N1, other: N1, term: 1, index: 2 };
     assert_rejected(logs.0.appended(N1, 2, forged(2, 1), 1), NAME, &expected);
 }
 
 #[test]
 fn the_third_term_seen_at_an_index_is_remembered_too() {
     let mut logs = Logs::default().log(N1, &[1, 2]).log(N2, &[1, 3]).log(N3, &[1, 4]);
-    let expected = Finding::OtherEntry { node: N5, term: 4, index: 2 };
+    let expected = Finding::OtherEntry { node: N5, other: N3, term: 4, index: 2 };
     assert_rejected(logs.0.appended(N5, 2, forged(2, 4), 1), NAME, &expected);
 }
 
@@ -90,7 +90,11 @@ fn a_command_where_another_log_has_none_is_rejected() {
     let mut logs = Logs::default();
     let no_command = LogEntry { term: 2, digest: LogEntry::NO_COMMAND };
     logs.0.appended(N1, 1, no_command, 0).expect("the first log");
-    assert_rejected(logs.0.appended(N2, 1, entry(1, 2), 0), NAME, &Finding::OtherEntry { node: N2, term: 2, index: 1 });
+    assert_rejected(
+        logs.0.appended(N2, 1, entry(1, 2), 0),
+        NAME,
+        &Finding::OtherEntry { node: N2, other: N1, term: 2, index: 1 },
+    );
 }
 
 #[test]
@@ -168,10 +172,10 @@ fn an_entry_that_is_forgotten_may_be_another_and_its_neighbours_may_not() {
     for seen in [&[&[1, 2][..]][..], &[&[1, 2, 2]], &[&[1, 1], &[1, 2]]] {
         let mut logs = seen.iter().fold(Logs::default(), |logs, terms| logs.log(N1, terms));
         logs.0.forget(2, 2);
-        let expected = Finding::OtherEntry { node: N2, term: 1, index: 1 };
+        let expected = Finding::OtherEntry { node: N2, other: N1, term: 1, index: 1 };
         assert_rejected(logs.0.appended(N2, 1, forged(1, 1), 0), NAME, &expected);
         assert!(logs.0.appended(N2, 2, forged(2, 2), 1).is_ok_and(|is_new| is_new), "{seen:?}");
-        let expected = Finding::OtherEntry { node: N3, term: 2, index: 2 };
+        let expected = Finding::OtherEntry { node: N3, other: N2, term: 2, index: 2 };
         assert_rejected(logs.0.appended(N3, 2, entry(2, 2), 1), NAME, &expected);
     }
 }
@@ -180,6 +184,6 @@ fn an_entry_that_is_forgotten_may_be_another_and_its_neighbours_may_not() {
 fn what_else_was_seen_at_the_index_of_a_forgotten_entry_stays() {
     let mut logs = Logs::default().log(N1, &[1, 2]).log(N2, &[1, 1]);
     logs.0.forget(2, 2);
-    let expected = Finding::OtherEntry { node: N3, term: 1, index: 2 };
+    let expected = Finding::OtherEntry { node: N3, other: N2, term: 1, index: 2 };
     assert_rejected(logs.0.appended(N3, 2, forged(2, 1), 1), NAME, &expected);
 }

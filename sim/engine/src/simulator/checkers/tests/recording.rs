@@ -12,9 +12,9 @@ use crate::simulator::world::view::{CommittedLog, Configurations, Link, LogLinks
 impl LogLinks {
     /// `node` appends `entry` at `index`, after an entry of `previous_term`. Returns true if no log has had it before.
     pub(super) fn appended(&mut self, node: NodeId, index: u64, entry: LogEntry, previous_term: u64) -> Checked<bool> {
-        let link = Link { entry, previous_term };
+        let link = Link { entry, previous_term, node };
         if let Some(known) = self.find(index, entry.term) {
-            check_same_link(node, index, link, known)?;
+            check_same_link(index, link, known)?;
             return Ok(false);
         }
         self.add(index, link);

@@ -197,6 +197,10 @@ impl Simulator {
         let id = request.id;
         let ask = || What::Ask(describe(adapter, to, request, is_lost));
         self.trace.note(self.cluster.now_ns, None, Source::Client(id.client), ask);
+        self.trace.note_details(|details| {
+            let command = &request.command;
+            details.commands.push((adapter.command_digest(command), adapter.describe_command(command)));
+        });
         self.trace.leads_to(Source::Asked(id));
     }
 

@@ -338,7 +338,7 @@ impl Simulator {
         }
         let view = &mut self.cluster.view;
         if known.is_none() {
-            view.links.add(index, Link { entry, previous_term });
+            view.links.add(index, Link { entry, previous_term, node });
         }
         if let Some(membership) = membership {
             view.configurations.record(node, (index, entry.term), membership);
@@ -354,7 +354,11 @@ impl Simulator {
         let Change { node, before, now, .. } = change;
         let is_first = self.cluster.view.is_first_snapshot(change);
         if is_first {
-            self.cluster.view.commit_first_snapshot(subject.snapshot_term().unwrap_or(0), now.snapshot_index);
+            self.cluster.view.commit_first_snapshot(
+                change.node,
+                subject.snapshot_term().unwrap_or(0),
+                now.snapshot_index,
+            );
         }
         let index = now.snapshot_index;
         let log = &self.cluster.view.nodes[*node].log;
@@ -431,6 +435,7 @@ impl Simulator {
             if self.cluster.view.committed.at(shown).is_none() {
                 let change = Change::new(adapter, node, &before, &before);
                 let entry = LogEntry { term: 0, digest };
+                self.trace.note_details(|details| details.decided = shown);
                 self.observer.committed(&self.cluster, &change, shown, entry)?;
                 self.cluster.view.committed.push(entry);
             }

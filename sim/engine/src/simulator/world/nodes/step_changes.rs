@@ -93,15 +93,16 @@ impl Simulator {
         let (seen, log) = now.map_or((&view.seen, &view.log), |now| (&now.seen, &now.tail));
         let change = StateChange::between(node, before.kept, (&before.seen, &before.tail), (seen, &log[before.kept..]));
         let changed_from = change.as_ref().and_then(|change| change.log_from);
-        let changed =
-            changed_from.map(|from| (from, log[from as usize - 1..].iter().map(|entry| entry.term).collect()));
+        let entries = changed_from.map_or(&[][..], |from| &log[from as usize - 1..]).iter();
+        let changed = changed_from.map(|from| (from, entries.clone().map(|entry| entry.term).collect()));
+        let digests = entries.map(|entry| entry.digest).collect();
         if let Some(change) = change {
             self.trace.note_change(|| Change::State(change));
         }
         let reached = (seen.applied_index, adapter.disk(node).state().last_index);
         if changed.is_some() || self.hosts[node].shown_reached != reached {
             self.hosts[node].shown_reached = reached;
-            self.trace.note_log(LogDetails { node, changed, applied: reached.0, durable: reached.1 });
+            self.trace.note_log(LogDetails { node, changed, digests, applied: reached.0, durable: reached.1 });
         }
     }
 

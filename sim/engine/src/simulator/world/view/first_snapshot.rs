@@ -1,6 +1,7 @@
 //! The snapshot that a cluster begins with. It counts as committed, although no log has had its entries.
 
 use super::{Link, View};
+use crate::base::NodeId;
 use crate::simulator::subject::LogEntry;
 use crate::simulator::world::facts::Change;
 
@@ -19,11 +20,11 @@ impl View {
             && [self.nodes[node].found_snapshot, change.adapter.disk(node).state().snapshot_index].contains(&index)
     }
 
-    /// Commits empty entries of `term` up to `last_index`, which stand in for those of the snapshot.
-    pub(crate) fn commit_first_snapshot(&mut self, term: u64, last_index: u64) {
+    /// Commits empty entries of `term` up to `last_index`, which stand in for those of the snapshot of `node`.
+    pub(crate) fn commit_first_snapshot(&mut self, node: NodeId, term: u64, last_index: u64) {
         let entry = LogEntry { term, digest: LogEntry::NO_COMMAND };
         for index in 1..=last_index {
-            self.links.add(index, Link { entry, previous_term: if index == 1 { 0 } else { term } });
+            self.links.add(index, Link { entry, previous_term: if index == 1 { 0 } else { term }, node });
             self.committed.push(entry);
         }
     }

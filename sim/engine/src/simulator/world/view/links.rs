@@ -4,7 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
 
-use crate::base::{push_to_long_list, unordered};
+use crate::base::{NodeId, push_to_long_list, unordered};
 use crate::simulator::subject::LogEntry;
 
 /// Every entry that ever stood in a log.
@@ -19,10 +19,24 @@ pub(crate) struct LogLinks {
 }
 
 /// An entry and the term of the entry before it.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Link {
     pub(crate) entry: LogEntry,
     pub(crate) previous_term: u64,
+    /// The node in whose log it was seen. Only findings name it, so it does not tell two states of a search apart.
+    pub(crate) node: NodeId,
+}
+
+impl PartialEq for Link {
+    fn eq(&self, other: &Self) -> bool {
+        (self.entry, self.previous_term) == (other.entry, other.previous_term)
+    }
+}
+
+impl Hash for Link {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.entry, self.previous_term).hash(hasher);
+    }
 }
 
 /// The hash does not depend on which entry at an index was seen first. An exhaustive search compares states by it.
@@ -76,7 +90,7 @@ impl LogLinks {
             match others.pop() {
                 Some(other) => *first = other,
                 None if is_last => self.first.truncate(offset),
-                None => *first = Link { entry: LogEntry { term: 0, digest: LogEntry::NO_COMMAND }, previous_term: 0 },
+                None => (first.entry, first.previous_term) = (LogEntry { term: 0, digest: LogEntry::NO_COMMAND }, 0),
             }
         } else {
             others.retain(|other| other.entry.term != term);

@@ -1,16 +1,21 @@
 //! A part of a long run. Each stretch of events that is left out becomes one *gap*, an event with the state after it.
 
 use super::{Event, State, states};
+use crate::trace::Slice;
 use sim_engine::simulator::trace::{Record, What};
 
 /// For each record, whether the excerpt keeps it. It keeps the first `count` events, the `count` events up to the event
-/// `failed`, and the last `count / 4` that start or end faults.
-pub(crate) fn choose(records: &[Record], failed: usize, count: usize) -> Vec<bool> {
+/// `failed`, the last `count / 4` that start or end faults, as many of the `slice`, and those that its lists show.
+pub(crate) fn choose(records: &[Record], failed: usize, slice: &Slice, count: usize) -> Vec<bool> {
     let is_near_an_end = |event| event < count || event <= failed && failed - event < count;
     let mut kept: Vec<bool> = (0..records.len()).map(is_near_an_end).collect();
     let is_fault = |record: &&Record| matches!(record.what, What::Fault { .. } | What::FaultEnds { .. } | What::Heals);
     for record in records.iter().take(failed).rev().filter(is_fault).take(count / 4) {
         kept[record.event as usize] = true;
+    }
+    let listed: Vec<u64> = slice.lists().iter().flat_map(|list| list.rows).map(|row| row.event).collect();
+    for event in slice.events().skip(slice.len().saturating_sub(count / 4)).chain(listed) {
+        kept[event as usize] = true;
     }
     kept
 }
