@@ -6,7 +6,7 @@ import { BAND, BAR, LEFT } from './sizes.js';
 /** If more arrows are in view, a sample is drawn. Those that led to the failure get up to SLICE_SHARE of it. */
 const MOST_ARROWS = 1000;
 const SLICE_SHARE = 0.7;
-/** A sample also has an arrow for each column of the picture in which any ends, so that a quiet time does not look empty. */
+/** A sample also has an arrow for each column in which any ends, so that a quiet time does not look empty. */
 const COLUMNS = 100;
 /** If more arrows are in view, only those that led to the failure have labels. */
 const MOST_LABELS = 40;
@@ -31,7 +31,8 @@ export function chooseArrows(view) {
   const behind = sample(view, others, Math.max(MOST_ARROWS * (1 - SLICE_SHARE), MOST_ARROWS - inSlice.length));
   const inFront = [...inSlice, ...current];
   const labelled = [[...behind, ...inFront], inFront].find((arrows) => arrows.length <= MOST_LABELS) ?? current;
-  return { behind, inFront, labelled, filtered: all.length - inView.length, leftOut: inView.length - behind.length - inFront.length };
+  return { behind, inFront, labelled, filtered: all.length - inView.length,
+    leftOut: inView.length - behind.length - inFront.length };
 }
 
 /** About `most` of the arrows, from all parts of the picture. Busy times get more of them. */

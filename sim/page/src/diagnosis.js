@@ -18,6 +18,7 @@ export function diagnosisView(run, choose) {
       element('h2', {}, leftOut ? `${title} (without ${counted(leftOut, 'earlier row')})` : title),
       element('ol', {}, ...rows.map(row)),
     ]),
-    ...[warnings, notes].filter((text) => text.trim()).map((text) => element('p', { class: 'paragraphs' }, text.trim())),
+    ...[warnings, notes].filter((text) => text.trim())
+      .map((text) => element('p', { class: 'paragraphs' }, text.trim())),
   ];
 }

@@ -41,7 +41,8 @@ export function passing(run, { slice, node, message, key, search }) {
 
 function matching(run, search) {
   const wanted = searchable(search);
-  const topics = Object.keys(TOPICS).filter((topic) => topic.split(' ').some((word) => [wanted, `${wanted}s`].includes(word)));
+  const topics = Object.keys(TOPICS).filter((topic) =>
+    topic.split(' ').some((word) => [wanted, `${wanted}s`].includes(word)));
   const isTime = /^\d+\.\d+( ms)?$/.test(wanted);
   return (index) => {
     const event = run.events[index];
@@ -55,7 +56,8 @@ function matching(run, search) {
 function concerning({ events, nodes }, name) {
   const names = Array.from({ length: nodes }, (_, node) => nodeName(node));
   const node = names.indexOf(name);
-  const namesIn = (text) => text.split(/[^\w.-]+/).map((word) => word.replace(/\.$/, '')).filter((word) => names.includes(word));
+  const namesIn = (text) => text.split(/[^\w.-]+/).map((word) => word.replace(/\.$/, ''))
+    .filter((word) => names.includes(word));
   // The words of a fault may leave out nodes that it cuts off from others.
   const changesLinks = new Set();
   let before = '';

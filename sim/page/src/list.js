@@ -44,7 +44,8 @@ export class EventList {
     const from = scrollTop * this.speed;
     const first = Math.floor(from / ROW);
     const rows = this.events.slice(first, first + Math.ceil(this.frame.clientHeight / ROW) + 1);
-    this.inner.replaceChildren(...rows.map((event, place) => this.row(event, (first + place) * ROW - from + scrollTop)));
+    this.inner.replaceChildren(...rows.map((event, place) =>
+      this.row(event, (first + place) * ROW - from + scrollTop)));
   }
 
   row(event, top) {

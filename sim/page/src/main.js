@@ -73,14 +73,17 @@ if (data.load) {
 const leftOut = run.gaps.reduce((sum, gap) => sum + events[gap].left_out, 0);
 if (leftOut) {
   byId('excerpt').hidden = false;
-  byId('excerpt').append(`To stay small, this page leaves out ${counted(leftOut, 'event')}. It has the start of the run, `
-    + 'its last faults, the last events that led to the failure, and the end. ', ...wayToAllEvents());
+  byId('excerpt').append(`To stay small, this page leaves out ${counted(leftOut, 'event')}. It has the start of `
+    + 'the run, its last faults, the last events that led to the failure, and the end. ', ...wayToAllEvents());
 }
 
 function wayToAllEvents() {
   // That page has its events at other places, so it gets the view without the zoom.
-  const keepView = ({ target }) => { target.href = data.whole + fragmentOf({ ...view(), spacing: '', from: '', to: '' }); };
-  if (data.whole) return [element('a', { href: data.whole, onclick: keepView }, data.whole), ' in this folder has all events.'];
+  const keepView = ({ target }) => {
+    target.href = data.whole + fragmentOf({ ...view(), spacing: '', from: '', to: '' });
+  };
+  const link = element('a', { href: data.whole, onclick: keepView }, data.whole);
+  if (data.whole) return [link, ' in this folder has all events.'];
   if (data.replay) return ['For all events, run ', element('code', {}, `${command(data.replay)} --html whole.html`)];
   return ['trace.jsonl in this folder has more events. For all of them, pass tape.json to sim::record_tape.'];
 }
@@ -110,8 +113,8 @@ function choose(event) {
 }
 
 function showTitle() {
-  byId('event-title').textContent = `Event ${run.numbers[current]} of ${run.numbers.at(-1)}, at ${inMs(events[current].at)} ms`
-    + (shown[placeOf(shown, current)] === current ? '' : ' (not in the list)');
+  byId('event-title').textContent = `Event ${run.numbers[current]} of ${run.numbers.at(-1)}, `
+    + `at ${inMs(events[current].at)} ms` + (shown[placeOf(shown, current)] === current ? '' : ' (not in the list)');
 }
 
 function showLogsUntil(until) {
@@ -146,7 +149,8 @@ const FIELDS = ['node', 'message', 'key', 'search'];
 const withEffect = events.filter((event, index) => event.kind !== 'gap' && run.hasEffect(index)).length;
 
 function filters() {
-  return { slice: byId('only-slice').checked ? '1' : '', ...Object.fromEntries(FIELDS.map((id) => [id, byId(id).value])) };
+  return { slice: byId('only-slice').checked ? '1' : '',
+    ...Object.fromEntries(FIELDS.map((id) => [id, byId(id).value])) };
 }
 
 /** A filter that is missing in `values`, or that this run has no option for, is switched off. */
@@ -198,8 +202,11 @@ byId('even').addEventListener('change', () => {
 const nameOfOther = data.beside ? 'the other run' : 'the run before shrinking';
 function showOther(isShown) {
   const frame = byId('other');
-  if (isShown && data.beside) frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference, comparison: inWords(events[difference]) });
-  else if (isShown) frame.src ||= data.original;
+  if (isShown && data.beside) {
+    frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference, comparison: inWords(events[difference]) });
+  } else if (isShown) {
+    frame.src ||= data.original;
+  }
   frame.hidden = !isShown;
   document.body.classList.toggle('two', isShown);
   byId('beside').textContent = `${isShown ? 'Hide' : 'Show'} ${nameOfOther}`;

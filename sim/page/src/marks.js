@@ -17,7 +17,8 @@ export function clientsOf(run) {
     if (kind === 'ask') requests.set(request[0], (requests.get(request[0]) ?? 0) + (run.slice.has(event) ? run.last : 1));
   });
   const busiest = [...requests].sort((one, other) => other[1] - one[1]).slice(0, MOST_CLIENTS);
-  return { rows: busiest.map(([client]) => client).sort((one, other) => one - other), leftOut: requests.size - busiest.length };
+  return { rows: busiest.map(([client]) => client).sort((one, other) => one - other),
+    leftOut: requests.size - busiest.length };
 }
 
 /** Rows are named `n0`, `c0` for nodes and clients. */

@@ -27,19 +27,22 @@ export function showState(parent, run, event, until, showUntil) {
   }
 
   const columns = columnsOf(run);
-  const states = element('div', { class: 'scrolls' }, table(['', 'role', ...columns.map(([title]) => title)], (node, index) => [
+  const titles = ['', 'role', ...columns.map(([title]) => title)];
+  const states = element('div', { class: 'scrolls' }, table(titles, (node, index) => [
     element('td', {}, run.hasRole(node) || !node.isUp ? role(node) : run.label(node)),
-    ...columns.map(([, valueOf]) => element('td', {}, run.hasRole(node) || node.log.length ? value(valueOf, node, before[index]) : null)),
+    ...columns.map(([, valueOf]) =>
+      element('td', {}, run.hasRole(node) || node.log.length ? value(valueOf, node, before[index]) : null)),
   ]));
   const longest = Math.max(...nodes.map((node) => node.log.length));
   const sides = sidesAt(run, event, nodes);
+  const sideAt = (node, index) => sides.find((side) => side.node === node && side.index === index);
   // Entries are never cut off: a narrow window gets fewer of them.
   for (let count = ENTRIES; count > 0; count--) {
     const last = Math.min(longest, Math.max(count, until ?? indexAtFault(run, event) + Math.floor(count / 2)));
     const first = Math.max(1, last - count + 1);
     const indexes = Array.from({ length: last - first + 1 }, (_, place) => first + place);
-    const cell = (node, place, index) => element('td', {},
-      index <= node.log.length ? entry(node, index, run, sides.find((side) => side.node === place && side.index === index)) : null);
+    const cell = (node, place, index) =>
+      element('td', {}, index <= node.log.length ? entry(node, index, run, sideAt(place, index)) : null);
     const logs = element('div', { class: 'logs', hidden: longest === 0 },
       table(['', ...indexes.map(String)], (node, place) => indexes.map((index) => cell(node, place, index))));
     refill(parent, element('div', { class: 'tables' }, states, logs),

@@ -17,7 +17,7 @@ const FAILURE = '✗ failure';
 const LEAST_MS = 0.02;
 
 export class Timeline {
-  /** `choose` is called with an event that the user has clicked on, and `moved` when another part of the run is in view. */
+  /** `choose` is called with an event that the user has clicked on, and `moved` after each zoom or scroll. */
   constructor(run, canvas, notice, choose, moved) {
     Object.assign(this, { run, canvas, notice, choose, current: 0, boxes: [], isEven: true, isShown: () => true });
     this.arrows = arrowsOf(run);

@@ -17,7 +17,8 @@ const membership = at('membership.html');
 function shrunk(start, campaign = 'campaign') {
   const runs = readdirSync(at(campaign), { withFileTypes: true }).filter((entry) => entry.isDirectory());
   const folders = runs.map(({ name }) => at(`${campaign}/${name}`));
-  return join(folders.find((run) => JSON.parse(read(join(run, 'report.json'))).failure.signature.startsWith(start)), 'run.html');
+  return join(folders.find((run) => JSON.parse(read(join(run, 'report.json'))).failure.signature.startsWith(start)),
+    'run.html');
 }
 
 async function search(page, words) {
@@ -31,7 +32,8 @@ test('a reload keeps the event, the zoom and the filters', () => open(membership
   await page.selectOption('#node', 'n2');
   await page.fill('#search', 'crash');
   for (let zoom = 0; zoom < 5; zoom++) await page.click('#zoom-in');
-  const view = async () => [await lastPicture(page), await text(page, '#count'), await text(page, '#event-title'), page.url()];
+  const view = async () => [await lastPicture(page), await text(page, '#count'), await text(page, '#event-title'),
+    page.url()];
   const before = await view();
   assert.match(page.url(), /#event=1069&node=n2&search=crash&from=[\d.]+&to=[\d.]+$/);
   await page.reload();
@@ -57,9 +59,12 @@ test('the filter of a node keeps the faults that concern it', () => open(members
 test('a search finds the elections, at the times that the text has', () => open(membership, async (page) => {
   await page.fill('#search', 'election');
   const rows = await page.locator('#list .row').allTextContents();
-  assert.ok(rows.some((row) => row.includes('candidate in t')) && rows.some((row) => row.includes('LEADER in t')), `${rows}`);
-  const inText = new Map([...read(at('membership.txt')).matchAll(/^ +(\d+\.\d{3}) +(\d+) /gm)].map(([, ms, event]) => [+event, `${ms} ms`]));
-  assert.deepEqual(await page.locator('#list .time').allTextContents(), (await listed(page)).map((event) => inText.get(event)));
+  assert.ok(rows.some((row) => row.includes('candidate in t')) && rows.some((row) => row.includes('LEADER in t')),
+    `${rows}`);
+  const inText = new Map([...read(at('membership.txt')).matchAll(/^ +(\d+\.\d{3}) +(\d+) /gm)].map(([, ms, event]) =>
+    [+event, `${ms} ms`]));
+  assert.deepEqual(await page.locator('#list .time').allTextContents(),
+    (await listed(page)).map((event) => inText.get(event)));
 }));
 
 for (const width of [1280, 420]) {
@@ -68,7 +73,8 @@ for (const width of [1280, 420]) {
     const [, newest] = (await text(page, '#state')).match(/Entries \d+ to (\d+) of \1/);
     assert.equal(await page.locator('.logs thead th').last().textContent(), newest);
     const frame = await page.locator('.logs').boundingBox();
-    const ends = await page.$$eval('.logs .entry', (entries) => entries.map((entry) => entry.getBoundingClientRect().right));
+    const ends = await page.$$eval('.logs .entry', (entries) =>
+      entries.map((entry) => entry.getBoundingClientRect().right));
     assert.ok(ends.length > 0 && Math.max(...ends) <= Math.min(frame.x + frame.width, width));
   }, { viewport: { width, height: 800 } }));
 }
@@ -93,7 +99,8 @@ test('the page and the index say that a shrunk run has another seed', async () =
   });
 });
 
-for (const signature of ['election_safety', 'log_matching', 'leader_completeness/elected', 'leader_completeness/committed']) {
+const signatures = ['election_safety', 'log_matching', 'leader_completeness/elected', 'leader_completeness/committed'];
+for (const signature of signatures) {
   test(`${signature} names both nodes, and keeps the events of both`, () => open(shrunk(signature), async (page) => {
     const sides = await page.locator('#diagnosis span').allTextContents();
     assert.equal(new Set(sides.map((side) => side.match(/^[AB](n\d) /)[1])).size, 2);
@@ -122,13 +129,15 @@ test('a stall shows the lists that the text has', () => open(at('stall.html'), a
 }));
 
 test('the steps of a stall are not taken for its events', () => open(shrunk('liveness'), async (page) => {
-  assert.ok((await text(page, '#note')).includes(`until the faults end: with the rest, the run has ${await eventNumber(page)} events`));
+  const words = `until the faults end: with the rest, the run has ${await eventNumber(page)} events`;
+  assert.ok((await text(page, '#note')).includes(words));
 }));
 
 test('the index marks every violated property, and no other', () => open(at('campaign/index.html'), async (page) => {
   const checkers = new Set(await page.locator('table a').allTextContents());
   checkers.delete('crash');
-  const marked = [...(await text(page, '#properties')).matchAll(/^ +(.+?) +VIOLATED in/gm)].map(([, name]) => name.replace(/[ -]/g, '_'));
+  const marked = [...(await text(page, '#properties')).matchAll(/^ +(.+?) +VIOLATED in/gm)].map(([, name]) =>
+    name.replace(/[ -]/g, '_'));
   assert.ok(checkers.has('election_safety') && checkers.has('leader_hints'));
   assert.deepEqual(new Set(marked), checkers);
 }));
@@ -142,7 +151,7 @@ test("the commands of the help work in the report's folder", () => open(shrunk('
   }
 }));
 
-test('the run before shrinking opens in view, also in a narrow window', () => open(shrunk('log_matching'), async (page) => {
+test('the run before shrinking opens in view at 420 px', () => open(shrunk('log_matching'), async (page) => {
   await page.click('#beside');
   const { y } = await page.frameLocator('#other').locator('#title:not(:empty)').boundingBox();
   assert.ok(y >= 0 && y < 400, `${y}`);

@@ -142,7 +142,8 @@ test('facts show only the roles and terms that lines have stated, and quoted lin
   });
 });
 
-const pings = (count) => Array.from({ length: count }, (_, cause) => ({ kind: 'delivery', cause, link: [0, 1], message: 'Ping' }));
+const pings = (count) => Array.from({ length: count }, (_, cause) =>
+  ({ kind: 'delivery', cause, link: [0, 1], message: 'Ping' }));
 
 test('a storm of messages is drawn from its beginning, and the picture says what it leaves out', () => {
   const run = runOf(pings(20_000));
@@ -183,25 +184,28 @@ test('the last of very many events can be reached in the list', () => {
   });
 });
 
-test('an address with nonsense or markup shows the run, and stays text', () => openRun(runOf(pings(9)), async (page) => {
+test('an address with nonsense shows the run, and its markup stays text', () => openRun(runOf(pings(9)), async (page) => {
   const markup = '<img src=x onerror=alert(1)>';
   const go = async (fragment) => {
     await page.evaluate((hash) => { location.hash = hash; }, fragment);
     await lastPicture(page);
   };
   for (const value of [markup, '-1', '1e99', '2.5', '%']) {
-    await go(['event', 'node', 'message', 'from', 'logs', 'other', 'spacing'].map((name) => `${name}=${value}&`).join('') + 'to=3');
+    await go(['event', 'node', 'message', 'from', 'logs', 'other', 'spacing'].map((name) => `${name}=${value}&`)
+      .join('') + 'to=3');
     assert.equal(await text(page, '#count'), '10 of 10 events', value);
     assert.ok((await listed(page)).includes(await eventNumber(page)), value);
   }
   await go(`event=4&search=${markup}`);
-  assert.deepEqual([await eventNumber(page), await page.inputValue('#search'), await page.locator('img').count()], [4, markup, 0]);
+  assert.deepEqual([await eventNumber(page), await page.inputValue('#search'), await page.locator('img').count()],
+    [4, markup, 0]);
 }));
 
 test('the diagnosis has the notes and warnings of the text, as text', () => {
   const markup = '<img src=x onerror=alert(1)>';
   const lists = [{ title: 'These repeat', left_out: 3, rows: [{ event: 1, says: markup }] }];
-  return openRun({ ...runOf([{}, {}]), lists, notes: `\nWhat the tasks wait for: ${markup}`, warnings: 'Warning: a hint.' }, async (page) => {
+  const notes = `\nWhat the tasks wait for: ${markup}`;
+  return openRun({ ...runOf([{}, {}]), lists, notes, warnings: 'Warning: a hint.' }, async (page) => {
     assert.match(await text(page, '#diagnosis'), /without 3 earlier rows.*<img.*Warning: a hint.*tasks wait for: <img/);
     await page.click('#diagnosis button');
     assert.deepEqual([await eventNumber(page), await page.locator('img').count()], [1, 0]);
