@@ -114,7 +114,11 @@ impl<'a> Remembered<'a> {
         let mut all = Vec::new();
         let Some(folder) = files::folder() else { return Ok(Self { check, all }) };
         for file in files::of_crate(&folder, "json") {
-            let json = text_file::read_at_most(&file, MAX_BYTES).map_err(|error| unreadable(&file, &error))?;
+            let json = match text_file::read_at_most(&file, MAX_BYTES) {
+                // Another test has just withdrawn it.
+                Err(_) if file.symlink_metadata().is_err() => continue,
+                result => result.map_err(|error| unreadable(&file, &error))?,
+            };
             let content = RememberedTape::read(&json).map_err(|error| unreadable(&file, &error))?;
             let is_own = file.starts_with(&folder);
             if !is_own && !is_for(check, &content) {
