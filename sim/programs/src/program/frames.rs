@@ -9,6 +9,8 @@ use sim_engine::base::Scope;
 const MAX_LINES: usize = 4;
 /// Parts of the paths of the standard library and of dependencies.
 const FOREIGN: [&str; 5] = ["/rustc/", "/rust/deps/", "/rustlib/", "/registry/src/", "/git/checkouts/"];
+/// The sources of the simulator's crates in a clone, from the folder above this crate.
+const SIMULATOR: [&str; 5] = ["src", "engine/src", "freeze/src", "programs/src", "system/src"];
 
 /// The backtrace from before a poll, and one for each future that the poll has found pending.
 pub(super) struct Frames {
@@ -48,12 +50,13 @@ impl Frames {
 
 /// Each `file:line` of the user's code, the innermost first. Stable Rust has the frames only as text.
 fn own_lines(backtrace: &Backtrace) -> Vec<String> {
-    let (here, sim) = (std::env::current_dir().unwrap_or_default(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let (here, package) = (std::env::current_dir().unwrap_or_default(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let simulator = SIMULATOR.map(|sources| package.with_file_name(sources));
     let own = |line: &str| {
         let (file, numbers) = line.trim_start().strip_prefix("at ")?.rsplit_once(".rs:")?;
         let path = Path::new(file);
-        let is_foreign =
-            FOREIGN.iter().any(|part| file.replace('\\', "/").contains(part)) || path.starts_with(sim.join("src"));
+        let is_foreign = FOREIGN.iter().any(|part| file.replace('\\', "/").contains(part))
+            || simulator.iter().any(|sources| path.starts_with(sources));
         let (shown, number) = (path.strip_prefix(&here).unwrap_or(path).display(), numbers.split(':').next()?);
         (!is_foreign && number != "0").then(|| format!("{shown}.rs:{number}"))
     };
