@@ -56,7 +56,7 @@ impl Subject for Pings {
         Ok(Self {
             bug: *setup.settings,
             peer: NodeId((setup.node.0 + 1) % setup.nodes),
-            has_restarted: setup.now_ns > 0,
+            has_restarted: setup.now_ns > 0 && setup.node == NodeId(0),
             deadline_ns: setup.now_ns + delay_ns + setup.jitter.within((MS, 2 * MS)),
             received: Vec::new(),
             word: ["red", "green", "dark blue"][setup.jitter.below(3) as usize],

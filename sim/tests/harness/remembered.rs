@@ -25,12 +25,13 @@ fn scenario(bug: Bug) -> Scenario<Pings> {
         let duration_ns = if is_set("EDITED") { 30 * MS } else { 100 * MS };
         let network = Network { keeps_order: true, ..plan(bug).network };
         let plan = sim::Plan { steps: faults, clients, duration_ns, network, ..plan(bug) };
-        if is_set("MORE_NODES") { sim::Plan { steps: plan.steps, ..sim::Plan::new(5, bug) } } else { plan }
+        let nodes = [("MORE_NODES", 5), ("FEWER_NODES", 2)].iter().find(|(name, _)| is_set(name)).map_or(3, |it| it.1);
+        sim::Plan { nodes, members: NodeSet::all(nodes), clock_drift_ppm: vec![0; nodes.into()], ..plan }
     })
 }
 
 fn crash(at_ms: u64, down_ns: u64) -> Step {
-    Step::at(at_ms * MS, Fault::new(NodeSet(1), Effect::Crash, down_ns))
+    Step::at(at_ms * MS, Fault::new(NodeSet(if is_set("OTHER_NODE_CRASHES") { 2 } else { 1 }), Effect::Crash, down_ns))
 }
 
 pub(super) fn plan(settings: Bug) -> sim::Plan<Bug> {
@@ -180,13 +181,15 @@ fn a_variation_finds_a_bug_that_an_edit_has_moved() {
 #[test]
 fn a_tape_is_played_with_the_settings_and_the_faults_of_today() {
     let user = Crate::after_failure("today");
-    for edit in ["OTHER_SETTINGS", "SHORT_CRASHES", "OTHER_SCENARIO", "OTHER_CHECKER"] {
+    for edit in ["OTHER_SETTINGS", "SHORT_CRASHES", "OTHER_SCENARIO", "OTHER_CHECKER", "MORE_NODES", "FEWER_NODES"] {
         user.assert_fails(&[edit]);
         user.assert_is_quiet(&[edit, "FIXED"]);
     }
     user.assert_is_quiet(&["NO_CRASHES"]);
-    user.assert_warns_once(&["MORE_NODES", "NO_CRASHES"], "no longer has clusters of");
-    user.assert_warns_once(&["MORE_NODES", "NO_CRASHES", "TWO_CHECKS"], "no longer has clusters of");
+    user.assert_is_quiet(&["OTHER_NODE_CRASHES"]);
+    user.edit(|tape| tape["origin"]["under_pct"] = true.into());
+    user.assert_warns_once(&["NO_CRASHES"], "no longer has runs under PCT");
+    user.assert_warns_once(&["NO_CRASHES", "TWO_CHECKS"], "no longer has runs under PCT");
 }
 
 #[test]
@@ -197,7 +200,8 @@ fn a_test_plays_the_tapes_of_other_names_that_have_its_subject_and_scenario() {
     user.assert_fails(&[]);
     user.assert_is_quiet(&["FIXED"]);
     user.assert_is_quiet(&["OTHER_SCENARIO"]);
-    user.assert_is_quiet(&["MORE_NODES", "NO_CRASHES"]);
+    user.edit(|tape| tape["origin"]["under_pct"] = true.into());
+    user.assert_is_quiet(&["NO_CRASHES"]);
 }
 
 #[test]

@@ -33,7 +33,9 @@ use sim::NodeId;
 pub(crate) use self::faults::Faults;
 pub(crate) use self::goals::Goal;
 pub(crate) use self::roles::Role;
-pub(crate) use self::start::{FIRST_START_ONE_IN, FirstStarts, Start};
+#[cfg(feature = "command-line")]
+pub(crate) use self::start::FIRST_START_ONE_IN;
+pub(crate) use self::start::{FirstStarts, Start};
 pub(crate) use self::suite::Suite;
 pub(crate) use self::tasks::{Headers, OwnRequest, Task, parts_of_request, parts_of_url};
 pub(crate) use self::template::{Machine, fill, split};

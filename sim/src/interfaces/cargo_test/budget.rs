@@ -9,7 +9,7 @@ use sim_engine::simulator::subject::SubjectInfo;
 const LEAST: u64 = 64;
 /// No test spends more on shrinking than that budget divided by this number, unless the user asks for it.
 const MOST: u64 = 3;
-/// The variations of all remembered runs together may cost the work of the test divided by this number.
+/// Beyond those that a fix needs, the variations of all remembered runs may cost the work of the test divided by this number.
 const SHARE_OF_VARIATIONS: u64 = 3;
 
 /// For shrinking a failure, and as much again for counting its variations. `green` is what the test costs if it passes.

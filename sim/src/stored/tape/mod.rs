@@ -306,7 +306,15 @@ impl AnyTape {
         written.evidence()?;
         let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
-        Self::of_written(subject, subject.message_kinds, written, settings).map(Self::strict_as_expected)
+        let tape = Self::of_written(subject, subject.message_kinds, written, settings)?;
+        let Self { plan: Plan { nodes, members, ref settings, .. }, seed, .. } = tape;
+        let jitter = Choices::new(seed).jitter(NodeId(0), 0, None);
+        let setup = Setup { node: NodeId(0), nodes, members, now_ns: 0, settings: &(), jitter };
+        // Otherwise a node that cannot start would be reported as a crash of the protocol, although the tape is wrong.
+        if let Err(problem) = sim_engine::simulator::world::nodes::machines::try_start(settings, setup, seed) {
+            return Err(TapeError(format!("plan.settings: no node starts with them: {}", problem.replace('\n', " "))));
+        }
+        Ok(tape.strict_as_expected())
     }
 
     fn of_written(
@@ -318,18 +326,6 @@ impl AnyTape {
         let wrong = |text| Err(TapeError(text));
         let seed = written.seed()?;
         written.plan.validate().map_err(|problem| TapeError::of_plan(&problem))?;
-        let setup = Setup {
-            node: NodeId(0),
-            nodes: written.plan.nodes,
-            members: written.plan.members,
-            now_ns: 0,
-            settings: &(),
-            jitter: Choices::new(seed).jitter(NodeId(0), 0, None),
-        };
-        // Otherwise a node that cannot start would be reported as a crash of the protocol, although the tape is wrong.
-        if let Err(problem) = sim_engine::simulator::world::nodes::machines::try_start(&settings, setup, seed) {
-            return wrong(format!("plan.settings: no node starts with them: {}", problem.replace('\n', " ")));
-        }
         let is_scripted = written.otherwise == Otherwise::Nothing && written.plan.recovery.is_none();
         // Tapes of early releases have no such field.
         let jitter = written.jitter.unwrap_or(if is_scripted { Jitter::Least } else { Jitter::Seed });

@@ -59,7 +59,6 @@ pub(crate) struct RememberedTape {
 /// The text of a valid tape, of any subject.
 pub(crate) struct StoredRun {
     json: String,
-    pub(crate) nodes: u8,
     pub(crate) settings: Value,
 }
 
@@ -98,7 +97,7 @@ impl StoredRun {
         written.plan.validate().map_err(|problem| TapeError::of_plan(&problem))?;
         let settings = written.plan.settings.0.map_or(Ok(Value::Null), |settings| settings.get().parse());
         let settings = settings.map_err(|error| TapeError(format!("plan.settings: {error}")))?;
-        Ok(Self { json: json.to_owned(), nodes: written.plan.nodes, settings })
+        Ok(Self { json: json.to_owned(), settings })
     }
 
     /// Its own settings, if `subject` can read them.

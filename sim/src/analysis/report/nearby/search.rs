@@ -149,15 +149,18 @@ impl Search<'_> {
         self.run(tape, test, Results::default(), &|so_far| so_far.nearby.is_none() && wants_more(so_far))
     }
 
-    /// Like [`find`](Self::find), for any failure that `counts`, until the runs have cost `budget`. Returns their cost too.
+    /// Like [`find`](Self::find), for any failure that `counts`. The runs that a fix needs are made in any case, and
+    /// further ones until all have cost `budget`. Returns their cost too.
     pub(crate) fn find_within(
         tape: &AnyTape,
         recorded: Option<&Evidence>,
         budget: u64,
         counts: &dyn Fn(&Failure) -> bool,
     ) -> (u64, Option<Nearby>) {
-        let spent = Cell::new(0);
-        let (watch, may_go_on) = (&|_, work| spent.set(spent.get() + work), &|| spent.get() < budget);
+        let (spent, runs) = (Cell::new(0), Cell::new(0));
+        let needed = recorded.filter(|it| is_enough(it.counts)).and_then(|it| it.counts.needed()).unwrap_or(0);
+        let watch = &|_, work| _ = (spent.replace(spent.get() + work), runs.replace(runs.get() + 1));
+        let may_go_on = &|| spent.get() < budget || runs.get() < needed;
         let Results { nearby, others, .. } = Search { watch, may_go_on, ..Search::USUAL }.find(tape, recorded);
         (spent.get(), nearby.into_iter().chain(others).find(|nearby| counts(&nearby.failure)))
     }

@@ -11,9 +11,10 @@ use serde_json::Value;
 use crate::analysis::run::goals::contains;
 use crate::nemesis::harms_its_hosts;
 use crate::stored::tape::{RememberedTape, StoredRun};
-use sim_engine::base::{HostSet, MAX_NODES, NodeSet};
+use sim_engine::base::{HostSet, MAX_NODES, NodeId, NodeSet};
 use sim_engine::model::plan::{
-    Clients, Decision, Decisions, Effect, FaultClass, Operation, OperationClass, Otherwise, Outside, RecoveryPhase,
+    Clients, Decision, Decisions, Effect, Fault, FaultClass, LONGEST_NS, Operation, OperationClass, Otherwise, Outside,
+    RecoveryPhase,
 };
 use sim_engine::simulator::subject::{AnyPlan, AnySettings};
 
@@ -55,12 +56,14 @@ pub(super) struct Today<'a> {
     rest: Box<dyn Iterator<Item = AnyPlan> + 'a>,
     /// The parts of the drawn plans, each with its largest amount.
     parts: Vec<(Part, u64)>,
+    /// For each effect, the hosts that it may hit in those plans.
+    targets: Vec<(Discriminant<Effect>, HostSet)>,
 }
 
 impl<'a> Today<'a> {
     /// `None` if there is no plan.
     pub(super) fn new(plans: Box<dyn Iterator<Item = AnyPlan> + 'a>) -> Option<Self> {
-        let mut today = Self { drawn: Vec::new(), rest: plans, parts: Vec::new() };
+        let mut today = Self { drawn: Vec::new(), rest: plans, parts: Vec::new(), targets: Vec::new() };
         today.draw().map(|()| today)
     }
 
@@ -70,6 +73,16 @@ impl<'a> Today<'a> {
             match self.parts.iter_mut().find(|(known, _)| *known == part) {
                 Some((_, most)) => *most = amount.max(*most),
                 None => self.parts.push((part, amount)),
+            }
+        }
+        for step in &plan.steps {
+            for fault in step.faults() {
+                let aimed = step.trigger().map(|trigger| HostSet::all(plan.nodes).difference(trigger.spared));
+                let (effect, hosts) = (discriminant(&fault.effect), aimed.unwrap_or(fault.hosts));
+                match self.targets.iter_mut().find(|(known, _)| *known == effect) {
+                    Some((_, all)) => *all = all.union(hosts),
+                    None => self.targets.push((effect, hosts)),
+                }
             }
         }
         self.drawn.push(plan);
@@ -90,8 +103,15 @@ impl<'a> Today<'a> {
         self.limit(part, 0).is_some()
     }
 
-    pub(super) fn has_size(&mut self, nodes: u8) -> bool {
-        self.has(Part::Nodes(nodes))
+    /// Those of the hosts of `fault` that the test hits with its effect.
+    fn targets_of(&mut self, fault: &Fault) -> HostSet {
+        loop {
+            let all = self.targets.iter().find(|(effect, _)| *effect == discriminant(&fault.effect));
+            let hosts = all.map_or(HostSet::NONE, |(_, all)| all.intersection(fault.hosts));
+            if hosts == fault.hosts || self.draw().is_none() {
+                return hosts;
+            }
+        }
     }
 
     fn find(&mut self, is_meant: &dyn Fn(&AnyPlan) -> bool) -> Option<&AnyPlan> {
@@ -127,12 +147,7 @@ impl<'a> Today<'a> {
 
     /// Removes from a run what the test does not have. An error names something that the run cannot do without.
     pub(super) fn fit(&mut self, plan: &mut AnyPlan, decisions: &mut Decisions) -> Result<(), String> {
-        if !self.has_size(plan.nodes) {
-            return Err(format!("clusters of {}", plan.nodes));
-        }
-        if has_spares(plan) && !self.has(Part::Spares) {
-            return Err("nodes that are no members".to_owned());
-        }
+        self.fit_cluster(plan, decisions);
         self.fit_decisions(plan, decisions)?;
         self.fit_faults(plan);
         self.fit_times(plan);
@@ -146,6 +161,21 @@ impl<'a> Today<'a> {
         }
         plan.recovery = plan.recovery.take().and_then(|recovery| self.fit_recovery(recovery, &plan.settings));
         plan.validate().map_err(|problem| format!("its plan ({problem})"))
+    }
+
+    /// If the test lacks the size of the run's cluster, that gets the next larger one, or else the largest.
+    fn fit_cluster(&mut self, plan: &mut AnyPlan, decisions: &mut Decisions) {
+        if self.has(Part::Nodes(plan.nodes)) && (!has_spares(plan) || self.has(Part::Spares)) {
+            return;
+        }
+        let nearest = self.drawn.iter().min_by_key(|it| (it.nodes < plan.nodes, it.nodes.abs_diff(plan.nodes)));
+        let AnyPlan { nodes, members, .. } = *nearest.unwrap_or(self.first());
+        while plan.nodes > nodes {
+            plan.remove_node(NodeId(plan.nodes - 1));
+        }
+        (plan.nodes, plan.members, plan.links, plan.operations) = (nodes, members, Vec::new(), Vec::new());
+        plan.clock_drift_ppm.resize(nodes.into(), 0);
+        decisions.values.retain(|decision, value| decision.check(*value, nodes, LONGEST_NS).is_ok());
     }
 
     fn fit_decisions(&mut self, plan: &mut AnyPlan, decisions: &mut Decisions) -> Result<(), String> {
@@ -186,12 +216,19 @@ impl<'a> Today<'a> {
         let roles = plan.settings.layout().map(|layout| layout.roles.clone()).unwrap_or_default();
         let mut struck = HostSet::NONE;
         plan.retain_steps(&mut |step| {
+            let is_aimed = step.trigger().is_some();
             step.retain_faults(&mut |fault| {
                 let Some(lasts_ns) = self.limit(Part::Effect(discriminant(&fault.effect)), fault.lasts_ns()) else {
                     return false;
                 };
                 if lasts_ns < fault.lasts_ns() {
                     fault.set_lasts_ns(lasts_ns);
+                }
+                if harms_its_hosts(fault) && !is_aimed && !fault.hosts.is_empty() {
+                    fault.hosts = self.targets_of(fault);
+                    if fault.hosts.is_empty() {
+                        return false;
+                    }
                 }
                 let with_it = if harms_its_hosts(fault) { struck.union(fault.hosts) } else { struck };
                 let is_allowed = roles.iter().all(|role| role.hosts.intersection(with_it).len() <= role.most_struck);
@@ -232,7 +269,7 @@ impl<'a> Today<'a> {
     }
 }
 
-pub(super) fn as_value(settings: &AnySettings) -> Value {
+fn as_value(settings: &AnySettings) -> Value {
     settings.to_json().ok().and_then(|json| json.parse().ok()).unwrap_or_default()
 }
 

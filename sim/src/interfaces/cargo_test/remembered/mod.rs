@@ -16,6 +16,7 @@ use super::budget;
 use super::screen::{Screen, files_of};
 use crate::analysis::report::nearby::{Nearby, Search};
 use crate::analysis::run::{AnyScenario, repeated};
+use crate::analysis::shrink::claim::cluster_of;
 use crate::analysis::shrink::{AnyShrunk, as_it_is};
 use crate::interfaces::cargo_test;
 use crate::stored::tape::{AnyTape, Evidence, MAX_BYTES, Origin, RememberedTape, StoredRun, TapeError};
@@ -189,13 +190,11 @@ impl<'a> Remembered<'a> {
 
 /// True if another test's tape has the subject and the scenario of `check`.
 fn is_for(check: Check<'_>, tape: &RememberedTape) -> bool {
-    // All cluster files have the same subject and scenario.
-    let file = |settings: &serde_json::Value| settings["origin"]["file"].clone();
-    let has_its_servers = || match check {
-        Check::Seeds(scenario) if scenario.subject().platform.has_kernel => {
-            file(&fit::as_value(&scenario.plan(0).settings)) == file(&tape.run.settings)
-        }
-        _ => true,
+    // All cluster files have the same subject and scenario. One that is gone may have been renamed.
+    let has_its_servers = || {
+        let Check::Seeds(scenario) = check else { return true };
+        let (own, stored) = (cluster_of(scenario), tape.run.settings["origin"]["file"].as_str());
+        own.zip(stored).is_none_or(|(own, stored)| own.ends_with(stored) || !own.with_file_name(stored).exists())
     };
     tape.subject == check.subject().name && tape.scenario == check.name() && has_its_servers()
 }
@@ -225,9 +224,6 @@ impl Stored {
             return Ok((stored, Err("the test no longer has runs under PCT".to_owned())));
         };
         let mut fitted = |run: &StoredRun| {
-            if !today.has_size(run.nodes) {
-                return Ok(Err(format!("the test no longer has clusters of {}", run.nodes)));
-            }
             let mut tape = match run.with(today.settings(&content, run), &content.origin.message_kinds) {
                 Ok(tape) => tape,
                 Err(_) if content.subject != check.subject().name => {
@@ -266,6 +262,8 @@ impl Stored {
     /// Until the result is dropped, the report of a run that ends the process names this file.
     fn is_played(&self) -> Called {
         let replay = cargo_test::plain_command() + &self.line();
+        let replay =
+            replay + "\nThe run is that of this file, or a variation of it. Its seed alone does not repeat it.";
         Caller::new(Host::Test, false, Box::new(move |_| replay.clone())).enter()
     }
 

@@ -21,7 +21,7 @@ use sim_engine::model::findings::Failure;
 use sim_engine::simulator::subject::AnyPlan;
 
 /// Variations are costly, and begin anew each time. So they are tried only after so many cases.
-const VARIED_AFTER: [u64; 3] = [8, 64, PLANS as u64];
+const VARIED_AFTER: [u64; 3] = [4, 32, 256];
 
 /// The cases of one subject that a test has run.
 #[derive(Default)]
