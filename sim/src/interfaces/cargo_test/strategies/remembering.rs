@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 use proptest::test_runner::{FailurePersistence, FileFailurePersistence, PersistedSeed};
 
+use super::shrinking::HAS_PASSED;
 use crate::analysis::report::nearby::Search;
 use crate::analysis::shrink::{Effort, Sizes, shrink_tape_to};
 use crate::interfaces::cargo_test::budget;
@@ -65,33 +66,27 @@ pub(super) fn after_case(
         if cases.plans.len() < PLANS || failure.is_some() {
             cases.plans.push(tape.plan.clone());
         }
-        let (check, environment) = (Check::Cases(&cases.plans, known), Environment::read()?);
-        let (stored, result) = match failure {
-            Some(failure) => {
-                let line = store(check, tape, failure, cases.work);
-                (line.clone(), Ok(line))
-            }
-            None if !cases.count.is_power_of_two() => return Ok(String::new()),
-            None => {
-                let remembered = Remembered::read(check);
-                let again = remembered.as_ref().map(|all| {
-                    let varied = || VARIED_AFTER.contains(&cases.count).then(|| all.vary(cases.work))?;
-                    all.play().or_else(|| all.play_originals()).or_else(varied)
-                });
-                let text = match again {
-                    Ok(None) => return Ok(String::new()),
-                    Ok(Some(again)) => again.text(&environment).trim_start().to_owned(),
-                    Err(text) => text.clone(),
-                };
-                (
-                    String::new(),
-                    Err(text + "\nThe case of proptest has passed, so ignore the input that it prints below"),
-                )
-            }
-        };
-        cases.stored = Some(stored);
-        result
+        let check = Check::Cases(&cases.plans, known);
+        if let Some(failure) = failure {
+            return Ok(cases.stored.insert(store(check, tape, failure, cases.work)).clone());
+        }
+        if cases.count.is_power_of_two()
+            && let Err(text) = try_again(check, cases)
+        {
+            cases.stored = Some(String::new());
+            HAS_PASSED.set(true);
+            return Err(text + "\nThe case of proptest has passed, so ignore the input that it prints below");
+        }
+        Ok(String::new())
     })
+}
+
+/// An error is the text for a remembered failure that is still there.
+fn try_again(check: Check<'_>, cases: &Cases) -> Result<(), String> {
+    let all = Remembered::read(check)?;
+    let varied = || VARIED_AFTER.contains(&cases.count).then(|| all.vary(cases.work))?;
+    let Some(again) = all.play().or_else(|| all.play_originals()).or_else(varied) else { return Ok(()) };
+    Err(again.text(&Environment::read()?).trim_start().to_owned())
 }
 
 /// Shrinks the run of a failing case as that of a seed, since proptest shrinks only its plan. Then stores both.

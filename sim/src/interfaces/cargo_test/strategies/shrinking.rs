@@ -1,5 +1,6 @@
 //! Shrinks a value by trying simpler versions of it in a fixed order, instead of shrinking the numbers it is made from.
 
+use std::cell::Cell;
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
@@ -8,6 +9,11 @@ use proptest::strategy::{NewTree, Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
 
 use sim_engine::base::{Choice, Choices};
+
+thread_local! {
+    /// True if the current case has passed, and only carries the failure of a remembered tape. It needs no shrinking.
+    pub(super) static HAS_PASSED: Cell<bool> = const { Cell::new(false) };
+}
 
 /// Makes a value simpler in one respect. It may leave the value as it is. It must never undo what another one does, or
 /// shrinking would not end.
@@ -60,6 +66,7 @@ impl<T: Clone + PartialEq + Debug> Strategy for Drawn<T> {
     type Value = T;
 
     fn new_tree(&self, runner: &mut TestRunner) -> NewTree<Self> {
+        HAS_PASSED.set(false);
         let seed = any::<u64>().new_tree(runner)?.current();
         let value = (self.draw)(&mut Choices::new(seed).plan())?;
         Ok(Shrinking {
@@ -92,7 +99,7 @@ impl<T: Clone + PartialEq> Shrinking<T> {
     /// Sets `current` to the next simpler version of `failing`. Returns false if there is none.
     fn advance(&mut self) -> bool {
         loop {
-            let groups = (self.simplify)(&self.failing);
+            let groups = if HAS_PASSED.get() { Vec::new() } else { (self.simplify)(&self.failing) };
             while let Some(group) = groups.get(self.place.0) {
                 for simplify in &group[self.place.1.min(group.len())..] {
                     let mut simpler = self.failing.clone();
