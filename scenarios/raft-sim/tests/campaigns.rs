@@ -310,6 +310,7 @@ fn two_cluster_files_share_a_folder_even_if_they_fail_in_the_same_way() {
     let (head, rest) = campaign.split_once("\"files\":").expect("it names its cluster file");
     let early = head.to_owned() + rest.split_once("],").expect("a list").1;
     fs::write(project.folder.join("out/campaign.json"), early).expect("the folder is writable");
+    fs::remove_file(project.folder.join("out/.raft-sim-checksums")).expect("early versions have no such file");
     assert_has(&fuzz("b.toml", "", 4), "keeping out/campaign.json, which belongs to another campaign");
     assert!(!fuzz("a.toml", "", 4).contains("keeping"));
     assert_has(&fuzz("b.toml", "--against out", 4), "ongoing");
