@@ -95,6 +95,8 @@ fn a_checker_that_is_switched_off_reports_nothing_and_the_run_goes_on() {
 #[test]
 fn a_failure_that_was_fixed_is_not_known_any_more() {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("known-fixed");
+    // The edit below would outlast the next campaign.
+    let _ = fs::remove_dir_all(&folder);
     assert_eq!(raft_sim(&format!("{FAILING} --out {}", folder.display())).status.code(), Some(1));
     let path = folder.join("campaign.json");
     let campaign = fs::read_to_string(&path).expect("a campaign");

@@ -181,7 +181,7 @@ fn a_variation_finds_a_bug_that_an_edit_has_moved() {
 #[test]
 fn a_tape_is_played_with_the_settings_and_the_faults_of_today() {
     let user = Crate::after_failure("today");
-    for edit in ["OTHER_SETTINGS", "SHORT_CRASHES", "OTHER_SCENARIO", "OTHER_CHECKER", "MORE_NODES", "FEWER_NODES"] {
+    for edit in ["OTHER_SETTINGS", "SHORT_CRASHES", "OTHER_SCENARIO", "OTHER_CHECKER"] {
         user.assert_fails(&[edit]);
         user.assert_is_quiet(&[edit, "FIXED"]);
     }
@@ -190,6 +190,18 @@ fn a_tape_is_played_with_the_settings_and_the_faults_of_today() {
     user.edit(|tape| tape["origin"]["under_pct"] = true.into());
     user.assert_warns_once(&["NO_CRASHES"], "no longer has runs under PCT");
     user.assert_warns_once(&["NO_CRASHES", "TWO_CHECKS"], "no longer has runs under PCT");
+}
+
+/// The ring of pings is another one, so the stored messages never come. The run that fails now gets a file of its own.
+#[test]
+fn a_failure_outlasts_another_size_of_the_cluster() {
+    for edit in ["MORE_NODES", "FEWER_NODES"] {
+        let user = Crate::after_failure(edit);
+        let (passes, text) = user.test(&[edit]);
+        assert!(!passes && text.contains("too early"), "{text}");
+        user.assert_fails(&[edit]);
+        user.assert_is_quiet(&[edit, "FIXED"]);
+    }
 }
 
 #[test]
