@@ -2,22 +2,34 @@
 //!
 //! No crash can make a fact false:
 //!
-//! - A vote is stated when it is sent, and a server leads only after its own vote is durable.
+//! - A vote and an acknowledgement are stated when they are sent, and a server leads only after its own vote is
+//!   durable.
 //! - So no term has a second leader, or the same one twice. An index and a term therefore name one entry for ever, even
 //!   if its write is lost.
 //! - Applied entries and snapshots are committed.
 
-use alloc::string::String;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::fmt::{Arguments, Write};
 use core::hash::{Hash, Hasher};
 
-use crate::{Effect, Entry, LogIndex, LogPosition, LogWrite, Message, Persist, Raft, RoleName, Term};
+use crate::{
+    AppendOutcome, Effect, Entry, LogIndex, LogPosition, LogWrite, Membership, Message, NodeId, Payload, Persist, Raft,
+    RoleName, Term,
+};
 
 impl<P: Hash, R> Raft<P, R> {
     /// The [facts](Self::facts_of) of a server that has just started. Print them before its first step.
     #[must_use]
     pub fn facts_at_start(&self) -> String {
         let mut lines = Lines::default();
+        let LogPosition { index: LogIndex(index), term: Term(last_term) } = self.log().last_position();
+        let vote = self.voted_for().map_or(String::from("none"), |vote| vote.0.to_string());
+        let (server, term) = (self.id().0, self.term().0);
+        lines.add(format_args!(
+            "started server={server} term={term} vote={vote} last_index={index} last_term={last_term}"
+        ));
+        lines.add_members(self.membership(), self.membership_index());
         self.state_role(self.term(), self.role(), &mut lines);
         match self.snapshot() {
             Some(snapshot) => lines.add_snapshot(snapshot.last),
@@ -35,12 +47,23 @@ impl<P: Hash, R> Raft<P, R> {
     pub fn facts_of(&self, effect: &Effect<P>) -> Option<String> {
         let mut lines = Lines::default();
         match effect {
-            Effect::RoleChanged { term, role, .. } => self.state_role(*term, *role, &mut lines),
+            Effect::RoleChanged { term, role, .. } => {
+                // A follower states no members, since a truncation or a snapshot changes them too.
+                if *role == RoleName::Candidate {
+                    lines.add_members(self.membership(), self.membership_index());
+                }
+                self.state_role(*term, *role, &mut lines);
+            }
             Effect::Send { message: Message::RequestVote(request), .. } => {
-                lines.add(format_args!("voted term={} for={}", request.term.0, self.id().0));
+                lines.add_vote(request.term, self.id(), request.last);
             }
             Effect::Send { to, message: Message::RequestVoteReply(reply) } if reply.granted => {
-                lines.add(format_args!("voted term={} for={}", reply.term.0, to.0));
+                lines.add_vote(reply.term, *to, self.log().last_position());
+            }
+            Effect::Send { message: Message::AppendEntriesReply(reply), .. } => {
+                if let AppendOutcome::Accepted { match_index: LogIndex(index) } = reply.outcome {
+                    lines.add(format_args!("acknowledged index={index} in_term={}", reply.term.0));
+                }
             }
             Effect::Send { message: Message::TimeoutNow(request), .. } => {
                 lines.add(format_args!("handover term={}", request.term.0));
@@ -72,6 +95,9 @@ impl<P: Hash, R> Raft<P, R> {
         for (index, entry) in (write.first.0..).zip(write.entries.iter()) {
             let (term, digest) = (entry.term.0, digest(entry));
             lines.add(format_args!("appended index={index} term={term} previous_term={previous} digest={digest:x}"));
+            if let (Payload::Membership(members), RoleName::Leader) = (&entry.payload, self.role()) {
+                lines.add_members(members, LogIndex(index));
+            }
             previous = term;
         }
     }
@@ -93,6 +119,17 @@ impl Lines {
         let separator = if self.0.is_empty() { "" } else { "\n" };
         // A string takes all text.
         let _ = write!(self.0, "{separator}raft-fact: {fact} :end");
+    }
+
+    fn add_vote(&mut self, Term(term): Term, NodeId(candidate): NodeId, last: LogPosition) {
+        let (index, last_term) = (last.index.0, last.term.0);
+        self.add(format_args!("voted term={term} for={candidate} last_index={index} last_term={last_term}"));
+    }
+
+    fn add_members(&mut self, members: &Membership, LogIndex(index): LogIndex) {
+        let voters: Vec<u64> = members.voters().map(|id| id.0).collect();
+        let outgoing: Vec<u64> = members.outgoing().map(|id| id.0).collect();
+        self.add(format_args!("members voters={voters:?} outgoing={outgoing:?} index={index}"));
     }
 
     fn add_snapshot(&mut self, last: LogPosition) {

@@ -20,6 +20,17 @@ use crate::shell::folder;
 
 thread_local! {
     static PRINTED: RefCell<[Vec<String>; sim::subject::MAX_NODES]> = RefCell::default();
+    /// The fields for the last entry of each server.
+    static LAST: RefCell<[String; sim::subject::MAX_NODES]> = RefCell::default();
+}
+
+fn state_vote(node: NodeId, term: u64, candidate: NodeId) {
+    let last = LAST.with_borrow(|all| all[usize::from(node.0)].clone());
+    state(node, &format!("voted term={term} for={candidate} {last}"));
+}
+
+fn state_members(node: NodeId, Membership { voters, outgoing, .. }: Membership, index: &str) {
+    state(node, &format!("members voters={{{voters}}} outgoing={{{outgoing}}} {index}"));
 }
 
 fn state(node: NodeId, fact: &str) {
@@ -31,11 +42,12 @@ struct Printing<S> {
     raft: S,
     node: NodeId,
     before: Observation,
+    has_started: bool,
 }
 
 impl<S: Subject> Printing<S> {
     fn state_changes(&self, now: &Observation) {
-        let (Self { raft, node, before }, term) = (self, now.term_and_vote.term);
+        let (Self { raft, node, before, has_started }, term) = (self, now.term_and_vote.term);
         let term_at = |name: &str, index: u64| {
             let entry = (index > now.snapshot_index).then(|| raft.log_entry(index)).flatten();
             entry.map_or(String::new(), |entry| format!("{name}={}", entry.term))
@@ -43,8 +55,17 @@ impl<S: Subject> Printing<S> {
         let entries = |from: u64, to: u64| {
             (from.max(now.snapshot_index + 1)..=to).filter_map(|index| Some((index, raft.log_entry(index)?)))
         };
+        let last = format!("last_index={} {}", now.last_index, term_at("last_term", now.last_index));
+        LAST.with_borrow_mut(|all| all[usize::from(node.0)].clone_from(&last));
+        if !has_started {
+            let vote = now.term_and_vote.voted_for.map_or("none".to_owned(), |vote| vote.to_string());
+            state(*node, &format!("started term={term} vote={vote} {last}"));
+        }
         if (now.role, term) != (before.role, before.term_and_vote.term) {
-            let last = format!("last_index={} {}", now.last_index, term_at("last_term", now.last_index));
+            now.membership
+                .into_iter()
+                .filter(|_| now.role == Role::Candidate)
+                .for_each(|it| state_members(*node, it, ""));
             state(*node, &format!("{:?} term={term} {last}", now.role));
         }
         // The Go program has no disk, so it sends each vote at once.
@@ -52,7 +73,7 @@ impl<S: Subject> Printing<S> {
             && (S::NAME == KvstoreGo::NAME && now.term_and_vote != before.term_and_vote
                 || now.role == Role::Leader && before.role != Role::Leader)
         {
-            state(*node, &format!("voted term={term} for={candidate}"));
+            state_vote(*node, term, candidate);
         }
         let first_new = now.log_changed_from.unwrap_or(u64::MAX).min(before.last_index + 1);
         for (index, LogEntry { term, digest }) in entries(first_new, now.last_index) {
@@ -64,6 +85,9 @@ impl<S: Subject> Printing<S> {
         }
         for (index, LogEntry { term, digest }) in entries(before.applied_index + 1, now.applied_index) {
             state(*node, &format!("applied index={index} term={term} digest={digest}"));
+        }
+        for (index, _) in entries(first_new, now.last_index).filter(|_| now.role == Role::Leader) {
+            raft.log_membership(index).into_iter().for_each(|it| state_members(*node, it, &format!("index={index}")));
         }
         if let Some(term) = raft.snapshot_term().filter(|_| now.snapshot_index > before.snapshot_index) {
             state(*node, &format!("snapshot index={} term={term}", now.snapshot_index));
@@ -84,7 +108,7 @@ impl<S: Subject> Subject for Printing<S> {
     const CHECKERS: &'static [sim::checkers::About] = S::CHECKERS;
 
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
-        Ok(Self { node: setup.node, raft: S::start(setup, disk)?, before: Observation::default() })
+        Ok(Self { node: setup.node, raft: S::start(setup, disk)?, before: Observation::default(), has_started: false })
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
@@ -94,7 +118,7 @@ impl<S: Subject> Subject for Printing<S> {
     fn observe(&mut self) -> Option<Observation> {
         let now = self.raft.observe()?;
         self.state_changes(&now);
-        self.before = now;
+        (self.before, self.has_started) = (now, true);
         Some(now)
     }
 
@@ -102,10 +126,11 @@ impl<S: Subject> Subject for Printing<S> {
     fn claim(from: NodeId, to: NodeId, message: &S::Message) -> Option<Claim> {
         let claim = S::claim(from, to, message)?;
         match claim {
-            Claim::Promises(Promise::Vote { term, candidate }) => {
-                state(from, &format!("voted term={term} for={candidate}"));
+            Claim::Promises(Promise::Vote { term, candidate }) => state_vote(from, term, candidate),
+            Claim::Promises(Promise::Log { term, index }) => {
+                state(from, &format!("follower term={term} leader={to}"));
+                state(from, &format!("acknowledged index={index} in_term={term}"));
             }
-            Claim::Promises(Promise::Log { term, .. }) => state(from, &format!("follower term={term} leader={to}")),
             _ => {}
         }
         Some(claim)
@@ -190,42 +215,88 @@ fn files_of(facts: Vec<Vec<String>>, choice: &mut Choice) -> Vec<(String, Vec<St
     vec![("all.log".to_owned(), merged)]
 }
 
-/// What `check --json` says about the run of `seed`. No checker of the simulator ends that run.
-fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
-    let (plan, mut choice) = (scenario.plan(seed), Choices::new(!seed).plan());
+/// The facts of each server in the run of `seed`. No checker of the simulator ends that run.
+fn facts<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Vec<Vec<String>> {
+    let plan = scenario.plan(seed);
     let all = sim::checkers::ALL.iter().chain(S::CHECKERS).map(|checker| checker.name);
     let off: Vec<_> = all.filter(|name| *name != "runaway").collect();
     let printing = Scenario::<Printing<S>>::new("printing", "", &[], move |_| plan.clone()).without(&off);
     let run = sim::run_seed(&printing, seed).expect("the plan is valid");
     assert!(run.failure.is_none() || S::NAME == KvstoreGo::NAME, "seed {seed}: {:?}", run.failure);
+    PRINTED.take().into_iter().take(run.nodes.into()).collect()
+}
+
+/// What `check --json` says with these further `arguments`.
+fn result_of(arguments: &[String], here: &Path) -> Value {
     let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
-    command.args(["check", "--raft", "facts", "--json"]);
-    for (name, lines) in files_of(PRINTED.take().into_iter().take(run.nodes.into()).collect(), &mut choice) {
+    command.args(["check", "--raft", "facts", "--json"]).args(arguments);
+    serde_json::from_slice(&command.current_dir(here).output().expect("it starts").stdout).expect("it prints JSON")
+}
+
+/// The result for damaged logs of the run of `seed`.
+fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
+    let (mut choice, mut names) = (Choices::new(!seed).plan(), Vec::new());
+    for (name, lines) in files_of(facts(scenario, seed), &mut choice) {
         // The rotated part overlaps with the newest one.
         let ends = [(); 2].map(|()| choice.below(lines.len() as u64 + 1) as usize);
         let parts = [(&lines[ends[0].min(ends[1])..], name.clone()), (&lines[..ends[0].max(ends[1])], name + ".1")];
         for (lines, name) in parts {
             fs::write(here.join(&name), lines.concat()).expect("the folder is writable");
-            command.arg(name);
+            names.push(name);
         }
     }
-    serde_json::from_slice(&command.current_dir(here).output().expect("it starts").stdout).expect("it prints JSON")
+    result_of(&names, here)
 }
 
-#[test]
-fn damaged_logs_of_raft_core_raise_no_alarm() {
-    let (scenario, here) =
-        (catalogue::find::<RaftCore>("swarm", None).expect("it exists"), folder("printed-raft-core"));
-    let names = ["terms_with_leader", "votes", "compared_entries", "leaders_after_commit", "compared_commits"];
-    let (seeds, mut evidence) =
-        (Environment::read().expect("valid variables").seeds_or(0..30), names.map(|it| (it, 0)));
+/// The result for whole logs of that run, with `--all-lines`.
+fn check_all_lines(scenario: &Scenario<RaftCore>, seed: u64, here: &Path) -> Value {
+    let mut arguments = vec!["--all-lines".to_owned()];
+    for (node, facts) in (0..).map(NodeId).zip(facts(scenario, seed)) {
+        let named = |fact: &String| fact.replace(" :end", &format!(" server={node} :end\n"));
+        fs::write(here.join(node.to_string()), facts.iter().map(named).collect::<String>()).expect("a file");
+        arguments.push(node.to_string());
+    }
+    result_of(&arguments, here)
+}
+
+/// No seed has a violation, and each of the counts with these `names` is above 0.
+fn assert_passes(check: fn(&Scenario<RaftCore>, u64, &Path) -> Value, here: &Path, names: &[&str]) {
+    let scenario = catalogue::find::<RaftCore>("swarm", None).expect("it exists");
+    let seeds = Environment::read().expect("valid variables").seeds_or(0..30);
+    let mut evidence = Vec::from_iter(names.iter().map(|name| (*name, 0)));
     for seed in seeds.clone() {
-        let result = check(&scenario, seed, &here);
+        let result = check(&scenario, seed, here);
         assert!(result["violations"][0].is_null(), "seed {seed}: {result:#}");
         evidence.iter_mut().for_each(|(name, sum)| *sum += result["raft_facts"][*name].as_u64().expect("a count"));
     }
     println!("{evidence:?}");
     assert!(seeds.count() < 30 || evidence.iter().all(|(_, sum)| *sum > 0), "{evidence:?}");
+}
+
+#[test]
+fn damaged_logs_of_raft_core_raise_no_alarm() {
+    let names = [
+        "terms_with_leader",
+        "votes",
+        "compared_entries",
+        "leaders_after_commit",
+        "compared_commits",
+        "compared_votes",
+    ];
+    assert_passes(check, &folder("printed-raft-core"), &names);
+}
+
+#[test]
+fn whole_logs_of_raft_core_keep_the_rules_that_need_all_lines() {
+    let names = [
+        "compared_terms",
+        "checked_promises",
+        "counted_elections",
+        "counted_commits",
+        "commits_of_leaders",
+        "changes_of_members",
+    ];
+    assert_passes(check_all_lines, &folder("printed-whole"), &names);
 }
 
 #[test]

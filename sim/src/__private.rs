@@ -1,7 +1,7 @@
 //! What only the other crates of raft-sim call. It is no promise: any version may change or remove it.
 
 use crate::analysis::run::Scenario;
-pub use crate::nemesis::short_plans::ShortPlans;
+pub use crate::nemesis::{around_facts::add_faults_around_facts, short_plans::ShortPlans};
 pub use crate::support::checksums::checksum;
 pub use crate::support::outputs::{Reason, named_file, new_folder};
 pub use crate::support::text_file;
@@ -48,7 +48,9 @@ pub fn ask_for_raft_facts(
     deployment: &mut sim_engine::simulator::subject::Deployment,
     own: &[[&str; 2]],
     library: Option<&str>,
+    has_all_lines: bool,
 ) -> Result<(), String> {
+    deployment.has_all_lines = has_all_lines;
     let mut patterns = sim_histories::raft_facts::Patterns::of(deployment.raft_patterns.as_ref());
     own.iter().try_for_each(|[kind, pattern]| patterns.add(kind, pattern))?;
     library.map_or(Ok(()), |name| patterns.add_library(name))?;

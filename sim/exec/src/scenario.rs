@@ -23,6 +23,7 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
         classes.extend(Some(class).filter(|class| !classes.contains(class)));
     }
     let without = suite.0[0].0.without.clone();
+    let has_clients = suite.0.iter().any(|cluster| cluster.0.workload.has_clients());
     let line = Packet::KINDS.len() as u8;
     let mut scenario = Scenario::new("cluster", "the real servers of a cluster file", &classes, move |choice| {
         let mut plan = suite.draw(choice).draw_plan(line, choice);
@@ -35,7 +36,7 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
         }
         plan
     });
-    scenario.features = Server::FEATURES[..1].to_vec();
+    scenario.features = Server::FEATURES[..has_clients.into()].to_vec();
     let scenario = scenario.without(&Vec::from_iter(without.iter().map(String::as_str)));
     sim::__private::check_opt_outs(&scenario).map_err(|problem| format!("{}: without: {problem}", file.display()))?;
     Ok(match recovery {
@@ -80,7 +81,7 @@ fn note_on(cluster: &crate::cluster::Description) -> String {
     if cluster.file_system() == FileSystemKind::Journalling && has_servers {
         lines.push("Note: this file system hides a tail of zeros, a retried fsync and a lost rename. Remove the key file_system.".to_owned());
     }
-    if cluster.workload.machines == 0 && has_servers {
+    if cluster.workload.machines == 0 && has_servers && cluster.workload.has_clients() {
         lines.push("Note: clients run on the machines of the servers, so their connections never break. Set workload.machines.".to_owned());
     }
     if cluster.waits_until_ready() && cluster.first_starts.is_none_or(|seeds| seeds == FirstStarts::Some) {

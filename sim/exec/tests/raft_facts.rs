@@ -141,3 +141,49 @@ fn a_wrong_key_is_named() {
         assert!(error.contains(part), "{error}");
     }
 }
+
+#[test]
+fn a_file_with_facts_needs_no_workload() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let scenario = |keys: &str, term: &str| {
+        let text = format!(
+            "nodes = 2\ntimeout = '100ms'\ncommand = 'sh -c \"echo raft-fact: leader term={term} :end; sleep 999\"'"
+        );
+        fs::create_dir_all(folder())
+            .and_then(|()| fs::write(folder().join("idle.toml"), format!("{text}\n{keys}")))
+            .expect("a file");
+        sim_exec::scenario(folder().join("idle.toml"))
+    };
+    sim::check(&scenario("raft = 'facts'", "{id}").expect("it is valid"), 3);
+    let run = sim::run_seed(&scenario("raft = 'facts'", "1").expect("it is valid"), 0).expect("the plan is valid");
+    assert_eq!(run.failure.expect("two leaders").checker, "election_safety");
+    for keys in ["", "raft = 'facts'\nready = true"] {
+        assert!(scenario(keys, "1").is_err_and(|problem| problem.contains("workload")), "{keys}");
+    }
+}
+
+#[test]
+#[ignore = "needs three-ways in PATH: see .ci/check"]
+fn three_bugs_of_a_raft_show_in_its_facts() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let found = |bug: &str, seeds: u64| {
+        let text = fs::read_to_string("../../tests/three-ways/cluster.toml")
+            .expect("it exists")
+            .replace(" none\"", &format!(" {bug}\""));
+        fs::create_dir_all(folder()).and_then(|()| fs::write(folder().join("three-ways.toml"), text)).expect("a file");
+        let scenario = sim_exec::scenario(folder().join("three-ways.toml")).expect("it is valid");
+        let light = (0..).filter(|seed| scenario.plan(*seed).bursts.is_empty()).take(seeds as usize);
+        light
+            .into_iter()
+            .find_map(|seed| sim::run_seed(&scenario, seed).expect("the plan is valid").failure)
+            .map(|it| it.checker)
+    };
+    assert_eq!(found("none", 2), None);
+    assert_eq!(found("ComparesTerms", 50).as_deref(), Some("election_restriction"));
+    assert_eq!(found("TruncatesAfterAppend", 50).as_deref(), Some("promises"));
+    assert_eq!(found("CommitsEarlierTerms", 50).as_deref(), Some("commit_rule"));
+}

@@ -41,6 +41,9 @@ struct Args {
     /// Check the standard input for `raft-fact:` lines, or as --raft says, and copy it to the standard output
     #[arg(long, conflicts_with_all = OF_HISTORIES, conflicts_with = "json")]
     tee: bool,
+    /// Say that no fact of Raft is missing, and that those of each server are in order; more rules then apply
+    #[arg(long, conflicts_with_all = OF_HISTORIES)]
+    all_lines: bool,
     /// Switch off this rule of Raft, such as one_vote; can be repeated, or comma-separated
     #[arg(long, value_name = "CHECKER", value_delimiter = ',', conflicts_with_all = OF_HISTORIES)]
     without: Vec<String>,
@@ -82,7 +85,7 @@ pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
         }
         Err(error) => return Err(usage_error(&error)),
     };
-    if args.raft.is_some() || !args.pattern.is_empty() || args.tee {
+    if args.raft.is_some() || !args.pattern.is_empty() || args.tee || args.all_lines {
         let standard_input = [PathBuf::from("-")];
         if args.tee && !args.file.is_empty() && !args.file.contains(&standard_input[0]) {
             return Err("--tee copies the standard input, so name no file, or also the file -".to_owned());
@@ -92,6 +95,7 @@ pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
             library: args.raft.as_deref().unwrap_or("facts"),
             patterns: &args.pattern,
             without: &args.without,
+            has_all_lines: args.all_lines,
             copies_input: args.tee,
             as_json: args.json,
         });

@@ -4,6 +4,7 @@
 //! have only one class of faults, and others have combinations that would be lost in a run with all classes on.
 
 mod aimed_errors;
+pub(crate) mod around_facts;
 mod busy_operator;
 mod compound_writes;
 mod cuts;

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use sim::faults::{Effect, Fault, Step};
+use sim::faults::{Effect, Fault, Step, WriteError};
 use sim::fs::{self, File};
 use sim::linearizability::Outcome;
 use sim::program::{Node, Process, Request};
@@ -89,6 +89,23 @@ fn after_a_disk_error_a_program_may_return_at_any_time_but_panic_only_at_once() 
         Ok(())
     });
     assert!(late.unwrap().detail.contains("it is too late"));
+}
+
+#[test]
+fn a_blocking_sync_returns_the_error_of_its_disk() {
+    let fault = Fault::new(NodeSet(1), Effect::FailWrites { error: WriteError::Io, down_ns: 0 }, 50_000_000);
+    assert_ends(failure_under(fault, async |node| {
+        let file = fs::blocking::File::create("file")?;
+        let fails = file.sync_all().is_err();
+        node.sleep(100 * MS).await;
+        node.stop(if fails && file.sync_all().is_ok() { "the end" } else { "another result" });
+        Ok(())
+    }));
+    let panics = failure_under(fault, async |_| {
+        fs::blocking::File::create("file")?.sync_all().expect("the disk works");
+        std::future::pending().await
+    });
+    assert_eq!(panics, None);
 }
 
 #[test]

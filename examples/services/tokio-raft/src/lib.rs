@@ -28,11 +28,11 @@ pub async fn serve(directory: impl AsRef<Path>, address: &str, members: &[impl A
     let mut tasks = JoinSet::new();
     tasks.spawn(network::accept_all(TcpListener::bind(address).await?, events.clone()));
 
-    let mut outboxes = Vec::new();
-    for (peer, member) in members.iter().map(AsRef::as_ref).filter(|member| *member != address).enumerate() {
+    let (members, mut outboxes) = (Vec::from_iter(members.iter().map(AsRef::as_ref)), Vec::new());
+    for (peer, member) in members.iter().copied().filter(|member| *member != address).enumerate() {
         let outbox = network::Outbox::new(None);
         tasks.spawn(network::call_peer(peer, member.to_owned(), outbox.subscribe(), events.clone()));
         outboxes.push(outbox);
     }
-    Raft::new(address.to_owned(), storage, outboxes).run(inbox).await
+    Raft::new(address.to_owned(), &members, storage, outboxes).run(inbox).await
 }

@@ -54,7 +54,10 @@ fn election_deadline() -> Instant {
 }
 
 impl Raft {
-    pub fn new(name: String, storage: Storage, outboxes: Vec<Outbox>) -> Self {
+    pub fn new(name: String, members: &[&str], storage: Storage, outboxes: Vec<Outbox>) -> Self {
+        let (term, vote, last) = (storage.term(), storage.vote(), storage.last_entry());
+        info!("raft-fact: started server={name} term={term} vote={vote:?} {last} :end");
+        info!("raft-fact: members voters={members:?} :end");
         let peer = |outbox| Peer { outbox, has_voted: false, next_index: 1, match_index: 0 };
         Self {
             name,
@@ -145,7 +148,7 @@ impl Raft {
         self.storage.store(vec![Record::Term(term), Record::Vote(candidate.clone())]).await?;
         (self.role, self.deadline) = (Role::Candidate, election_deadline());
         info!("raft-fact: candidate term={term} :end");
-        info!("raft-fact: voted term={term} for={candidate} :end");
+        info!("raft-fact: voted term={term} for={candidate} {} :end", self.storage.last_entry());
 
         let (last_index, last_term) = (self.storage.last_index(), self.storage.last_term());
         let request = Request::Vote(RequestVote { term, candidate, last_index, last_term });
@@ -165,7 +168,7 @@ impl Raft {
             return Ok(Outcome::Refused);
         }
         self.storage.store(vec![Record::Vote(candidate.clone())]).await?;
-        info!("raft-fact: voted term={term} for={candidate} :end");
+        info!("raft-fact: voted term={term} for={candidate} {} :end", self.storage.last_entry());
         self.deadline = election_deadline();
         Ok(Outcome::Voted)
     }
@@ -179,9 +182,9 @@ impl Raft {
         if 1 + self.peers.iter().filter(|peer| peer.has_voted).count() < self.quorum() {
             return Ok(());
         }
-        let (term, last_index, last_term) = (self.storage.term(), self.storage.last_index(), self.storage.last_term());
+        let (term, last_index) = (self.storage.term(), self.storage.last_index());
         self.role = Role::Leader;
-        info!("raft-fact: leader term={term} last_index={last_index} last_term={last_term} :end");
+        info!("raft-fact: leader term={term} {} :end", self.storage.last_entry());
         for peer in &mut self.peers {
             (peer.next_index, peer.match_index) = (last_index + 1, 0);
         }
@@ -256,6 +259,8 @@ impl Raft {
             self.append(previous_index + 1 + known, entries.split_off(known)).await?;
         }
         self.commit_up_to(commit_index.min(match_index));
+        let (entry_term, last) = (self.storage.log()[match_index].term, self.storage.last_index());
+        info!("raft-fact: acknowledged index={match_index} term={entry_term} in_term={term} last_index={last} :end");
         Ok(Outcome::Matched(match_index))
     }
 

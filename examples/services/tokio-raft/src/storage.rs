@@ -98,4 +98,9 @@ impl Storage {
     pub fn last_term(&self) -> u64 {
         self.log[self.last_index()].term
     }
+
+    /// Two fields of a fact.
+    pub fn last_entry(&self) -> String {
+        format!("last_index={} last_term={}", self.last_index(), self.last_term())
+    }
 }

@@ -6,16 +6,19 @@ use std::time::Duration;
 use sim::{Campaign, Nemesis, Test};
 use tokio_raft::Client;
 
-const MEMBERS: [&str; 3] = ["raft-1:7000", "raft-2:7000", "raft-3:7000"];
+fn members() -> Vec<String> {
+    (1..=sim::script::host_count("raft")).map(|number| format!("raft-{number}:7000")).collect()
+}
 
 async fn serve(number: u8) -> io::Result<()> {
-    tokio_raft::serve("/", &format!("raft-{number}:7000"), &MEMBERS).await
+    tokio_raft::serve("/", &format!("raft-{number}:7000"), &members()).await
 }
 
 fn cluster(serve: impl AsyncFn(u8) -> io::Result<()> + Send + Sync + 'static) -> Test {
     Test::new()
-        .hosts("raft", 3, serve)
-        .workload(|| Client::new(&MEMBERS), Client::put, Client::get)
+        .hosts("raft", 5, serve)
+        .sizes("raft", &[3, 3, 4, 5])
+        .workload(|| Client::new(&members()), Client::put, Client::get)
         .faults(Nemesis::raft())
         .raft_facts()
         .timeout(Duration::from_millis(300))
@@ -41,7 +44,7 @@ async fn serve_without_votes(number: u8) -> io::Result<()> {
 /// Call `check` instead of `expect_failure` to see the report of a failing seed.
 #[test]
 fn a_vote_that_a_crash_forgets_is_found() {
-    assert_eq!(cluster(serve_without_votes).expect_failure(1_000).checker, "one_vote");
+    assert_eq!(cluster(serve_without_votes).expect_failure(100).checker, "promises");
 }
 
 #[test]
@@ -49,7 +52,7 @@ fn a_vote_that_a_crash_forgets_is_found() {
 fn detection_rates() {
     let campaign = Campaign { seeds: 0..300, jobs: 2, fail_fast: false };
     let report = campaign.run(&cluster(serve_without_votes).scenario("hosts"), |_| true).expect("valid plans");
-    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "one_vote").count();
-    println!("rate: tokio-raft/forgotten-vote one_vote {found} {}", report.runs);
+    let found = report.failures.iter().filter(|(_, failure)| failure.checker == "promises").count();
+    println!("rate: tokio-raft/forgotten-vote promises {found} {}", report.runs);
     assert!(found > 0);
 }

@@ -1,9 +1,9 @@
 //! The roles of Raft.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The role of a Raft node.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
     /// Follows a leader, and answers candidates.

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use sim::NodeId;
 use sim::subject::Deployment;
 
+use super::rounds::Runs;
 use super::tasks::check_headers;
 use super::{Description, Machine, Operation, Protocol, Role, Span, Workload, fill, split};
 use crate::kernel::{WRITABLE, is_below};
@@ -108,7 +109,23 @@ impl Description {
         if let Some(path) = self.share.iter().find(|path| !self.real_dir().join(path).exists()) {
             return Err(format!("share: {path} does not exist"));
         }
-        self.workload.check()?;
+        match self.workload.has_clients() {
+            true => self.workload.check()?,
+            false if self.raft.is_none() => {
+                return Err(
+                    "missing field `workload`: without it, only the key `raft` gives something to check".to_owned()
+                );
+            }
+            false if self.waits_until_ready() => {
+                return Err(
+                    "workload: a set-up or `ready` needs one, since a server is ready once it answers".to_owned()
+                );
+            }
+            false if self.faults.runs() == Runs::Dense => {
+                return Err("faults.runs: dense runs need a workload".to_owned());
+            }
+            false => {}
+        }
         check_ids("workload.nodes", self.workload.nodes.as_ref(), self.nodes)?;
         check_names("operation.name", self.operation.iter().filter_map(|operation| operation.name.as_ref()))?;
         for operation in &self.operation {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::__private::ShortPlans;
+use sim::__private::{ShortPlans, add_faults_around_facts};
 use sim::choices::Choices;
 use sim::faults::{Effect, Fault, Moment, Step, WriteError};
 use sim::plan::{DiskPlan, Network, Plan, RecoveryPhase};
@@ -242,7 +242,7 @@ impl Faults {
         Ok(())
     }
 
-    fn runs(&self) -> Runs {
+    pub(super) fn runs(&self) -> Runs {
         self.runs.unwrap_or(if self.planned.is_empty() { Runs::Mixed } else { Runs::Light })
     }
 
@@ -304,9 +304,10 @@ impl Cluster {
         // A light run is the same whether others are dense or not.
         let own = &mut Choices::new(choice.clone().below(u64::MAX)).plan();
         let short_plans = self.0.draw_short_plans(choice);
-        let is_dense = faults.runs().is_dense(own) && short_plans.is_none();
+        let is_dense = faults.runs().is_dense(own) && short_plans.is_none() && workload.has_clients();
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
-        let (mut classes, clients) = (self.0.fault_classes(), u64::from(workload.clients()));
+        let (mut classes, clients) =
+            (self.0.fault_classes(), u64::from(workload.clients()) * u64::from(workload.has_clients()));
         let is_upgrade = |class: &FaultClass| *class == FaultClass::RollingUpgrade && self.0.has_upgrade();
         if let Some(few) =
             (is_dense && classes.len() > FEW_CLASSES).then(|| focus::draw(&classes, self.0.nodes, own)).flatten()
@@ -337,6 +338,9 @@ impl Cluster {
 
         // Only facts show who leads.
         let has_facts = self.0.raft.is_some();
+        if has_facts && !is_dense && !self.0.has_upgrade() {
+            add_faults_around_facts(&mut plan, &classes, *timeout_ns, own);
+        }
         plan.steps.retain(|timed| match timed.trigger().map(|trigger| trigger.moment) {
             Some(Moment::LeaderElected | Moment::LeaderCommits) => has_facts,
             moment => moment != Some(Moment::Disturbed),

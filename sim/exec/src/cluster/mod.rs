@@ -135,6 +135,7 @@ pub(crate) struct Description {
     excuse_aborts: Option<bool>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     choices: Alternatives,
+    #[serde(default)]
     pub(crate) workload: Workload,
     #[serde(default)]
     pub(crate) operation: Vec<OwnOperation>,

@@ -16,6 +16,9 @@ pub(crate) struct Raft {
     patterns: BTreeMap<String, Patterns>,
     /// A file of each server that is read besides its standard output and error.
     pub(crate) log_file: Option<String>,
+    /// True if a server writes each fact before any message that follows it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    all_lines: bool,
     /// Only stored files have this key and the next. If one is false, the file opts out of its stages.
     #[serde(skip_serializing_if = "Option::is_none")]
     catch_up: Option<bool>,
@@ -46,7 +49,7 @@ impl Raft {
         if self.all_voters == Some(false) {
             sim::__private::skip_stages(deployment, &["follow", "stable_leader", "failover"]);
         }
-        sim::__private::ask_for_raft_facts(deployment, &own, self.library.as_deref())
+        sim::__private::ask_for_raft_facts(deployment, &own, self.library.as_deref(), self.all_lines)
             .map_err(|problem| format!("raft: {problem}"))
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::Headers;
 
 /// What clients ask for, and how they say it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Workload {
     /// Tells it from the other workloads of its file.
@@ -76,13 +76,16 @@ fn default_keys() -> u16 {
     8
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Protocol {
     Redis,
     Http,
     Maelstrom,
     Program,
+    /// The file has no workload, and so no clients. Only the facts of a Raft are checked.
+    #[default]
+    None,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -130,6 +133,10 @@ pub(crate) enum ServedBy {
 }
 
 impl Workload {
+    pub(crate) fn has_clients(&self) -> bool {
+        self.protocol != Protocol::None
+    }
+
     pub(crate) fn clients(&self) -> u16 {
         self.clients.unwrap_or(3)
     }

@@ -121,6 +121,7 @@ impl Clients {
             }
             Protocol::Program if self.programs.begin(&request, machine, kernel)? => return Ok(()),
             Protocol::Program => "all copies of the client program are busy",
+            Protocol::None => "the cluster file has no workload",
             Protocol::Maelstrom => {
                 match job.and_then(|job| Some((job, self.maelstrom.begin(request.clone(), machine)?))) {
                     Some((job, line)) => {

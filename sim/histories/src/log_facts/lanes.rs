@@ -28,7 +28,7 @@ pub(super) struct Lane {
 impl Lane {
     /// Learns the server's name from its first vote as a candidate, which is for itself.
     pub(super) fn learn_name(&mut self, fact: &Fact) {
-        if self.name.is_none() && self.role == Some((Role::Candidate, fact.term)) {
+        if self.name.is_none() && fact.kind == Kind::Voted && self.role == Some((Role::Candidate, fact.term)) {
             self.name.clone_from(&fact.candidate);
         }
     }
@@ -45,7 +45,8 @@ impl Lane {
         let index = fact.index.unwrap_or(0);
         let length = self.log.len();
         match fact.kind {
-            Kind::Role(role) => {
+            Kind::Started | Kind::Role(_) => {
+                let role = if let Kind::Role(role) = fact.kind { role } else { Role::Follower };
                 let before = self.role.replace((role, fact.term));
                 if before != self.role {
                     change.role = Some(role);
@@ -57,6 +58,9 @@ impl Lane {
                 }
             }
             Kind::Handover => trace.remark(|| format!("{node}: hands over")),
+            Kind::Wiped => self.log.clear(),
+            Kind::Acknowledged => {}
+            Kind::Members => trace.remark(|| format!("{node}: uses the voters {:.200}", fact.shown_members())),
             Kind::Voted if candidate.is_some() => change.voted_for = candidate,
             Kind::Voted => {
                 trace.remark(|| format!("{node}: votes for {:.80}", fact.candidate.as_deref().unwrap_or("")));

@@ -13,11 +13,12 @@ use self::lanes::Lane;
 use self::naming::Naming;
 use crate::raft_facts::{Checker, Fact, Kind, Patterns, Reader};
 use sim_engine::base::{NodeId, PerHost};
+use sim_engine::model::plan::FactKind;
 use sim_engine::simulator::subject::AnyPlan;
 use sim_engine::simulator::trace::Trace;
-use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_engine::simulator::trace::fact_counts::{FactCounts, Lines};
 use sim_engine::simulator::trace::quotes::{Place, Quote, Speaker};
-use sim_engine::simulator::world::{Contradiction, FactReader, Says, Statement};
+use sim_engine::simulator::world::{Contradiction, FactReader, Statement};
 
 #[derive(Clone, Debug)]
 struct LogFacts {
@@ -44,10 +45,13 @@ struct Server {
 /// The reader for a run of `plan`.
 pub(crate) fn reader(plan: &AnyPlan) -> Box<dyn FactReader> {
     let patterns = Patterns::of(plan.settings.raft_patterns());
+    // A real server may buffer its output. The simulator hears all other lines at once, if it was asked to listen.
+    let is_timely =
+        plan.settings.deployment.as_ref().map_or(plan.subject().options.has_raft_facts, |it| it.has_all_lines);
     let server =
         Server { reader: Reader::new(&patterns), naming: Naming::default(), lane: Lane::default(), has_stated: false };
     Box::new(LogFacts {
-        checker: Checker::new(&patterns, true),
+        checker: Checker::new(&patterns, if is_timely { Lines::Timely } else { Lines::InOrder }),
         nodes: plan.nodes,
         servers: PerHost::from_fn(plan.nodes, |_| server.clone()),
         first_group: None,
@@ -101,17 +105,21 @@ impl FactReader for LogFacts {
         if is_of_first_group && trace.is_recording() {
             self.show(node, &fact, trace);
         }
-        let says = match fact.kind {
-            Kind::Role(role) => Says::Role(role),
-            Kind::Handover => Says::Handover,
-            Kind::Appended => Says::Appended,
-            Kind::Committed => Says::Committed,
-            Kind::Applied => Says::Applied,
-            Kind::Snapshot => Says::Snapshot,
-            _ => Says::Other,
+        let kind = match fact.kind {
+            Kind::Started | Kind::Wiped => FactKind::Started,
+            Kind::Role(role) => FactKind::Role(role),
+            Kind::Voted => FactKind::Voted,
+            Kind::Appended => FactKind::Appended,
+            Kind::Acknowledged => FactKind::Acknowledged,
+            Kind::Committed => FactKind::Committed,
+            Kind::Applied => FactKind::Applied,
+            Kind::Snapshot => FactKind::Snapshot,
+            Kind::Members => FactKind::Members,
+            Kind::Handover => FactKind::Handover,
+            other => unreachable!("{other:?} is no fact"),
         };
         let (Fact { term, index, group, .. }, quote) = self.latest.insert((fact, quote));
-        Some(Statement { says, term: *term, index: *index, group, is_of_first_group, line: &quote.text })
+        Some(Statement { kind, term: *term, index: *index, group, is_of_first_group, line: &quote.text })
     }
 
     fn end_process(&mut self, node: NodeId, trace: &mut Trace) {
@@ -121,6 +129,10 @@ impl FactReader for LogFacts {
         if std::mem::take(&mut server.has_stated) {
             server.lane.forget(node, trace);
         }
+    }
+
+    fn damage_disk(&mut self, node: NodeId) {
+        self.checker.damage_disk(node.index());
     }
 
     fn end_run(&mut self) {

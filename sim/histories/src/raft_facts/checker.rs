@@ -1,7 +1,7 @@
 //! Compares the facts of all servers of a cluster.
 //!
-//! Only two lines that contradict each other are a violation. No rule needs a clock, or the order of two servers'
-//! lines, so runs and log files have the same rules.
+//! No rule needs a clock. Those that are called here fail only if two lines contradict each other, so they apply to any
+//! lines. `ordered.rs` has the rules that need to [know more](Lines).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,10 +11,13 @@ use super::counts;
 use super::elections::Elections;
 use super::entries::Entries;
 use super::fact::{Fact, Kind};
+use super::ordered::{Line, Ordered};
 use super::reader::Patterns;
+use super::restriction::Restriction;
 use super::results::{Doubt, Results};
 use super::sequence::{Reading, Sequence, Unreadable, Win};
 use sim_engine::base::{Role, visible};
+use sim_engine::simulator::trace::fact_counts::Lines;
 use sim_engine::simulator::trace::quotes::Quote;
 
 /// The rules for one Raft group.
@@ -25,12 +28,17 @@ struct Group {
     elections: Elections,
     entries: Entries,
     completeness: Completeness,
+    restriction: Restriction,
+    ordered: Ordered,
 }
 
 /// The names of the hosts must be [in use](sim_engine::base::Names::enter) during all calls.
 #[derive(Clone, Debug)]
 pub struct Checker {
     reading: Reading,
+    lines: Lines,
+    /// The sources whose disks a fault has damaged.
+    damaged: Vec<usize>,
     groups: BTreeMap<Option<String>, Group>,
     /// How often each source has been interrupted.
     interruptions: Vec<u64>,
@@ -38,10 +46,22 @@ pub struct Checker {
 }
 
 impl Checker {
-    /// `has_all_lines` says that it gets all lines of each server, in order.
-    pub fn new(patterns: &Patterns, has_all_lines: bool) -> Self {
-        let reading = Reading::new(patterns, has_all_lines);
-        Self { reading, groups: BTreeMap::new(), interruptions: Vec::new(), results: Results::default() }
+    /// `lines` says what is known of the lines that it gets.
+    pub fn new(patterns: &Patterns, lines: Lines) -> Self {
+        let (damaged, groups, interruptions, results) = Default::default();
+        Self {
+            reading: Reading::new(patterns, lines >= Lines::InOrder),
+            lines,
+            damaged,
+            groups,
+            interruptions,
+            results,
+        }
+    }
+
+    /// From now on, the servers of `source` may break their promises.
+    pub(crate) fn damage_disk(&mut self, source: usize) {
+        self.damaged.extend((!self.damaged.contains(&source)).then_some(source));
     }
 
     /// Called when the process of `source` ends, or one of its lines cannot be read. Later lines take nothing from
@@ -59,6 +79,8 @@ impl Checker {
 
     fn skip(&mut self, quote: &Quote, problem: &str) {
         self.interrupt(quote.speaker.source);
+        // It may have been a vote or an acknowledgement.
+        self.lines = self.lines.min(Lines::InOrder);
         self.results.counts.unreadable.count(&|| format!("{}: {}", visible(problem), quote.shown()));
     }
 
@@ -66,7 +88,7 @@ impl Checker {
     /// fact.
     pub fn take(&mut self, quote: &Arc<Quote>, fact: &mut Fact) -> bool {
         if let Some(why) = fact.kind.cut() {
-            counts::count(&mut self.results.counts, fact, quote.speaker.host());
+            counts::count(&mut self.results.counts, fact, &quote.speaker);
             self.skip(quote, why);
             return false;
         }
@@ -85,8 +107,18 @@ impl Checker {
             Some(Ok(win)) => win,
             None => Win::Certain,
         };
-        counts::count(&mut results.counts, fact, speaker.host());
-        if !fact.kind.is_fact() {
+        counts::count(&mut results.counts, fact, speaker);
+        match speaker.server {
+            _ if !fact.kind.is_fact() && fact.kind != Kind::Follows => return false,
+            Some(server) if self.lines >= Lines::InOrder => {
+                let is_damaged = self.damaged.contains(&speaker.source);
+                group.ordered.take(Line { fact, quote, server, interruptions, is_damaged }, self.lines, results);
+            }
+            Some(_) => {}
+            None => self.lines = self.lines.min(Lines::InOrder),
+        }
+        results.counts.lines = results.counts.lines.max(self.lines);
+        if fact.kind == Kind::Follows {
             return false;
         }
         if speaker.server.is_none() && matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) {
@@ -109,6 +141,7 @@ impl Checker {
             group.judge_sole_voters(&mut self.results);
             group.elections.finish(&mut self.results);
             group.completeness.finish(&mut self.results);
+            group.ordered.finish(self.lines, &self.interruptions, &mut self.results);
         }
     }
 }
@@ -122,6 +155,9 @@ impl Group {
                 let line =
                     if let Win::After(request) = win { (request, Origin::Request) } else { (quote, Origin::Stated) };
                 self.completeness.leads(term, fact, line, results);
+                if let Some(name) = quote.speaker.name().or(self.elections.own_vote(term)) {
+                    self.restriction.take((term, name), (fact, true), quote, results);
+                }
             }
             // A leader that names itself adds nothing to its win, which may be unproven.
             (Kind::Role(_) | Kind::NamesLeader, Some(term), _, Some(leader))
@@ -129,7 +165,11 @@ impl Group {
             {
                 self.elections.names_leader(term, leader, quote, results);
             }
-            (Kind::Voted, Some(term), _, Some(candidate)) => self.elections.voted(term, candidate, quote, results),
+            (Kind::Voted, Some(term), _, Some(candidate)) => {
+                self.elections.voted(term, candidate, quote, results);
+                let is_own = quote.speaker.name() == Some(candidate);
+                self.restriction.take((term, candidate), (fact, is_own), quote, results);
+            }
             (Kind::Appended, Some(term), Some(index), _) => {
                 self.entries.appended((index, term), fact, quote, results);
                 self.completeness.appended((index, term), fact, quote, results);

@@ -83,6 +83,11 @@ impl Elections {
         });
     }
 
+    /// The name for which the leader of `term` has voted.
+    pub(super) fn own_vote(&self, term: u64) -> Option<&str> {
+        self.0.get(&term)?.own_vote()
+    }
+
     /// A line by which another server than that of `win` leads `term`.
     pub(super) fn rival_of(&self, term: u64, win: &Quote) -> Option<&Quote> {
         let known = self.0.get(&term)?;

@@ -1,6 +1,6 @@
 //! What a server can say, and the format in which it does: `raft-fact: leader term=3 :end`.
 
-use sim_engine::base::{Fingerprint, Role};
+use sim_engine::base::{Fingerprint, Role, visible};
 
 pub(super) const BEGIN: &str = sim_engine::base::logs::FACT_BEGINS;
 /// It is a word of its own, so that the text after a cut is not taken for it.
@@ -9,9 +9,17 @@ pub(super) const NO_END: &str = "it does not end with ` :end`";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
+    /// The server has loaded its state.
+    Started,
+    /// It has lost its disk on purpose, or has got an earlier copy.
+    Wiped,
     Role(Role),
     Voted,
     Appended,
+    /// It tells its leader that it has the log up to an index.
+    Acknowledged,
+    /// It uses a configuration.
+    Members,
     Committed,
     Applied,
     Snapshot,
@@ -32,6 +40,8 @@ pub enum Kind {
     Asks,
     /// The server names the leader of a term, and keeps its role.
     NamesLeader,
+    /// The server follows a leader, and does not say in which term.
+    Follows,
     /// A reply has raised the server's term. Up to version 3.2, etcd then names its sender as the leader.
     HearsReply,
     // The rest are remains of facts. They are only counted.
@@ -50,6 +60,8 @@ pub(super) struct Form {
     optional: &'static [&'static str],
 }
 
+/// What stands for no server.
+const NOBODY: [&str; 6] = ["", "-1", "none", "null", "nil", "<nil>"];
 const LAST: &[&str] = &["last_index", "last_term"];
 const fn role(name: &'static str, role: Role) -> Form {
     Form { name, kind: Kind::Role(role), needed: &["term"], optional: LAST }
@@ -60,11 +72,20 @@ pub(super) const FORMS: &[Form] = &[
     role("candidate", Role::Candidate),
     role("pre-candidate", Role::PreCandidate),
     Form { optional: &["leader", "last_index", "last_term"], ..role("follower", Role::Follower) },
-    Form { name: "voted", kind: Kind::Voted, needed: &["term", "for"], optional: &[] },
+    Form { name: "voted", kind: Kind::Voted, needed: &["term", "for"], optional: LAST },
     Form { name: "appended", kind: Kind::Appended, needed: &["index", "term"], optional: &["previous_term", "digest"] },
+    Form {
+        name: "acknowledged",
+        kind: Kind::Acknowledged,
+        needed: &["index", "in_term"],
+        optional: &["term", "last_index"],
+    },
     Form { name: "committed", kind: Kind::Committed, needed: &["index"], optional: &["term", "in_term"] },
     Form { name: "applied", kind: Kind::Applied, needed: &["index"], optional: &["term", "in_term", "digest"] },
     Form { name: "snapshot", kind: Kind::Snapshot, needed: &["index"], optional: &["term", "in_term"] },
+    Form { name: "started", kind: Kind::Started, needed: &["term"], optional: &["vote", "last_index", "last_term"] },
+    Form { name: "wiped", kind: Kind::Wiped, needed: &[], optional: &[] },
+    Form { name: "members", kind: Kind::Members, needed: &["voters"], optional: &["outgoing", "index"] },
     Form { name: "handover", kind: Kind::Handover, needed: &["term"], optional: &[] },
     Form { name: "new-cluster", kind: Kind::NewCluster, needed: &[], optional: &[] },
 ];
@@ -79,6 +100,7 @@ pub(super) const CONTEXTS: &[Form] = &[
 pub(super) const OF_LIBRARIES: &[Form] = &[
     Form { name: "asks", kind: Kind::Asks, needed: &[], optional: &["term", "last_index", "last_term"] },
     Form { name: "names", kind: Kind::NamesLeader, needed: &["term", "leader"], optional: &[] },
+    Form { name: "follows", kind: Kind::Follows, needed: &["leader"], optional: &[] },
     Form { name: "hears", kind: Kind::HearsReply, needed: &["term", "leader"], optional: &[] },
 ];
 
@@ -124,6 +146,40 @@ impl Form {
     }
 }
 
+/// The names in the fields `voters` and `outgoing`.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(super) struct Members {
+    pub(super) voters: Option<Vec<String>>,
+    pub(super) outgoing: Option<Vec<String>>,
+}
+
+/// The name of a server, without what `{:?}` puts around it.
+fn plain_name(text: &str) -> &str {
+    let inner = text.strip_prefix("Some(").and_then(|rest| rest.strip_suffix(')')).unwrap_or(text);
+    inner.trim_matches(['"', '\'', '\\'])
+}
+
+/// Reads `a,b`, and lists as languages print them, such as `["a", "b"]` or `[a b]`.
+fn names_in(list: &str) -> Vec<String> {
+    let inner = |(open, close)| list.strip_prefix(open)?.strip_suffix(close);
+    let items = BRACKETS.into_iter().find_map(inner).unwrap_or(list).split([',', ' ']).map(plain_name);
+    items.filter(|name| !name.is_empty()).map(str::to_owned).collect()
+}
+
+const BRACKETS: [(char, char); 2] = [('[', ']'), ('{', '}')];
+
+/// The length of the first field of `text`. It ends at a space, except within the brackets of a list.
+fn field_length(text: &str) -> usize {
+    let word_end =
+        |from: usize| text[from..].find(|c: char| c.is_ascii_whitespace()).map_or(text.len(), |it| from + it);
+    let (name, value) = text[..word_end(0)].split_once('=').unwrap_or_default();
+    let is_list = ["voters", "outgoing"].iter().any(|list| list.eq_ignore_ascii_case(name));
+    let close = BRACKETS.into_iter().find(|(open, _)| is_list && value.starts_with(*open)).map(|(_, close)| close);
+    // An IPv6 address has brackets too, but no space follows them.
+    let ends = close.into_iter().flat_map(|close| text.match_indices(close)).map(|(place, _)| place + 1);
+    ends.into_iter().find(|end| word_end(*end) == *end).unwrap_or_else(|| word_end(0))
+}
+
 /// A field is `None` if the server has not stated it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fact {
@@ -143,13 +199,18 @@ pub struct Fact {
     pub digest: Option<u64>,
     /// The server's own name for the candidate.
     pub candidate: Option<String>,
+    /// True if it has the field `vote`. Without a `candidate`, the server then has no vote.
+    pub(super) states_vote: bool,
     /// Its name for the leader of `term`.
     pub leader: Option<String>,
+    pub(super) members: Option<Box<Members>>,
     /// True if `server` or `cluster` is an id that a library has printed. Two servers may have the same by mistake, and
     /// the servers of one cluster different ones.
     pub(crate) has_library_id: bool,
     /// True if a pattern has found it.
     pub(super) is_matched: bool,
+    /// True if that was a pattern of a library. Libraries log their state before it is durable.
+    pub(super) is_of_library: bool,
     /// The user's patterns that have found it, its server or its group. Each has [a bit](super::reader::Own::bit).
     pub(super) own_patterns: u64,
     /// True if nothing follows its term in its line.
@@ -171,9 +232,12 @@ impl Fact {
             last_term: None,
             digest: None,
             candidate: None,
+            states_vote: false,
             leader: None,
+            members: None,
             has_library_id: false,
             is_matched: false,
+            is_of_library: false,
             own_patterns: 0,
             ends_with_term: false,
         }
@@ -185,7 +249,12 @@ impl Fact {
 
     /// Reads the `text` between the two markers.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let mut words = text.split_ascii_whitespace();
+        let mut rest = text.trim_ascii_start();
+        let mut words = std::iter::from_fn(|| {
+            let (word, after) = rest.split_at(field_length(rest));
+            rest = after.trim_ascii_start();
+            Some(word).filter(|word| !word.is_empty())
+        });
         let form = Form::named(words.next().unwrap_or_default(), &[FORMS])?;
         let mut fact = Self::new(form.kind);
         for word in words {
@@ -199,19 +268,33 @@ impl Fact {
     pub(super) fn set(&mut self, field: &str, value: &str) -> Result<(), String> {
         let number = || match value {
             // Logs that count from 0 say so for "no entry".
-            "-1" if matches!(field, "previous_term" | "last_index" | "last_term") => Ok(0),
+            "-1" if matches!(field, "previous_term" | "last_index" | "last_term")
+                || self.kind == Kind::Acknowledged =>
+            {
+                Ok(0)
+            }
             _ => value.parse().map_err(|_| format!("`{field}={value:.40}` is no number from 0 to 2^64 - 1")),
         };
-        let is_nobody = || ["", "-1", "none", "null", "nil"].iter().any(|word| word.eq_ignore_ascii_case(value));
+        let name = || plain_name(value).to_owned();
+        let is_nobody = || NOBODY.iter().any(|word| word.eq_ignore_ascii_case(plain_name(value)));
         let was_set = match field {
             "leader" if is_nobody() => false,
+            "vote" => {
+                self.candidate = (!is_nobody()).then(name);
+                std::mem::replace(&mut self.states_vote, true)
+            }
+            "voters" => self.members.get_or_insert_default().voters.replace(names_in(value)).is_some(),
+            "outgoing" => {
+                let names = if is_nobody() { Vec::new() } else { names_in(value) };
+                self.members.get_or_insert_default().outgoing.replace(names).is_some()
+            }
             _ if value.is_empty() => return Err(format!("`{field}` has no value")),
             "for" if is_nobody() => return Err(format!("`for={value}` is no vote")),
-            "server" => self.server.replace(value.to_owned()).is_some(),
+            "server" => self.server.replace(name()).is_some(),
             "cluster" => self.cluster.replace(value.to_owned()).is_some(),
-            "leader" => self.leader.replace(value.to_owned()).is_some(),
+            "leader" => self.leader.replace(name()).is_some(),
             "group" => self.group.replace(value.to_owned()).is_some(),
-            "for" => self.candidate.replace(value.to_owned()).is_some(),
+            "for" => self.candidate.replace(name()).is_some(),
             "digest" => self.digest.replace(Fingerprint::of(value)).is_some(),
             "index" => self.index.replace(number()?).is_some(),
             "term" => self.term.replace(number()?).is_some(),
@@ -233,6 +316,29 @@ impl Fact {
         self.form().name
     }
 
+    /// The term that the server is in, or has been in. A pre-candidate may name the next one.
+    pub(super) fn own_term(&self) -> Option<u64> {
+        match self.kind {
+            Kind::Role(Role::PreCandidate) => None,
+            Kind::Started | Kind::Role(_) | Kind::Voted => self.term,
+            Kind::Acknowledged => self.in_term,
+            _ => None,
+        }
+    }
+
+    /// The voters, and the outgoing ones.
+    pub fn shown_members(&self) -> String {
+        let lists = self.members.iter().flat_map(|members| [&members.voters, &members.outgoing]).flatten();
+        visible(
+            &lists.filter(|names| !names.is_empty()).map(|names| names.join(",")).collect::<Vec<_>>().join(" with "),
+        )
+    }
+
+    /// The term and the index of the server's last entry.
+    pub(super) fn last(&self) -> Option<(u64, u64)> {
+        self.last_term.zip(self.last_index)
+    }
+
     /// The name that the user gives to its cluster.
     pub(crate) fn stated_cluster(&self) -> Option<&String> {
         self.cluster.as_ref().filter(|_| !(self.kind == Kind::Cluster && self.has_library_id))
@@ -240,7 +346,13 @@ impl Fact {
 
     pub(super) fn check_needed(&self) -> Result<(), String> {
         let form = self.form();
-        let lacks = [("term", self.term.is_none()), ("index", self.index.is_none()), ("for", self.candidate.is_none())];
+        let lacks = [
+            ("term", self.term.is_none()),
+            ("index", self.index.is_none()),
+            ("in_term", self.in_term.is_none()),
+            ("for", self.candidate.is_none()),
+            ("voters", self.members.as_ref().is_none_or(|members| members.voters.is_none())),
+        ];
         match lacks.iter().find(|(field, lacks)| *lacks && form.needed.contains(field)) {
             Some((field, _)) => Err(format!("`{}` needs the field `{field}`", form.name)),
             None => Ok(()),

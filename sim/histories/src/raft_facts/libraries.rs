@@ -72,6 +72,7 @@ const HASHICORP: Table = &[
     ("candidate", "entering candidate state"),
     ("candidate", r"entering Candidate state(?: in term (?<term>\d+))?"),
     ("follower", "entering [fF]ollower state"),
+    ("follows", r#"entering follower state && leader-address(?:=|\\?": ?\\?")(?<leader>[\w.:\[\]-]+)"#),
     ("handover", "starting leadership transfer"),
     ("server", "(?<server>server-[0-9a-f-]{36}): "),
     ("server", r"Node at (?<server>[^0\[ ]\S*|\[[^:]\S*) \["),

@@ -7,30 +7,45 @@
 //! `fact.rs` has the format, `patterns.rs` and `libraries.rs` turn other lines into facts, and `counts.rs` says what
 //! they were enough for. `logs/` reads files and finds their speakers; in a run, `log_facts/` does. The checkers of
 //! state machines share `rules.rs`. The guide is `docs/raft-facts.md`.
+//!
+//! | What is known of the lines | Files with rules |
+//! |---|---|
+//! | nothing | `elections.rs`, `entries.rs`, `completeness.rs`, `restriction.rs` |
+//! | each server's are in order | `promises.rs`, `members.rs`, `following.rs`; `ordered.rs` calls them |
+//! | none is missing | `quorums.rs`, `commit_rule.rs` |
 
 // Only `check`, tests of services and real servers have patterns.
 #![cfg_attr(not(feature = "check"), allow(dead_code))]
 
 mod checker;
+mod commit_rule;
 mod completeness;
 mod counts;
 mod elections;
 mod entries;
 mod fact;
+mod following;
 #[cfg(feature = "patterns")]
 mod libraries;
 #[cfg(feature = "check")]
 pub mod logs;
+mod members;
+mod ordered;
 #[cfg(feature = "patterns")]
 mod patterns;
+mod promises;
+mod quorums;
 mod reader;
+mod restriction;
 mod results;
 mod sequence;
 #[cfg(all(test, feature = "check"))]
 mod tests;
+#[cfg(all(test, feature = "check"))]
+mod tests_of_order;
 
 pub use self::checker::Checker;
-pub use self::counts::RULES;
+pub use self::counts::{RULES, Rule, missing_facts};
 pub use self::fact::{Fact, Kind};
 pub use self::reader::Patterns;
 pub(crate) use self::reader::Reader;

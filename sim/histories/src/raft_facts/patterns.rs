@@ -89,7 +89,8 @@ impl Pattern {
         if parts.iter().any(|(part, captures)| part.may_be_cut(captures, line, is_cut)) {
             return Ok(Fact::cut("its last field may be cut, since the line does not go on or end as usual"));
         }
-        let mut fact = Fact { is_matched: true, own_patterns: self.own.unwrap_or(0), ..Fact::new(self.kind) };
+        let (is_of_library, own_patterns) = (self.own.is_none(), self.own.unwrap_or(0));
+        let mut fact = Fact { is_matched: true, is_of_library, own_patterns, ..Fact::new(self.kind) };
         let read = parts.iter().try_for_each(|(part, captures)| part.read(captures, line, &mut fact));
         fact.has_library_id = self.own.is_none() && (fact.server.is_some() || fact.cluster.is_some());
         match read {

@@ -6,16 +6,28 @@ use proptest::prelude::*;
 
 use super::{Checker, Fact, Kind, Patterns, Reader};
 use crate::property::property;
-use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_engine::simulator::trace::fact_counts::{FactCounts, Lines};
 use sim_engine::simulator::trace::quotes::{Place, Quote, Speaker};
 
 /// Each line begins with the number of its host. Returns the text of the first finding, or an empty one.
-fn check(patterns: &Patterns, has_all_lines: bool, lines: &[&str]) -> (String, FactCounts) {
-    let (mut checker, mut readers) = (Checker::new(patterns, has_all_lines), vec![Reader::new(patterns); 9]);
+fn check(patterns: &Patterns, is_in_order: bool, lines: &[&str]) -> (String, FactCounts) {
+    check_with(patterns, if is_in_order { Lines::InOrder } else { Lines::Any }, lines)
+}
+
+/// The lines `1 crashes` and `1 is damaged` stand for faults.
+pub(super) fn check_with(patterns: &Patterns, known: Lines, lines: &[&str]) -> (String, FactCounts) {
+    let (mut checker, mut readers) = (Checker::new(patterns, known), vec![Reader::new(patterns); 9]);
+    let mut all_names = vec![Vec::new(); 9];
     for line in lines {
         let source = usize::from(line.as_bytes()[0] - b'1');
+        match &line[2..] {
+            "crashes" => checker.interrupt(source),
+            "is damaged" => checker.damage_disk(source),
+            _ => {}
+        }
         for (fact, text) in readers[source].read(&line[2..], false) {
-            let names = fact.iter().filter_map(|fact| fact.server.clone()).collect();
+            fact.iter().filter_map(|fact| fact.server.clone()).for_each(|name| all_names[source] = vec![name]);
+            let names = all_names[source].clone();
             let is_stated = fact.as_ref().is_ok_and(|fact| !fact.has_library_id);
             let speaker = Arc::new(Speaker { source, sources: None, server: Some(source), names, is_stated });
             let quote = Arc::new(Quote { speaker, place: Place::Time(0), text });
@@ -37,7 +49,7 @@ fn finding(facts: &str) -> String {
     text
 }
 
-fn library(name: &str) -> Patterns {
+pub(super) fn library(name: &str) -> Patterns {
     let mut patterns = Patterns::default();
     patterns.add_library(name).expect("the library is known");
     patterns
@@ -49,6 +61,16 @@ fn lines_that_contradict_each_other_fail_in_any_order() {
         ("1 leader term=2", "2 Leader Term=2", "two leaders in term 2"),
         ("1 leader term=2 group=a", "2 leader group=a term=2", "two leaders in term 2"),
         ("1 voted term=2 for=b", "1 voted term=2 for=c", "after voting for"),
+        (
+            "1 voted term=3 for=b last_index=2 last_term=2",
+            "2 voted server=b term=3 for=b last_index=9 last_term=1",
+            "less up-to-date",
+        ),
+        (
+            "1 voted term=3 for=b last_index=5 last_term=2",
+            "2 leader server=b term=3 last_index=4 last_term=2",
+            "less up-to-date",
+        ),
         ("1 appended index=5 term=2 digest=a", "2 appended index=5 term=2 digest=b", "has had a different entry"),
         ("1 appended index=5 term=2 digest=a", "1 appended index=5 term=2 digest=b", "has had a different entry"),
         (
@@ -90,6 +112,10 @@ fn repeated_missing_and_late_lines_pass() {
         "1 committed index=2 term=2 in_term=4; 5 appended index=2 term=3 previous_term=1",
         "1 committed index=2 term=2 in_term=2; 2 appended index=3 term=3 previous_term=2; 2 appended index=2 term=2",
         "1 leader term=2 server=a; 2 follower term=2 leader=a; 3 follower term=2 leader=none; 3 follower term=3 leader=b",
+        "1 voted term=3 for=b last_index=9 last_term=1; 2 voted server=b term=3 for=b last_index=2 last_term=2",
+        // It repeats its vote for the leader.
+        "1 voted term=3 for=b last_index=3 last_term=3; 2 voted server=b term=3 for=b last_index=2 last_term=2",
+        "1 voted term=7 for=b; 1 started term=2 vote=none; 1 leader term=9; 1 follower term=8",
         // The followers may know the leader by any name.
         "1 leader term=2; 2 follower term=2 leader=b",
     ] {

@@ -29,6 +29,7 @@ use sim_engine::base::panics::text_of;
 use sim_engine::base::{Choice, NodeId};
 use sim_engine::simulator::context::{RemarkKind, RunContext};
 use sim_engine::simulator::subject::Options;
+use sim_engine::simulator::subject::System;
 
 /// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
 /// a tape moves it by nanoseconds. It is no round number, because timers are often due at round times.
@@ -81,6 +82,8 @@ struct State {
     io: OnceCell<Io>,
     exit: Exit,
     waits: Waits,
+    /// The test that this node is a host of.
+    system: OnceCell<System>,
     #[cfg(feature = "io")]
     threads: tokio::Threads,
 }
@@ -172,6 +175,7 @@ impl Executor {
             io: OnceCell::new(),
             exit: Exit::default(),
             waits: Waits::default(),
+            system: OnceCell::new(),
             #[cfg(feature = "io")]
             threads: tokio::Threads::default(),
         }))
@@ -217,6 +221,11 @@ impl Executor {
     #[cfg(all(feature = "io", feature = "tokio"))]
     pub(super) fn goes_on(&self) -> bool {
         self.0.phase.get() == Phase::Runs && !self.0.exit.has_happened.get()
+    }
+
+    #[cfg_attr(not(all(feature = "io", feature = "tokio")), allow(dead_code))]
+    pub(super) fn system(&self) -> &OnceCell<System> {
+        &self.0.system
     }
 
     pub(super) fn waits(&self) -> &Waits {

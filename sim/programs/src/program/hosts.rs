@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::map_requests::{self as map, MapAnswer, MapCommand};
+use super::operator::{Change, operate};
 use super::script::{Error, Faults, hosts_are_idle, may_go_on};
 use super::{Condition, Node, Program, View};
 use crate::program::io::drive::Drive;
@@ -16,7 +17,7 @@ use sim_engine::simulator::context::{Order, RunContext};
 use sim_engine::simulator::subject::{Options, System};
 
 /// One check of a condition may take so many of the longest timeouts. The condition must stay true for more than twice as long.
-const TIMEOUTS_IN_CHECK: u32 = 10;
+pub(super) const TIMEOUTS_IN_CHECK: u32 = 10;
 
 pub(crate) type Started<'a, T> = Pin<Box<dyn Future<Output = Result<T, Error>> + 'a>>;
 
@@ -39,6 +40,8 @@ pub enum Code {
     Client(Arc<dyn Start<Faults>>),
     /// With the time between two checks.
     Condition(Arc<dyn Start<()>>, Duration),
+    /// With the role whose members it changes, and the longest timeout.
+    Operator(Arc<dyn Start<Change>>, String, Duration),
     Workload(Arc<dyn Start<Node<System>>>),
 }
 
@@ -48,7 +51,7 @@ pub type AddedCode = (Code, &'static std::panic::Location<'static>);
 /// Why the condition of a host does not hold.
 #[derive(Debug, Default)]
 #[non_exhaustive]
-pub struct Problem(Option<String>);
+pub struct Problem(pub(super) Option<String>);
 
 impl View for Problem {}
 
@@ -101,6 +104,7 @@ impl Program for System {
         let all: &Vec<AddedCode> = system.0.code.0.downcast_ref().expect("a test has made the system");
         let (code, added_at) = &all[node.id().index()];
         node.executor().waits().added_at.set((!matches!(code, Code::Workload(_))).then_some(*added_at));
+        node.executor().system().get_or_init(|| system.clone());
         match code {
             _ if RunContext::process(node.id()).is_stopped => Ok(()),
             Code::Host(host, number) => host.start(*number).await.map_err(Error::report_of_host),
@@ -111,6 +115,10 @@ impl Program for System {
                 Ok(())
             }
             Code::Condition(condition, timeout) => watch(&node, &**condition, *timeout).await,
+            Code::Operator(change, role, timeout) => {
+                operate(&node, role, &**change, *timeout).await;
+                Ok(())
+            }
             Code::Workload(workload) => workload.start(node.clone()).await.map_err(|error| error.text),
         }
     }

@@ -22,6 +22,8 @@ mod local;
 #[doc(hidden)]
 pub mod map_requests;
 mod node;
+#[cfg(all(feature = "io", feature = "tokio"))]
+mod operator;
 mod origin;
 #[cfg(all(feature = "io", feature = "tokio"))]
 mod per_run;

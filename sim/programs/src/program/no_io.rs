@@ -55,7 +55,7 @@ impl Io {
         match *self {}
     }
 
-    pub(super) fn syncs_failed(&self, _: WriteError) -> bool {
+    pub(super) fn syncs_failed(&self, _: WriteError) {
         match *self {}
     }
 

@@ -89,6 +89,7 @@ impl<P: Program> Process<P> {
         if self.node.io().is_some_and(|io| io.synced(place)) {
             self.is_blocked = false;
             Heard::Unblocks.tell_listener();
+            RunContext::change_process(self.node.id(), |faults| faults.blocking_syncs -= 1);
             self.carry_out(false, out);
         }
     }
@@ -244,6 +245,9 @@ impl<P: Program> Subject for Process<P> {
         };
         // A wrapper may have dropped the last outputs of the earlier process.
         RunContext::take_exit(process.node.id());
+        if const { P::Disk::HAS_FILES } {
+            RunContext::change_process(process.node.id(), |faults| faults.blocking_syncs = 0);
+        }
         process.node.start_program();
         process.run_tasks();
         process.show_found_state()?;
@@ -288,7 +292,8 @@ impl<P: Program> Subject for Process<P> {
     fn write_failed(&mut self, now_ns: u64, error: WriteError, out: &mut impl Outputs<Self>) -> bool {
         self.node.executor().set_time(now_ns);
         if const { P::Disk::HAS_FILES } {
-            return self.node.io().is_some_and(|io| io.syncs_failed(error)) && self.survives_failed_syncs(out);
+            self.node.io().inspect(|io| io.syncs_failed(error));
+            return self.survives_failed_syncs(out);
         }
         let goes_on = self.node.state().writes_failed(error);
         if goes_on {

@@ -15,6 +15,7 @@ use sim_engine::base::{HostSet, in_ms};
 use sim_engine::model::plan::{Effect, Fault, LONGEST_NS, WriteError};
 use sim_engine::simulator::context::{LinkSetting, Order, RunContext};
 
+pub use super::operator::Change;
 pub use super::per_run::PerRun;
 pub use sim_engine::simulator::subject::system::System;
 
@@ -264,6 +265,20 @@ fn move_clocks(hosts: HostSet, by_ns: i64) {
 fn in_ns(by: Duration) -> i64 {
     assert!(by.as_nanos() <= LONGEST_NS.into(), "a clock moves by at most {} days", LONGEST_NS / DAY_NS);
     by.as_nanos() as i64
+}
+
+/// The number of hosts that `role` has in this run. `Test::sizes` lets the seed choose it.
+///
+/// # Panics
+/// If there is no such role, or outside the hosts and clients of a running test.
+#[must_use]
+#[track_caller]
+pub fn host_count(role: &str) -> u8 {
+    let system = Executor::try_current().and_then(|executor| executor.system().get().cloned());
+    match system.expect("`host_count` works only on a host or a client of a `Test`").0.find(role) {
+        Ok(hosts) => hosts.len() as u8,
+        Err(problem) => panic!("host_count: {problem}"),
+    }
 }
 
 /// Completes when the simulator lets this node go on.

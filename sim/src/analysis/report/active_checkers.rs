@@ -18,7 +18,7 @@ use sim_engine::simulator::subject::{
 };
 use sim_engine::simulator::trace::Totals;
 use sim_engine::simulator::world::recovery::kinds::Goal;
-use sim_histories::raft_facts::RULES;
+use sim_histories::raft_facts::{RULES, Rule, missing_facts};
 
 use super::second_run;
 
@@ -122,8 +122,10 @@ pub(crate) struct ActiveCheckers {
     pub(crate) idle: Vec<(String, Vec<&'static str>)>,
     /// The same for the active checkers that lack a part of their input.
     pub(crate) partial: Vec<(String, Vec<&'static str>)>,
-    /// The checkers in these two lists that need more facts of Raft, each with the lines to print.
-    missing_lines: Vec<(&'static str, Vec<String>)>,
+    /// The lines that the servers of a Raft could print, or the option to set, each with the checkers that need it.
+    missing_lines: Vec<(String, Vec<&'static str>)>,
+    /// How to say that no line is missing.
+    for_all_lines: &'static str,
     /// Set if no client got an answer, though the subject says what its commands do.
     pub(crate) unanswered: Option<String>,
     /// True if there is nothing else to check: neither the state of a Raft nor an invariant.
@@ -349,6 +351,10 @@ impl ActiveCheckers {
             idle,
             partial,
             missing_lines: Vec::new(),
+            for_all_lines: match subject.platform.has_kernel {
+                true => "raft.all_lines = true, if each fact is flushed at once",
+                false => "Test::raft_facts or Options::with_raft_facts",
+            },
             unanswered,
             needs_replies,
             hints,
@@ -367,16 +373,23 @@ impl ActiveCheckers {
     /// Adds the rules that the facts of a campaign have switched on, and the lines that would switch on more.
     fn add_raft_facts(&mut self, totals: &Totals) {
         let Some(counts) = totals.features.raft_facts.as_ref().filter(|_| !self.is_raft) else { return };
-        for rule in RULES.iter().filter(|rule| !self.off.contains(&rule.checker)) {
-            self.idle.iter_mut().for_each(|(_, checkers)| checkers.retain(|checker| *checker != rule.checker));
-            let (is_active, missing) = (rule.is_active(counts), rule.missing_lines(counts));
+        let rules = Vec::from_iter(RULES.iter().filter(|rule| !self.off.contains(&rule.checker)));
+        self.missing_lines = missing_facts(rules.iter().copied(), counts);
+        let unsure = rules.iter().filter(|rule| counts.facts > 0 && rule.may_lack_lines(counts));
+        let unsure = Vec::from_iter(unsure.map(|rule| rule.checker));
+        self.missing_lines.extend((!unsure.is_empty()).then(|| (self.for_all_lines.to_owned(), unsure)));
+        for Rule { checker, .. } in &rules {
+            self.idle.iter_mut().for_each(|(_, checkers)| checkers.retain(|other| other != checker));
+        }
+        for rule in rules {
+            let is_active = rule.is_active(counts);
             self.active.extend(is_active.then_some(rule.checker));
-            let rows = if is_active { &mut self.partial } else { &mut self.idle };
-            if !missing.is_empty() {
-                rows.push((missing.join(" and "), vec![rule.checker]));
-                self.missing_lines.push((rule.checker, missing));
+            if self.missing_lines.iter().any(|(_, checkers)| checkers.contains(&rule.checker)) {
+                let rows = if is_active { &mut self.partial } else { &mut self.idle };
+                rows.push((MORE_FACTS.to_owned(), vec![rule.checker]));
             }
         }
+        self.idle.retain(|(_, checkers)| !checkers.is_empty());
     }
 
     /// Adds what only the `totals` of a campaign show: its facts, and the checkers that have skipped the rest of a run.
@@ -409,14 +422,14 @@ impl ActiveCheckers {
         if !off.is_empty() {
             text += &line(&format!("Switched off: {}.", off.join(", ")));
         }
-        let needs_no_lines = |row: &&(String, Vec<&str>)| self.missing_lines.iter().all(|(it, _)| row.1 != [*it]);
+        let needs_no_lines = |(how, _): &&(String, Vec<&str>)| how != MORE_FACTS;
         let [idle, partial] =
             [idle, &self.partial].map(|rows| Vec::from_iter(rows.iter().filter(needs_no_lines).cloned()));
         text += &table("The others need more from the subject, or more seeds or nodes:", &idle);
         text += &table("These check only a part of their rule, and need more for the rest:", &partial);
-        for (checker, lines) in &self.missing_lines {
-            let part = if active.contains(checker) { "the rest of " } else { "" };
-            let _ = write!(text, "\nTo check {part}{checker}, print:\n  {}", lines.join("\n  "));
+        if !self.missing_lines.is_empty() {
+            let _ = write!(text, "\nThese rules of Raft were not checked, or only in part. They need:");
+            text += &needed_lines(&self.missing_lines);
         }
         if let Some(name) = &self.to_end_requests {
             text += &line(&format!(
@@ -429,6 +442,17 @@ impl ActiveCheckers {
         text
     }
 }
+
+/// From a new line on: each line to print, and below it the checkers that need it.
+pub(crate) fn needed_lines(rows: &[(String, Vec<&str>)]) -> String {
+    let row = |(line, checkers): &(String, Vec<&str>)| {
+        format!("\n  {line}\n      {}", wrapped_within(&format!("for {}", checkers.join(", ")), 6, SCREEN_WIDTH))
+    };
+    rows.iter().map(row).collect()
+}
+
+/// Stands for the [lines](ActiveCheckers::missing_lines) that a rule lacks.
+const MORE_FACTS: &str = "more facts of Raft";
 
 /// From a new line on: what is missing, and the checkers that need it. Empty without `rows`.
 fn table(heading: &str, rows: &[(String, Vec<&str>)]) -> String {
@@ -644,6 +668,7 @@ mod tests {
             idle: vec![("Subject::claim".to_owned(), many)],
             partial: Vec::new(),
             missing_lines: Vec::new(),
+            for_all_lines: "",
             unanswered: None,
             needs_replies: false,
             hints: Vec::new(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::supported::{add_supported_faults, names_sizes};
+use crate::nemesis::around_facts::add_faults_around_facts;
 use crate::nemesis::short_plans::ShortPlans;
 use crate::nemesis::{
     AimedErrors, BUSY_ONE_IN, LostSnapshot, Nemesis, Pace, add_busy_operator, add_compound_crashes, add_fault_points,
@@ -222,6 +223,14 @@ impl AnyScenario {
         self
     }
 
+    /// Lets each seed draw its base plan from this scenario, or from one of `others`.
+    #[cfg(all(feature = "io", feature = "tokio"))]
+    pub(crate) fn or(mut self, others: Vec<Self>) -> Self {
+        let draws = Vec::from_iter(others.into_iter().map(|other| other.source.draw).chain([self.source.draw]));
+        self.source.draw = Arc::new(move |choice| (draws[choice.below(draws.len() as u64) as usize])(choice));
+        self
+    }
+
     /// The run of `seed` with `plan` as a tape that expects no failure.
     pub(crate) fn tape(&self, seed: u64, plan: AnyPlan) -> AnyTape {
         let plan = Plan { without: self.source.own_opt_outs(), ..plan };
@@ -339,6 +348,9 @@ impl RunSource {
                 self.add_process_faults(&mut plan, !has_vanishing_peer && !has_short_plans, &mut choice);
             }
         }
+        if let Some((_, timeout_ns)) = self.timeout_ns.filter(|_| self.aims_at_facts() && !is_long) {
+            add_faults_around_facts(&mut plan, &self.faults, timeout_ns, &mut choice);
+        }
         let layout = plan.settings.layout().cloned();
         let may_end_early = layout.as_ref().is_some_and(|layout| layout.ends_with_scripts());
         if may_end_early {
@@ -351,6 +363,7 @@ impl RunSource {
             plan.keep_only(&classes);
         }
         self.remove_what_is_off(&mut plan);
+        self.subject.options.lease_drift_ppm.inspect(|most_ppm| plan.limit_drift((*most_ppm).into()));
         let client_hosts = plan.subject().client_hosts;
         let hosts = HostSet::all(plan.nodes).difference(HostSet::all(plan.nodes.saturating_sub(client_hosts)));
         let clients = [HostRole { name: String::new(), hosts, most_struck: 0 }];
@@ -417,11 +430,14 @@ impl RunSource {
         }
     }
 
+    fn aims_at_facts(&self) -> bool {
+        self.subject.options.has_raft_facts && self.engine == Engine::Time
+    }
+
     /// May give `plan` a series of faults that depose leaders in quick succession (see `ShortPlans`), and returns
     /// whether it did. Only plans from a nemesis, for a Raft that logs facts, are changed.
     fn add_short_plans(&self, plan: &mut AnyPlan, choice: &mut Choice) -> bool {
-        let is_wanted = self.subject.options.has_raft_facts && self.engine == Engine::Time;
-        let Some((shortest_ns, timeout_ns)) = self.timeout_ns.filter(|_| is_wanted) else { return false };
+        let Some((shortest_ns, timeout_ns)) = self.timeout_ns.filter(|_| self.aims_at_facts()) else { return false };
         let servers = plan.nodes.saturating_sub(self.subject.client_hosts);
         let Some(short_plans) = ShortPlans::draw(&self.faults, servers, choice) else { return false };
         let may_hold = self.has_fault_points == Some(true) && self.holds_tasks(plan);

@@ -256,6 +256,12 @@ impl<S: Subject> Scenario<S> {
         Self::of(self.erased().with_late_messages(meetings))
     }
 
+    /// See [`AnyScenario::or`].
+    #[cfg(all(feature = "io", feature = "tokio"))]
+    pub(crate) fn or(self, others: &[Self]) -> Self {
+        Self::of(self.erased().or(others.iter().map(Self::erased).collect()))
+    }
+
     /// The same scenario, in which `draw` chooses the settings for each seed. A tape stores the settings of its run.
     ///
     /// ```

@@ -19,15 +19,17 @@ use self::violation::Violation;
 use super::exit;
 use super::numbers::{counted, grouped};
 use super::output::{print, print_json};
+use crate::analysis::report::active_checkers::needed_lines;
 use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
 use sim_engine::base::{SCREEN_WIDTH, visible, wrapped_within};
 use sim_engine::model::findings::{Class, Code};
-use sim_engine::simulator::trace::fact_counts::FactCounts;
-use sim_histories::raft_facts::logs::{Cluster, Logs, Order, Statement};
-use sim_histories::raft_facts::{Checker, Patterns, RULES};
+use sim_engine::simulator::trace::fact_counts::{FactCounts, Lines};
+use sim_histories::raft_facts::logs::{Cluster, Logs, Order, Statement, first_fall_of_any};
+use sim_histories::raft_facts::{Checker, Patterns, RULES, missing_facts};
 
 const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
     faults is checked only in the simulator.";
+const ALL_LINES: &str = "--all-lines, if no line is missing, and each server's are in order";
 const ONE_SERVER: &str = "all facts of each cluster are of one server. If a file has the lines of several, name the \
     server in each fact with server=ID, or with a pattern of the kind `server`";
 
@@ -38,6 +40,7 @@ pub(super) struct Request<'a> {
     /// Each is a kind of fact and its pattern, with `=` in between.
     pub(super) patterns: &'a [String],
     pub(super) without: &'a [String],
+    pub(super) has_all_lines: bool,
     pub(super) copies_input: bool,
     pub(super) as_json: bool,
 }
@@ -107,6 +110,17 @@ fn listed(names: &[String]) -> String {
     }
 }
 
+/// The warning about the first term that falls in `cluster`.
+fn falling_term(cluster: &Cluster) -> Option<String> {
+    let (quote, before, after) = first_fall_of_any(cluster)?;
+    Some(format!(
+        "the term of {} falls from {before} to {after} at {}. A late line can explain that, and so can a restart \
+         before the term was durable. To check it, print the fact `started`, and add --all-lines",
+        quote.speaker.shown(),
+        quote.shown_place()
+    ))
+}
+
 fn fitted(words: &str) -> String {
     wrapped_within(words, 0, SCREEN_WIDTH)
 }
@@ -117,8 +131,10 @@ impl Report {
         let Logs { clusters, files, silent, skipped, shared_prefix } = Logs::read(request.paths, &patterns, copy)?;
         let (mut report, mut order) = (Self { files, without, ..Self::default() }, Order::default());
         let (mut servers, mut has_several, mut lonely) = (BTreeSet::new(), false, Vec::new());
+        let (lines, mut fall) = (if request.has_all_lines { Lines::All } else { Lines::Any }, None);
         for mut cluster in clusters {
-            report.check(&mut cluster, &patterns);
+            report.check(&mut cluster, &patterns, lines);
+            fall = fall.or_else(|| falling_term(&cluster).filter(|_| lines == Lines::Any));
             order.add(&cluster);
             let (own, are_several) = cluster.servers();
             has_several |= are_several;
@@ -130,6 +146,7 @@ impl Report {
         report.servers = servers.len();
         report.conclude(&patterns, has_several, &order, &skipped);
         let Self { conclusion: Conclusion { warnings, .. }, raft_facts, .. } = &mut report;
+        warnings.extend(fall);
         if !silent.is_empty() && raft_facts.facts > 0 {
             warnings.push(format!("no fact was found in {}", listed(&silent)));
         }
@@ -142,8 +159,8 @@ impl Report {
         Ok(report)
     }
 
-    fn check(&mut self, cluster: &mut Cluster, patterns: &Patterns) {
-        let (mut checker, mut seen) = (Checker::new(patterns, false), BTreeSet::new());
+    fn check(&mut self, cluster: &mut Cluster, patterns: &Patterns, lines: Lines) {
+        let (mut checker, mut seen) = (Checker::new(patterns, lines), BTreeSet::new());
         let mut firsts = Vec::new();
         let mut take_contradictions = |checker: &mut Checker| {
             for contradiction in checker.results.contradictions.drain(..) {
@@ -212,8 +229,9 @@ impl Report {
             String::new()
         };
         let mut text = format!("{} of {servers} from {files}{apart}:\n", counted(counts.facts, "fact"));
-        for rule in &RULES {
-            let missing = if self.without.contains(&rule.checker) { Vec::new() } else { rule.missing_lines(counts) };
+        let (unsure, rules): (Vec<_>, Vec<_>) = RULES.iter().partition(|rule| rule.may_lack_lines(counts));
+        for rule in &rules {
+            let missing = rule.missing_lines(counts);
             let result = match (rule.evidence)(counts) {
                 _ if self.without.contains(&rule.checker) => "switched off".to_owned(),
                 _ if self.violations.iter().any(|violation| violation.checker == rule.checker) => "VIOLATED".to_owned(),
@@ -224,7 +242,12 @@ impl Report {
                 }
             };
             let _ = writeln!(text, "  {:<21} {result}", rule.checker);
-            text.extend(missing.iter().map(|line| format!("      needs {line}\n")));
+        }
+        let mut needed = missing_facts(rules.into_iter().filter(|rule| !self.without.contains(&rule.checker)), counts);
+        let unsure = Vec::from_iter(unsure.iter().map(|rule| rule.checker).filter(|it| !self.without.contains(it)));
+        needed.extend((!unsure.is_empty()).then(|| (ALL_LINES.to_owned(), unsure)));
+        if !needed.is_empty() {
+            let _ = writeln!(text, "To check more:{}", needed_lines(&needed));
         }
         let _ = writeln!(text, "{}\n", fitted(WITHOUT_CLOCKS));
         text.extend(self.violations.iter().map(Violation::text));

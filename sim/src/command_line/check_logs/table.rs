@@ -50,7 +50,9 @@ impl Focus {
         ];
         let mut words = vec![fact.kind_name().to_owned()];
         words.extend(numbers.iter().filter_map(|(name, value)| Some(format!("{name}={}", (*value)?))));
-        words.extend(fact.candidate.iter().map(|name| format!("for={name:.20}")));
+        let vote = if fact.kind == Kind::Started { "vote" } else { "for" };
+        words.extend(fact.candidate.iter().map(|name| format!("{vote}={name:.20}")));
+        words.extend((fact.kind == Kind::Members).then(|| format!("{:.40}", fact.shown_members())));
         words.extend(fact.leader.iter().map(|name| format!("leader={name:.20}")));
         words.extend(fact.last_index.map(|index| match fact.last_term {
             Some(term) => format!("last={index}/{term}"),

@@ -8,7 +8,7 @@
 //! needs. To opt out of one, call [`Rules::without`].
 //!
 //! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
-//! yourself for leases, for your own commands, or for a disk with a page cache.
+//! yourself for your own commands, or for a disk with a page cache.
 
 mod backtracking;
 mod features;
@@ -103,6 +103,13 @@ pub trait Raft: Sized {
     /// For a leader: the next index of each follower. One that is not above the match index gets a warning.
     fn next_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
         std::iter::empty()
+    }
+
+    /// For a leader with [leases](Rules::leases): the followers whose promises still hold at the time `now` of its
+    /// clock, which may be in the future. Return none unless it would then answer a read without asking them.
+    fn lease_vouchers(&self, now: Duration) -> NodeSet {
+        let _ = now;
+        NodeSet::default()
     }
 
     /// The sizes of the server's collections, such as `("open reads", 2)`. They must level off in [long

@@ -12,7 +12,7 @@ use super::steps::Output;
 use super::stickiness::Contact;
 use super::view::{Followers, View};
 use super::{Disk, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
-use sim_engine::base::{About, Choice, Membership, NodeId};
+use sim_engine::base::{About, Choice, Membership, NodeId, NodeSet};
 use sim_engine::histories::linearizability::{Access, Outcome, Value, Verb};
 use sim_engine::model::plan::{Operation, WriteError};
 use sim_engine::simulator::subject::{
@@ -368,6 +368,10 @@ impl<R: Raft> Subject for Node<R> {
         followers
     }
 
+    fn lease_vouchers(&self, now_ns: u64) -> NodeSet {
+        self.raft.lease_vouchers(Duration::from_nanos(now_ns))
+    }
+
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         self.raft.sizes()
     }
@@ -410,6 +414,10 @@ impl<R: Raft> Subject for Node<R> {
 
     fn silence(_: &R::Settings, _: NodeId) -> Option<Silence> {
         R::RULES.stickiness()
+    }
+
+    fn trusts_clocks(_: &R::Settings) -> bool {
+        R::RULES.has_leases()
     }
 
     fn patience_ns(_: &R::Settings, _: NodeId) -> Option<u64> {
@@ -473,6 +481,8 @@ fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
         "Outputs::write" => "Outputs::write",
         "Subject::asks_first" => "Meaning::AsksPreVote",
         "Subject::heartbeat_ns" => "Rules::heartbeats",
+        "Subject::lease_vouchers" if rules.has_leases() => "Raft::lease_vouchers",
+        "Subject::lease_vouchers" => "Rules::leases",
         "Subject::log_entry" => "Log::entry",
         "Subject::log_membership" | "Nemesis::operations" => "Rules::changes_members",
         "Subject::observe_progress" => "Raft::match_indexes",

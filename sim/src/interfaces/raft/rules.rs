@@ -67,6 +67,18 @@ impl Rules {
         Self { is_sticky: true, ..self }
     }
 
+    /// A leader answers reads without asking others while it holds a lease (dissertation §6.4.1). Show the lease in
+    /// [`Raft::lease_vouchers`](super::Raft::lease_vouchers). This implies [sticky leaders](Self::sticky_leaders), and
+    /// a server must then ignore candidates for that time even if it restarts or learns of a later term.
+    ///
+    /// Each clock runs fast or slow by at most `drift_ppm` millionths, and no fault sets or stops one. So with 50,000,
+    /// two clocks may differ by a tenth. Servers still pause for any time.
+    #[must_use]
+    pub const fn leases(mut self, drift_ppm: u32) -> Self {
+        self.options.lease_drift_ppm = Some(drift_ppm);
+        self.sticky_leaders()
+    }
+
     /// CheckQuorum: a leader steps down if it has not heard from a quorum for `timeout`, and not sooner. It may need
     /// almost another `timeout` to notice that (dissertation §6.2).
     #[must_use]
@@ -190,6 +202,10 @@ impl Rules {
         self.features & 1 << feature as u8 != 0
     }
 
+    pub(super) const fn has_leases(self) -> bool {
+        self.options.lease_drift_ppm.is_some()
+    }
+
     /// Each declared feature that a run can be seen to use, with the checker that tests it.
     pub(super) fn declared_features(self) -> Vec<(&'static str, &'static str)> {
         let declared = DECLARED.iter().filter(|(feature, _)| self.has(*feature));
@@ -205,6 +221,9 @@ impl Rules {
         if self.is_sticky && nemesis.outside == Nemesis::raft().outside {
             nemesis.outside.extend(self.has(Feature::Members).then_some(Outside::Connected));
             nemesis.outside.extend(self.has(Feature::CheckQuorum).then_some(Outside::Deaf));
+        }
+        if self.has_leases() {
+            nemesis.faults.retain(|class| !class.breaks_clocks());
         }
         let operations_ppm = nemesis.operations_ppm.max(Nemesis::raft().operations_ppm);
         Nemesis { operations: self.operations(), operations_ppm, message_kinds: KINDS.len() as u8, ..nemesis }
@@ -243,6 +262,6 @@ impl Rules {
 
     pub(super) fn stickiness(self) -> Option<Silence> {
         let for_ns = self.election_timeout_ns.0;
-        self.is_sticky.then_some(Silence { for_ns, outlives_restart: false })
+        self.is_sticky.then_some(Silence { for_ns, outlives_restart: self.has_leases() })
     }
 }

@@ -52,9 +52,13 @@ pub fn any_plan<S: Connected>(
         &sim_engine::simulator::subject::AnySettings::of::<S>(settings.clone()),
     );
     nemesis.remove(&Vec::from_iter(rules.options.without.names()));
-    crate::interfaces::cargo_test::strategies::any_plan_of(
+    let plans = crate::interfaces::cargo_test::strategies::any_plan_of(
         nemesis,
         proptest::strategy::Just(settings),
         rules.election_timeout_ns,
-    )
+    );
+    proptest::strategy::Strategy::prop_map(plans, move |mut plan| {
+        plan.limit_drift(rules.options.lease_drift_ppm.map_or(u64::MAX, u64::from));
+        plan
+    })
 }

@@ -11,6 +11,8 @@ findings! {
         TwoLeaders { term: Term, first: Host, second: Host } "two leaders in term {term}: {first} and {second}",
         TwoLeadersOnHost { term: Term, first: Name, second: Name, node: Host }
             "two leaders in term {term}: {first} and {second}, both on {node}",
+        FollowsEarlierLeader { node: Host, term: Term, other: Host, won: Term }
+            "{node} has won term {term}, and then follows {other}, which has won no term after {won}",
         NamesOtherLeader { term: Term, first: Name, node: Host, second: Name, other: Host }
             "two leaders in term {term}: server {node} names {first}, but server {other} names {second}",
         FollowerActsAsLeader { node: Host, term: Term }
@@ -28,6 +30,8 @@ findings! {
         TooFewVotes { node: Host, term: Term, voters: Hosts, membership: Members }
             "{node} leads term {term}, but was granted votes only by {voters}, not a quorum of \
              {membership}",
+        TooFewVotesByName { node: Host, term: Term, voters: Name, membership: Name }
+            "{node} leads term {term}, but has votes only from {voters}, not a quorum of {membership}",
         OutdatedQuorum { node: Host, term: Term, voters: Hosts, index: Index, membership: Members }
             "{node} leads term {term} with the votes of {voters}, by an outdated configuration. But its log has the \
              committed configuration {membership} at index {index}, in which the other servers can elect a second \
@@ -250,6 +254,9 @@ findings! {
     Safety "durability" {
         NotDurable { index: Index, holders: Number, voters: Number, membership: Members }
             "entry {index} is committed, but durable on only {holders} of {voters} voters of {membership}",
+        TooFewAcknowledgements { node: Host, term: Term, index: Index, holders: Name, membership: Name }
+            "{node}, the leader of term {term}, commits entry {index}, but only {holders} are known to have it, not a \
+             quorum of {membership}",
         NotDurableInJoint { index: Index, holders: Number, voters: Number, old_holders: Number, old_voters: Number,
             membership: Members }
             "entry {index} is committed, but durable on only {holders} of {voters} new and {old_holders} of \
@@ -263,6 +270,14 @@ findings! {
         VoteLostInCrash { node: Host, candidate: Host, term: Term, known: Term }
             "{node} grants its vote to {candidate} in term {term}, but has not persisted that term: after a crash it \
              would be in term {known}",
+        ForgetsVote { node: Host, candidate: Name, term: Term }
+            "{node} has voted for {candidate} in term {term}, but restarts in that term without that vote",
+        ForgetsEntry { node: Host, index: Index, term: Term, last: Number }
+            "{node} has counted towards the quorum for entry {index} in term {term}, but now its log ends at index \
+             {last}",
+        ReturnsToOldEntries { node: Host, index: Index, term: Term, entry_term: Term, last_term: Term }
+            "{node} has counted towards the quorum for entry {index} of term {entry_term} in term {term}, but now its \
+             log ends with an entry of term {last_term}",
         CandidacyNotDurable { node: Host, term: Term, last: Index, last_term: Term }
             "{node} asks for votes in term {term} with last entry {last} of term {last_term}, but has persisted \
              neither the new term nor that entry. After a crash, it could win the term with a shorter log",
@@ -307,6 +322,15 @@ findings! {
             "{node} appends the configuration {membership} at index {index}, but the previous change, at index \
              {pending}, is not committed yet",
         ChangeBeforeCommit { node: Host, membership: Members, index: Index, term: Term }
+            "{node} appends the configuration {membership} at index {index}, but has not yet committed an entry of its \
+             own term {term}",
+        UnsafeChangeByName { node: Host, term: Term, membership: Name, before: Name }
+            "{node}, the leader of term {term}, changes the voters from {before} to {membership}: that is neither a \
+             valid change of one voter nor a valid step of joint consensus",
+        SecondOpenChangeByName { node: Host, membership: Name, index: Index, pending: Index }
+            "{node} appends the configuration {membership} at index {index}, but the previous change, at index \
+             {pending}, is not committed yet",
+        ChangeBeforeCommitByName { node: Host, membership: Name, index: Index, term: Term }
             "{node} appends the configuration {membership} at index {index}, but has not yet committed an entry of its \
              own term {term}",
         RemovedLeaderLeads { node: Host, membership: Members, index: Index }

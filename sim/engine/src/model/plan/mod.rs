@@ -80,7 +80,7 @@ pub use self::surroundings::Background;
 pub use self::surroundings::{Clients, DiskPlan, Network};
 pub(crate) use self::triggers::Milestone;
 #[doc(hidden)]
-pub use self::triggers::{Aim, CallTrigger, Calls, MAX_KINDS, Moment, Trigger};
+pub use self::triggers::{Aim, CallTrigger, Calls, FactKind, MAX_KINDS, Moment, Trigger};
 pub(crate) use self::words::{ProcessRole, Wording, clocks_in_words};
 #[doc(hidden)]
 pub use classes::Family;

@@ -6,6 +6,13 @@ use crate::model::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS};
 use crate::model::plan::{Background, Effect, Fault, FaultClass, Outside, Plan, Trigger};
 
 impl<Settings> Plan<Settings> {
+    /// Lets no clock run fast or slow by more than `most_ppm`.
+    #[doc(hidden)]
+    pub fn limit_drift(&mut self, most_ppm: u64) {
+        let most_ppm = i32::try_from(most_ppm).unwrap_or(i32::MAX);
+        self.clock_drift_ppm.iter_mut().for_each(|ppm| *ppm = (*ppm).clamp(-most_ppm, most_ppm));
+    }
+
     /// Removes each fault whose class is not among `classes`. Effects without a class, such as fault points, stay.
     #[doc(hidden)]
     pub fn keep_only(&mut self, classes: &[FaultClass]) {

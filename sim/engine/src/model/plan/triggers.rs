@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::json::is_default;
-use crate::base::HostSet;
+use crate::base::{HostSet, Role};
 
 /// Waits for a moment, and then chooses the hosts of a fault. Use it to inject a fault at a moment that is seldom hit
 /// by chance, such as between the start of a write and its end.
@@ -93,6 +93,38 @@ pub enum Moment {
         /// The message type.
         kind: u8,
     },
+    /// A server logs a [fact of Raft](crate::Options::with_raft_facts).
+    States {
+        /// The kind of that fact.
+        fact: FactKind,
+    },
+}
+
+/// A kind of [fact of Raft](crate::Options::with_raft_facts). Each has the name that it has in log lines.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FactKind {
+    /// A server has loaded its state.
+    Started,
+    /// It takes this role.
+    Role(Role),
+    /// It votes.
+    Voted,
+    /// It has stored an entry.
+    Appended,
+    /// It tells its leader that it has entries.
+    Acknowledged,
+    /// It raises its commit index.
+    Committed,
+    /// It applies an entry.
+    Applied,
+    /// It installs a snapshot.
+    Snapshot,
+    /// It uses other members.
+    Members,
+    /// It begins to transfer its leadership.
+    Handover,
 }
 
 /// The number of message types that a [`Moment::Sent`] can name.
@@ -100,7 +132,7 @@ pub const MAX_KINDS: u8 = 24;
 
 impl Moment {
     /// The bit of this moment in the mask of moments that faults are waiting for. A run looks only for moments in that
-    /// mask. Bits 0 to 4 are the plain moments, and bits 8 to 31 the `MAX_KINDS` message types.
+    /// mask. Bits 0 to 5 are the plain moments, and bits 8 to 31 the `MAX_KINDS` message types.
     pub(crate) fn bit(self) -> u32 {
         match self {
             Self::WriteStarts => 1,
@@ -108,6 +140,7 @@ impl Moment {
             Self::LeaderCommits => 1 << 2,
             Self::Restarted => 1 << 3,
             Self::Disturbed => 1 << 4,
+            Self::States { .. } => 1 << 5,
             Self::Sent { kind } => 1 << (8 + kind % MAX_KINDS),
         }
     }

@@ -1,10 +1,10 @@
 //! Describes faults, their triggers and the surroundings of a run in words, for timelines and explanations.
 
 use super::{
-    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, Fault, Milestone, Moment, Network, Trigger,
-    WriteError, class_of,
+    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, FactKind, Fault, Milestone, Moment, Network,
+    Trigger, WriteError, class_of,
 };
-use crate::base::{HostSet, NodeId, in_ms};
+use crate::base::{HostSet, NodeId, Role, in_ms};
 
 /// The name of a process, and the machines that run it.
 pub(crate) type ProcessRole = (String, Vec<NodeId>);
@@ -299,6 +299,27 @@ impl Moment {
             Self::Restarted => "a node starts again".to_owned(),
             Self::Disturbed => "a candidate asks a node that has just heard from a leader".to_owned(),
             Self::Sent { kind } => format!("{} is sent", kind_in_words(kind, kinds)),
+            Self::States { fact } => format!("a server logs the fact `{}`", fact.name()),
+        }
+    }
+}
+
+impl FactKind {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Started => "started",
+            Self::Role(Role::Follower) => "follower",
+            Self::Role(Role::PreCandidate) => "pre-candidate",
+            Self::Role(Role::Candidate) => "candidate",
+            Self::Role(Role::Leader) => "leader",
+            Self::Voted => "voted",
+            Self::Appended => "appended",
+            Self::Acknowledged => "acknowledged",
+            Self::Committed => "committed",
+            Self::Applied => "applied",
+            Self::Snapshot => "snapshot",
+            Self::Members => "members",
+            Self::Handover => "handover",
         }
     }
 }

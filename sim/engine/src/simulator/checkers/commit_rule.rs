@@ -5,8 +5,7 @@
 //! [`Options::learns_commits_while_leading`](crate::Options::learns_commits_while_leading).
 
 use super::{Definition, Part};
-use crate::base::NodeId;
-use crate::model::findings::Finding;
+use crate::model::findings::rules::check_leader_committed;
 use crate::simulator::subject::Role;
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::{Checked, Cluster, Observer};
@@ -18,19 +17,6 @@ pub(super) const DEFINITIONS: &[Definition] =
         .source("Raft paper, section 5.4.2 and figure 8")
         .needs(&[Part::State])
         .needs_all_entries()];
-
-/// Checks that a leader moves its commit index only to entries of its own term. `node`, which leads `term`, has moved
-/// its commit index to `index`. The entry there is of `entry_term`.
-///
-/// # Errors
-/// If the entry is of another term than `term`.
-#[inline]
-pub(super) fn check_leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) -> Checked {
-    if entry_term == term {
-        return Ok(());
-    }
-    Err(Finding::CommitsEarlierTerm { node, term, index, entry_term }.boxed())
-}
 
 /// The checker. It remembers nothing.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

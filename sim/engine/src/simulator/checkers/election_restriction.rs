@@ -10,7 +10,7 @@ use std::hash::{Hash, Hasher};
 
 use super::{Definition, Part};
 use crate::base::NodeId;
-use crate::model::findings::Finding;
+use crate::model::findings::rules;
 use crate::simulator::subject::{AnyAdapter, Candidacy, Claim, Promise};
 use crate::simulator::world::{Checked, Cluster, Observer, VoteRequest};
 
@@ -24,43 +24,14 @@ pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
 .needs(&[Part::Leadership])
 .uses(&[Part::Claims])];
 
-/// Checks that `voter` votes only for a candidate whose log is at least as new as its own. `candidate` has asked for
-/// the vote with `candidacy`. `own_last` are the term and the index of the last entry in the voter's own log.
-///
-/// # Errors
-/// If the candidate's log is older.
-pub(super) fn check_votes(voter: NodeId, candidate: NodeId, candidacy: Candidacy, own_last: (u64, u64)) -> Checked {
-    check_up_to_date(voter, candidate, candidacy, own_last, || Finding::GivesVote {})
+/// Checks the vote of `voter`, whose log ends with `own_last`.
+pub(super) fn check_votes(voter: NodeId, candidate: NodeId, asked: Candidacy, own_last: (u64, u64)) -> Checked {
+    rules::check_votes(voter, candidate, (asked.term, asked.last), own_last)
 }
 
-/// Like [`check_votes`], but `voter` only says that it would vote for `candidate`.
-///
-/// # Errors
-/// If the candidate's log is older.
-pub(super) fn check_would_vote(
-    voter: NodeId,
-    candidate: NodeId,
-    candidacy: Candidacy,
-    own_last: (u64, u64),
-) -> Checked {
-    check_up_to_date(voter, candidate, candidacy, own_last, || Finding::SaysItWouldVote {})
-}
-
-/// The rule behind [`check_votes`] and [`check_would_vote`]. `answer` says what the voter does.
-fn check_up_to_date(
-    voter: NodeId,
-    candidate: NodeId,
-    Candidacy { term, last }: Candidacy,
-    own_last: (u64, u64),
-    answer: fn() -> Finding,
-) -> Checked {
-    // Both are a term and an index, so the terms are compared first.
-    if last >= own_last {
-        return Ok(());
-    }
-    let (last_term, last) = last;
-    let (own_term, own) = own_last;
-    Err(Finding::OlderLog { candidate, term, last, last_term, voter, own, own_term, answer: answer().boxed() }.boxed())
+/// The same for a pre-vote.
+pub(super) fn check_would_vote(voter: NodeId, candidate: NodeId, asked: Candidacy, own_last: (u64, u64)) -> Checked {
+    rules::check_would_vote(voter, candidate, (asked.term, asked.last), own_last)
 }
 
 /// The checker. The view has the vote request that the voter is handling.

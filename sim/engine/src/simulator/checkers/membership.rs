@@ -13,6 +13,7 @@ use std::hash::{Hash, Hasher};
 use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
+use crate::model::findings::rules::{TooEarly, Voters};
 use crate::simulator::subject::{AnyNode, LogEntry, Observation, Role};
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::view::Configurations;
@@ -60,21 +61,14 @@ impl Configurations {
         (committed, committed_term): (u64, u64),
     ) -> Checked {
         let Some(before) = self.in_force(node) else { return Ok(()) };
-        if !is_change(before, membership) {
-            return Ok(());
+        let open = self.pending_change(node, committed);
+        match Voters::from(before).why_too_early(membership.into(), open, committed_term == term) {
+            Some(TooEarly::Open(pending)) => {
+                Err(Finding::SecondOpenChange { node, membership, index, pending }.boxed())
+            }
+            Some(TooEarly::BeforeCommit) => Err(Finding::ChangeBeforeCommit { node, membership, index, term }.boxed()),
+            None => Ok(()),
         }
-        if let Some(pending) = self.pending_change(node, committed) {
-            return Err(Finding::SecondOpenChange { node, membership, index, pending }.boxed());
-        }
-        // If two leaders each changed one voter of the same configuration, the new configurations could have majorities
-        // without a common server. A leader that has committed an entry of its own term knows that no other change is
-        // under way (raft-dev, July 2015). Joint configurations do not need that, since each of them requires a
-        // majority of the old voters.
-        let is_simple = !before.is_joint() && !membership.is_joint();
-        if is_simple && committed_term != term {
-            return Err(Finding::ChangeBeforeCommit { node, membership, index, term }.boxed());
-        }
-        Ok(())
     }
 
     /// The index of the first uncommitted change of voters in `node`'s log. Entries up to the index `committed` are
@@ -217,34 +211,13 @@ fn is_change(before: Membership, after: Membership) -> bool {
     (before.voters, before.outgoing) != (after.voters, after.outgoing)
 }
 
-/// True if Raft allows `after` to follow `before`: at most one voter changes, or the change goes through a joint
-/// configuration. Every quorum of the one then has a server in common with every quorum of the other.
 fn may_follow(before: Membership, after: Membership) -> bool {
-    if after.voters.is_empty() {
-        return false;
-    }
-    // A node that joins may start without any member.
-    if before.voters.is_empty() || !is_change(before, after) {
-        return true;
-    }
-    match (before.is_joint(), after.is_joint()) {
-        (false, false) => {
-            let removed = before.voters.difference(after.voters);
-            let added = after.voters.difference(before.voters);
-            removed.len() + added.len() <= 1
-        }
-        // A joint configuration begins with the current voters as its old ones, and ends with its new ones.
-        (false, true) => after.outgoing == before.voters,
-        (true, false) => after.voters == before.voters,
-        (true, true) => false,
-    }
+    Voters::from(before).may_precede(after.into())
 }
 
-/// True if `before` is a joint configuration, and `after` keeps one of its two sets of voters. All quorums of both then
-/// contain a majority of that set. A subject may [allow such changes](crate::Options::redirects_joint_changes).
+/// A subject may [allow such changes](crate::Options::redirects_joint_changes).
 pub(super) fn keeps_one_half(before: Membership, after: Membership) -> bool {
-    let is_kept = |half| after.voters == half || after.outgoing == half;
-    before.is_joint() && !after.voters.is_empty() && (is_kept(before.voters) || is_kept(before.outgoing))
+    Voters::from(before).shares_a_half_with(after.into())
 }
 
 /// The checker.

@@ -4,6 +4,7 @@
 use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
+use crate::model::findings::rules::{check_term, check_term_after_restart};
 use crate::simulator::subject::TermAndVote;
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::{Checked, Cluster, Observer, Start};
@@ -22,17 +23,6 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         .uses(&[Part::AppliedIndex]),
 ];
 
-/// Checks that the term of `node` never falls while it runs. It has changed from `before` to `now`.
-///
-/// # Errors
-/// If the term has fallen.
-pub(super) fn check_term(node: NodeId, before: u64, now: u64) -> Checked {
-    if now >= before {
-        return Ok(());
-    }
-    Err(Finding::TermFalls { node, before, now }.boxed())
-}
-
 /// Checks that the term on the disk of `node` never falls. It has changed from `before` to `now`.
 ///
 /// # Errors
@@ -42,18 +32,6 @@ pub(super) fn check_term_on_disk(node: NodeId, before: u64, now: u64) -> Checked
         return Ok(());
     }
     Err(Finding::DurableTermFalls { node, before, now }.boxed())
-}
-
-/// Checks that `node` restarts in the term on its disk, or a later one. It restarts in the term `found`, and its disk
-/// has `durable`.
-///
-/// # Errors
-/// If the term on the disk is higher.
-pub(super) fn check_term_after_restart(node: NodeId, durable: u64, found: u64) -> Checked {
-    if found >= durable {
-        return Ok(());
-    }
-    Err(Finding::RestartsInEarlierTerm { node, found, durable }.boxed())
 }
 
 /// Checks that the commit index of `node` never falls while it runs. It has changed from `before` to `now`.

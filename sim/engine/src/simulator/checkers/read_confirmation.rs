@@ -194,7 +194,13 @@ impl Observer for Checker {
         if let Response::Done { index: None, .. } = response
             && let Some(term) = led_term(cluster.seen(node))
         {
-            confirmations.check_answered(id, node, term, cluster.membership_of(node))?;
+            let members = cluster.membership_of(node);
+            // `leases` checks what these servers have promised.
+            let has_lease = cluster.subject.options.lease_drift_ppm.is_some()
+                && members.is_quorum(answered.subject.lease_vouchers(cluster.local_ns(node)).with(node));
+            if !has_lease {
+                confirmations.check_answered(id, node, term, members)?;
+            }
         }
         confirmations.forget(id);
         Ok(())

@@ -4,7 +4,7 @@ use std::mem::take;
 
 use super::RunContext;
 use crate::base::{HostSet, NodeId};
-use crate::model::plan::HoldPoint;
+use crate::model::plan::{HoldPoint, WriteError};
 
 /// What the faults ask of one node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -15,6 +15,12 @@ pub struct ProcessFaults {
     pub file_delay: Option<(u64, u64)>,
     /// The bytes by which files can still grow. `None` unless the disk is full.
     pub room_bytes: Option<u64>,
+    /// The error with which syncs fail now. A blocking sync cannot wait for the simulator, and looks here.
+    pub sync_error: Option<WriteError>,
+    /// The error for the next blocking sync. A fault has begun during an earlier one, which had returned already.
+    pub owed_sync_error: Option<WriteError>,
+    /// The number of blocking syncs that have returned, and are not durable yet.
+    pub blocking_syncs: u32,
     /// One bit for each of the next appends to files, the lowest first: 1 if it fails.
     pub failing_appends: u64,
     /// A mask like `failing_appends`: 1 if that append writes half of its bytes before it fails.

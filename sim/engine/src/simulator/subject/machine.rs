@@ -143,6 +143,9 @@ pub struct Deployment {
     /// The patterns that find Raft facts in log lines. `None` unless the servers must log such facts.
     #[doc(hidden)]
     pub raft_patterns: Option<AnyPatterns>,
+    /// True if the servers flush each fact at once.
+    #[doc(hidden)]
+    pub has_all_lines: bool,
     /// The stages that the keys of a stored cluster file opt out of.
     #[doc(hidden)]
     pub skipped_stages: Vec<&'static str>,

@@ -77,6 +77,10 @@ pub struct Options {
     /// True if clients only put and get, and each committed put takes effect.
     #[doc(hidden)]
     pub has_plain_puts: bool,
+    /// The largest drift of a clock that its leases allow. If it is set, a leader needs no confirmation for a read
+    /// while a quorum vouches for its lease.
+    #[doc(hidden)]
+    pub lease_drift_ppm: Option<u32>,
     /// True if the checkers assume that a node uses PreVote once it has sent its first request for a pre-vote.
     #[doc(hidden)]
     pub infers_pre_vote: bool,
@@ -147,6 +151,7 @@ impl Options {
             applies_members: false,
             has_leader_hints: true,
             has_plain_puts: false,
+            lease_drift_ppm: None,
             shows_start: false,
             shows_applied_index: false,
             advice: None,

@@ -80,20 +80,20 @@ pub fn find_hosts(names: &[String], roles: &[HostRole], text: &str) -> Result<Ho
 }
 
 thread_local! {
-    /// The systems that this thread has made, one for each scenario. A tape stores only names, so deserializing it
+    /// The systems that this thread has made, for each scenario and size. A tape stores only names, so deserializing it
     /// looks up the code of its hosts here.
     static KNOWN: RefCell<Vec<System>> = const { RefCell::new(Vec::new()) };
 }
 
 impl System {
     #[doc(hidden)]
-    pub fn new(layout: Layout) -> Self {
-        let system = Self(Arc::new(layout));
+    pub fn of_one_scenario(layouts: Vec<Layout>) -> Vec<Self> {
+        let systems = Vec::from_iter(layouts.into_iter().map(Arc::new).map(Self));
         KNOWN.with_borrow_mut(|known| {
-            known.retain(|other| other.0.scenario != system.0.scenario);
-            known.push(system.clone());
+            known.retain(|other| systems.iter().all(|system| other.0.scenario != system.0.scenario));
+            known.extend_from_slice(&systems);
         });
-        system
+        systems
     }
 
     /// From now on, this thread reads tapes only for the systems that it makes later.

@@ -23,10 +23,27 @@ impl Cases {
     }
 }
 
+/// What is known of the lines that the rules get. Each level allows the rules of those before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Lines {
+    /// Any line may be lost, late or repeated.
+    #[default]
+    Any,
+    /// The lines of a server are in order. They may be late, and a crash may lose the last ones.
+    InOrder,
+    /// No line is missing either.
+    All,
+    /// Each line also comes before all that the server sends after it.
+    Timely,
+}
+
 /// For one run, a campaign or some files. `--json` and checkpoints have these fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FactCounts {
+    /// `Any` until there is a fact.
+    pub lines: Lines,
     pub facts: u64,
     /// Those that patterns have found.
     pub matched_facts: u64,
@@ -53,11 +70,23 @@ pub struct FactCounts {
     pub commits_in_terms: u64,
     pub committed_terms: u64,
     pub applied_digests: u64,
+    // The facts that have all fields that some rule needs.
+    pub whole_starts: u64,
+    pub whole_votes: u64,
+    pub whole_commits: u64,
+    pub whole_members: u64,
     // The occasions on which a rule could have failed.
     pub terms_with_leader: u64,
     pub compared_entries: u64,
     pub leaders_after_commit: u64,
     pub compared_commits: u64,
+    pub compared_terms: u64,
+    pub checked_promises: u64,
+    pub compared_votes: u64,
+    pub counted_elections: u64,
+    pub counted_commits: u64,
+    pub commits_of_leaders: u64,
+    pub changes_of_members: u64,
     /// Runs in which servers had to reach an applied entry without new requests.
     pub catch_ups: u64,
     pub unreadable: Cases,
@@ -101,6 +130,7 @@ impl FactCounts {
         other.unended.iter().for_each(|(name, count)| self.add_unended(name, *count));
         other.matched_patterns.inspect(|bits| *self.matched_patterns.get_or_insert(0) |= bits);
         self.stating_hosts |= other.stating_hosts;
+        self.lines = self.lines.max(other.lines);
         self.facts += other.facts;
         self.matched_facts += other.matched_facts;
         self.votes += other.votes;
@@ -114,6 +144,17 @@ impl FactCounts {
         self.compared_entries += other.compared_entries;
         self.leaders_after_commit += other.leaders_after_commit;
         self.compared_commits += other.compared_commits;
+        self.whole_starts += other.whole_starts;
+        self.whole_votes += other.whole_votes;
+        self.whole_commits += other.whole_commits;
+        self.whole_members += other.whole_members;
+        self.compared_terms += other.compared_terms;
+        self.checked_promises += other.checked_promises;
+        self.compared_votes += other.compared_votes;
+        self.counted_elections += other.counted_elections;
+        self.counted_commits += other.counted_commits;
+        self.commits_of_leaders += other.commits_of_leaders;
+        self.changes_of_members += other.changes_of_members;
         self.catch_ups += other.catch_ups;
         self.unreadable.add(&other.unreadable);
         self.malformed.add(&other.malformed);
@@ -145,7 +186,8 @@ impl FactCounts {
     /// The hosts that have stated no fact, although others with the same role have. `roles` has the hosts of each.
     pub fn silent_in(&self, roles: &[Vec<NodeId>]) -> Vec<NodeId> {
         // A correct server may never campaign or lead, and may never need a snapshot.
-        if !["follower", "voted", "appended", "committed", "applied"].iter().any(|name| self.has_kind(name)) {
+        if !["started", "follower", "voted", "appended", "committed", "applied"].iter().any(|name| self.has_kind(name))
+        {
             return Vec::new();
         }
         let has_stated = |host: NodeId| self.stating_hosts & (1 << host.index()) != 0;

@@ -2,8 +2,9 @@
 
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
-use crate::base::{NodeId, Role};
+use crate::base::NodeId;
 use crate::model::findings::Finding;
+use crate::model::plan::FactKind;
 use crate::simulator::trace::Trace;
 use crate::simulator::trace::totals::FactCounts;
 
@@ -16,6 +17,8 @@ pub trait FactReader: Send + Sync + UnwindSafe + RefUnwindSafe {
     fn next_statement(&mut self, node: NodeId, now_ns: u64, trace: &mut Trace) -> Option<Statement<'_>>;
     /// Called when the process of `node` has ended, and before it starts.
     fn end_process(&mut self, node: NodeId, trace: &mut Trace);
+    /// Called when a fault damages the disk of `node`. From now on, it may break what it has promised.
+    fn damage_disk(&mut self, node: NodeId);
     /// Called when the run ends, possibly several times.
     fn end_run(&mut self);
     /// The broken rules that it has found since the last call.
@@ -32,7 +35,7 @@ impl Clone for Box<dyn FactReader> {
 
 /// The part of a fact that faults and the recovery phase need. A field is `None` if the server has not stated it.
 pub struct Statement<'a> {
-    pub says: Says,
+    pub kind: FactKind,
     pub term: Option<u64>,
     pub index: Option<u64>,
     /// The name of the Raft group.
@@ -40,20 +43,6 @@ pub struct Statement<'a> {
     /// True if the first fact of the run had the same group. Faults follow only that group.
     pub is_of_first_group: bool,
     pub line: &'a str,
-}
-
-/// The kind of a [`Statement`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Says {
-    Role(Role),
-    /// The leader begins a leadership transfer.
-    Handover,
-    Appended,
-    Committed,
-    Applied,
-    Snapshot,
-    /// Any other fact, such as a vote.
-    Other,
 }
 
 /// Log lines that break a rule of Raft.

@@ -48,7 +48,7 @@ pub(crate) mod view;
 pub(crate) use self::clients::client::Client;
 pub use self::creation::Plugins;
 pub(crate) use self::event::{AnswerText, ClientRequest, Event};
-pub use self::fact_reader::{Contradiction, FactReader, Says, Statement};
+pub use self::fact_reader::{Contradiction, FactReader, Statement};
 pub(crate) use self::facts::{
     Answered, Appended, Arrival, Checked, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
 };

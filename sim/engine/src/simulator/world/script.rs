@@ -179,13 +179,14 @@ impl Simulator {
     /// may have undone them.
     pub(super) fn keep_faults_of_scripts(&mut self, node: NodeId) {
         let Some(script) = self.script.as_deref() else { return };
-        if script.failing_disks.contains(node) {
-            self.hosts[node].failing = Some((FOR_GOOD, WriteError::Io));
+        let Script { failing_disks, full_disks, paused, .. } = *script;
+        if failing_disks.contains(node) {
+            self.set_failing(node, Some((FOR_GOOD, WriteError::Io)));
         }
-        if script.full_disks.contains(node) {
+        if full_disks.contains(node) {
             RunContext::change_process(node, |faults| faults.room_bytes = Some(0));
         }
-        if script.paused.contains(node) {
+        if paused.contains(node) {
             self.pause(node, FOR_GOOD);
         }
     }

@@ -21,7 +21,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub use self::order::{Order, first_fall};
+pub use self::order::{Order, first_fall, first_fall_of_any};
 use super::{Fact, Patterns};
 use sim_engine::simulator::trace::quotes::Quote;
 

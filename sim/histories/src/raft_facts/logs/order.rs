@@ -78,6 +78,18 @@ impl Order {
     }
 }
 
+/// The first line at which the term of any server falls, with the terms before and after. Libraries log terms that are
+/// not durable, so their lines do not count.
+pub fn first_fall_of_any(cluster: &Cluster) -> Option<(&Quote, u64, u64)> {
+    let mut terms = BTreeMap::new();
+    cluster.statements.iter().find_map(|Statement { fact, quote, .. }| {
+        let fact = fact.as_ref().ok().filter(|fact| !fact.is_of_library && matches!(fact.kind, Kind::Role(_)))?;
+        let term = fact.own_term()?;
+        let before = terms.insert((quote.speaker.source, quote.speaker.server?, &fact.group), term)?;
+        (term < before).then_some((&**quote, before, term))
+    })
+}
+
 /// The first line at which the term of the server of `line` falls, with the terms before and after.
 pub fn first_fall<'a>(cluster: &'a Cluster, line: &Statement) -> Option<(&'a Quote, u64, u64)> {
     let (own, group, mut before) = (&line.quote.speaker, &line.fact.as_ref().ok()?.group, 0);

@@ -6,6 +6,8 @@
 //! the files from before it. All later output of the node is held back until the simulator has completed the write. If
 //! the node crashes before that, the files revert to the copy. To all other nodes, it looks as if the node had blocked
 //! in the sync.
+//!
+//! Such a sync fails at once if a fault is in force when it begins. A fault that begins later fails the next one.
 
 use std::cell::{Cell, RefCell, RefMut};
 use std::collections::VecDeque;
@@ -180,6 +182,8 @@ impl fmt::Debug for Sync {
     }
 }
 
+const NO_NAME: &str = "a file without a name";
+
 /// So many async operations of one step let other tasks run first. More would make the node count as busy.
 const MAX_YIELDS: u8 = 64;
 
@@ -261,7 +265,7 @@ impl Files {
     /// Returns the write that the simulator must carry out, and its result.
     pub(super) fn begin_sync(&self, inode: u64, is_blocking: bool) -> (Sync, WriteResult) {
         let stored = &mut *self.stored.borrow_mut();
-        let path = stored.current.system.path_of(inode).unwrap_or_else(|| "a file without a name".to_owned());
+        let path = stored.current.system.path_of(inode).unwrap_or_else(|| NO_NAME.to_owned());
         note(format_args!("syncs {path}"));
         let follows_new_names = stored.current.system.has_dirty_names();
         let mut pending = Some(stored.current.system.begin_sync(Some(inode)));
@@ -283,20 +287,28 @@ impl Files {
     }
 
     /// See [`Io::syncs_failed`](super::Io::syncs_failed).
-    pub(super) fn syncs_failed(&self, error: WriteError) -> bool {
-        if self.is_blocked() {
-            return false;
-        }
+    pub(super) fn syncs_failed(&self, error: WriteError) {
         for (pending, result) in self.syncs.take() {
-            if let Some(pending) = pending.filter(|_| error == WriteError::Io) {
-                note(format_args!(
-                    "the pages of this sync stay readable, but no sync stores them unless they are written again"
-                ));
-                self.system().fail_sync(pending);
-            }
+            self.lose_pages(pending.expect("the simulator fails no sync that has returned"), error);
             result.keep(Err(error));
         }
-        true
+    }
+
+    /// A blocking sync of `inode` fails at once.
+    pub(super) fn fail_sync(&self, inode: u64, error: WriteError) {
+        let path = self.system().path_of(inode).unwrap_or_else(|| NO_NAME.to_owned());
+        note(format_args!("the sync of {path} fails"));
+        let pending = self.system().begin_sync(Some(inode));
+        self.lose_pages(pending, error);
+    }
+
+    fn lose_pages(&self, pending: PendingSync, error: WriteError) {
+        if error == WriteError::Io {
+            note(format_args!(
+                "the pages of this sync stay readable, but no sync stores them unless they are written again"
+            ));
+            self.system().fail_sync(pending);
+        }
     }
 
     fn is_blocked(&self) -> bool {

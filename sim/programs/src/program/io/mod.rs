@@ -111,9 +111,9 @@ impl Io {
         self.files.as_ref().is_some_and(|files| files.synced(place))
     }
 
-    /// All unfinished syncs have failed. Returns false if the program cannot be told, because one was a blocking one.
-    pub(super) fn syncs_failed(&self, error: WriteError) -> bool {
-        self.files.as_ref().is_none_or(|files| files.syncs_failed(error))
+    /// All unfinished syncs have failed.
+    pub(super) fn syncs_failed(&self, error: WriteError) {
+        self.files.iter().for_each(|files| files.syncs_failed(error));
     }
 
     /// Ready once no blocking sync is unfinished.

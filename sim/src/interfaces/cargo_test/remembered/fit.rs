@@ -247,8 +247,7 @@ impl<'a> Today<'a> {
         plan.network.latency_ns = within(plan.network.latency_ns, longest_ns);
         plan.links.iter_mut().for_each(|link| link.latency_ns = within(link.latency_ns, longest_ns));
         plan.disk.write_ns = within(plan.disk.write_ns, self.limit(Part::Writes, plan.disk.write_ns.1).unwrap_or(0));
-        let most_ppm = self.limit(Part::Drift, largest_drift_ppm(plan)).unwrap_or(0) as i32;
-        plan.clock_drift_ppm.iter_mut().for_each(|ppm| *ppm = (*ppm).clamp(-most_ppm, most_ppm));
+        plan.limit_drift(self.limit(Part::Drift, largest_drift_ppm(plan)).unwrap_or(0));
     }
 
     /// `None` if the test has no recovery phase.

@@ -2,7 +2,7 @@
 
 use super::{N1, N5, assert_rejected};
 use crate::model::findings::Finding;
-use crate::simulator::checkers::commit_rule::check_leader_committed;
+use crate::model::findings::rules::check_leader_committed;
 
 const NAME: &str = "commit_rule";
 

@@ -2,9 +2,8 @@
 
 use super::{N1, N2, N3, assert_rejected};
 use crate::model::findings::Finding;
-use crate::simulator::checkers::monotonic::{
-    check_applied, check_commit, check_term, check_term_after_restart, check_term_on_disk,
-};
+use crate::model::findings::rules::{check_term, check_term_after_restart};
+use crate::simulator::checkers::monotonic::{check_applied, check_commit, check_term_on_disk};
 
 #[test]
 fn a_term_that_falls_is_rejected() {

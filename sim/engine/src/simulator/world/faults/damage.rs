@@ -221,9 +221,10 @@ impl Simulator {
 
     /// Lets the disk and the clock of `node` work normally from now on.
     pub(crate) fn repair(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+        self.set_failing(node, None);
+        self.forgive_sync_error(node);
         let host = &mut self.hosts[node];
         host.slow = None;
-        host.failing = None;
         let now_ns = self.cluster.now_ns;
         let stalled_until_ns = std::mem::take(&mut host.stalled_until_ns);
         if stalled_until_ns > now_ns {

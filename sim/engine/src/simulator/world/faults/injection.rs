@@ -30,6 +30,9 @@ impl Simulator {
         let for_ns = fault.for_ns;
         let number = owner.number();
         let end = fault.effect.has_length().then(|| fault.lasts_ns());
+        if fault.effect.loses_durable_data() {
+            self.excuse_promises(hosts);
+        }
         // Some platforms carry out certain effects themselves, and only need to be told.
         if let Some(class) = (self.cluster.subject.platform.own_faults)(&fault.effect) {
             self.counts[class] += hosts.intersection(self.cluster.running).len() as u64;
@@ -131,7 +134,9 @@ impl Simulator {
                     faults.partial_appends |= u64::from(is_partial) << after;
                 });
             }
-            Effect::FailWrites { error, .. } => _ = self.hosts[node].failing.get_or_insert((number, error)),
+            Effect::FailWrites { error, .. } => {
+                self.set_failing(node, self.hosts[node].failing.or(Some((number, error))));
+            }
             Effect::FillDisk { room_bytes } => {
                 RunContext::change_process(node, |faults| _ = faults.room_bytes.get_or_insert(room_bytes.into()));
                 self.counts[FaultClass::DiskFull] += u64::from(self.cluster.subject.has_files && !by_script);
@@ -204,7 +209,7 @@ impl Simulator {
         match *effect {
             Effect::Kill if by_script => return self.restart_program(adapter, node),
             Effect::Pause if by_script => self.resume_at_once(adapter, node),
-            Effect::FailWrites { .. } if by_script => self.hosts[node].failing = None,
+            Effect::FailWrites { .. } if by_script => self.set_failing(node, None),
             Effect::FillDisk { .. } if by_script => RunContext::change_process(node, |faults| faults.room_bytes = None),
             Effect::Crash | Effect::Kill | Effect::Upgrade | Effect::LoseLog | Effect::BitRot => {
                 return self.restart(adapter, node, number);
@@ -217,7 +222,7 @@ impl Simulator {
             }
             Effect::FreezeClock => self.restart_clock(adapter, node),
             Effect::FailWrites { .. } => {
-                self.hosts[node].failing.take_if(|(cause, _)| *cause == number);
+                self.set_failing(node, self.hosts[node].failing.filter(|(cause, _)| *cause != number));
                 return self.restart(adapter, node, number);
             }
             Effect::FillDisk { .. } | Effect::Terminate => return self.end_cause_of_exits(adapter, node, number),

@@ -5,10 +5,11 @@ use std::collections::VecDeque;
 
 use crate::base::NodeId;
 use crate::model::plan::{FaultClass, WriteError};
+use crate::simulator::context::RunContext;
 use crate::simulator::subject::{AnyAdapter, AnyInput, Handle};
 use crate::simulator::texts::{Caption, Note};
 use crate::simulator::trace::{STALLED_WRITE, Source, What};
-use crate::simulator::world::{Checked, Simulator};
+use crate::simulator::world::{Checked, FOR_GOOD, Simulator};
 
 impl Simulator {
     // ---- Writes that start and complete ----
@@ -105,9 +106,15 @@ impl Simulator {
             return Ok(());
         }
         if let Some((fault, error)) = host.failing {
-            return self.fail_writes(adapter, node, fault, error);
+            if !self.cluster.subject.has_files || RunContext::process(node).blocking_syncs == 0 {
+                return self.fail_writes(adapter, node, fault, error);
+            }
+            self.counts[if error == WriteError::Io { FaultClass::IoError } else { FaultClass::DiskFull }] += 1;
+            // A script expects no error after it has ended its fault.
+            let may_owe = fault != FOR_GOOD;
+            RunContext::change_process(node, |faults| faults.owed_sync_error = may_owe.then_some(error));
         }
-        let Some((index, write)) = host.take_completed_write() else { return Ok(()) };
+        let Some((index, write)) = self.hosts[node].take_completed_write() else { return Ok(()) };
         self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, index), || What::Written);
         if let Some(taped) = &mut self.taped {
             taped.written(self.cluster.now_ns, node, index);
@@ -136,6 +143,21 @@ impl Simulator {
     }
 
     // ---- Writes that fail ----
+
+    /// Sets the fault that fails the writes of `node`, with its number.
+    pub(crate) fn set_failing(&mut self, node: NodeId, failing: Option<(usize, WriteError)>) {
+        self.hosts[node].failing = failing;
+        if self.cluster.subject.has_files {
+            RunContext::change_process(node, |faults| faults.sync_error = failing.map(|(_, error)| error));
+        }
+    }
+
+    /// Called when the faults end.
+    pub(crate) fn forgive_sync_error(&mut self, node: NodeId) {
+        if self.cluster.subject.has_files {
+            RunContext::change_process(node, |faults| faults.owed_sync_error = None);
+        }
+    }
 
     /// The oldest unfinished write fails with `error`, and all later ones with it. The disk may keep a part of the
     /// oldest one, or have all of it in its page cache. Nothing is left of the others. A node that cannot go on is down

@@ -5,12 +5,12 @@ use std::collections::VecDeque;
 
 use crate::base::logs::{Heard, Listening};
 use crate::base::{HostSet, NodeId, PerHost, Role};
-use crate::model::plan::Moment;
+use crate::model::plan::{FactKind, Moment};
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyPlan;
 use crate::simulator::trace::totals::FactCounts;
 use crate::simulator::world::recovery::Indexes;
-use crate::simulator::world::{Contradiction, FactReader, Observer, Plugins, Says, Simulator, Statement};
+use crate::simulator::world::{Contradiction, FactReader, Observer, Plugins, Simulator, Statement};
 
 /// What the servers of a run have stated in their log lines so far.
 #[derive(Clone)]
@@ -117,24 +117,25 @@ impl Simulator {
         let Some(statement) = reader.next_statement(node, self.cluster.now_ns, &mut self.trace) else { return false };
         self.growth.work.note_statement(node, &statement);
         indexes.note(node, &statement);
-        if let Statement { says, term, index, is_of_first_group: true, .. } = statement {
-            self.update_server(node, process, says, term, index);
+        if let Statement { kind, term, index, is_of_first_group: true, .. } = statement {
+            self.update_server(node, process, kind, term, index);
         }
         true
     }
 
     /// Updates what is known of the server on `node`, and triggers the faults that wait for that.
-    fn update_server(&mut self, node: NodeId, process: u64, says: Says, term: Option<u64>, index: Option<u64>) {
+    fn update_server(&mut self, node: NodeId, process: u64, kind: FactKind, term: Option<u64>, index: Option<u64>) {
         let Some(stated) = &mut self.stated else { return };
         stated.stating = stated.stating.with(node);
         let server = &mut stated.servers[node];
         let led = server.leads;
         let committed = server.commit_index;
         server.process = Some(process);
-        match says {
-            Says::Role(role) => server.leads = term.filter(|_| role == Role::Leader),
-            Says::Handover => stated.handed_over = stated.handed_over.max(term.or(server.leads)),
-            Says::Committed | Says::Applied => server.commit_index = committed.max(index.unwrap_or(0)),
+        match kind {
+            FactKind::Role(role) => server.leads = term.filter(|_| role == Role::Leader),
+            FactKind::Started => server.leads = None,
+            FactKind::Handover => stated.handed_over = stated.handed_over.max(term.or(server.leads)),
+            FactKind::Committed | FactKind::Applied => server.commit_index = committed.max(index.unwrap_or(0)),
             _ => {}
         }
         let leads = server.leads;
@@ -156,6 +157,7 @@ impl Simulator {
             }
             self.notice(if commits { Moment::LeaderCommits } else { Moment::LeaderElected }, node, node);
         }
+        self.notice(Moment::States { fact: kind }, node, node);
     }
 
     /// Called when the process of `node` has ended, and before it starts.
@@ -171,6 +173,13 @@ impl Simulator {
             server.leads = None;
             server.commit_index = 0;
             self.publish_stated_leader();
+        }
+    }
+
+    /// Called before a fault destroys durable data on `hosts`.
+    pub(crate) fn excuse_promises(&mut self, hosts: HostSet) {
+        if let Some(stated) = &mut self.stated {
+            hosts.iter().for_each(|node| stated.reader.damage_disk(node));
         }
     }
 

@@ -5,7 +5,8 @@ use litemap::LiteMap;
 
 use crate::base::{HostSet, NodeId};
 use crate::model::findings::Finding;
-use crate::simulator::world::{Says, Simulator, Statement};
+use crate::model::plan::FactKind;
+use crate::simulator::world::{Simulator, Statement};
 
 /// The progress of the servers of one Raft group.
 #[derive(Clone, Debug, Default)]
@@ -46,13 +47,13 @@ impl Indexes {
     pub(crate) fn note(&mut self, node: NodeId, statement: &Statement<'_>) {
         let group = self.groups.entry(statement.group.clone()).or_default();
         let reached = group.reached.entry(node).or_default();
-        if let (Says::Applied | Says::Snapshot, Some(index)) = (statement.says, statement.index) {
+        if let (FactKind::Applied | FactKind::Snapshot, Some(index)) = (statement.kind, statement.index) {
             // After a restart, the index may go back. Otherwise a snapshot never lowers it, since a server's own
             // snapshot is behind what it has applied.
-            let may_go_back = statement.says == Says::Applied || group.restarted.contains(node);
+            let may_go_back = statement.kind == FactKind::Applied || group.restarted.contains(node);
             *reached = if may_go_back { index } else { index.max(*reached) };
             group.restarted = group.restarted.without(node);
-            if statement.says == Says::Applied {
+            if statement.kind == FactKind::Applied {
                 group.latest = group.latest.max(Some((index, node)));
                 self.applying = self.applying.with(node);
             }
@@ -109,9 +110,12 @@ impl Simulator {
         self.stated.as_ref().is_none_or(|stated| stated.indexes.groups.values().all(is_level))
     }
 
-    /// True if `node` has not reached the goal of some group.
-    pub(crate) fn lags(&self, node: NodeId) -> bool {
-        let lags = |group: &Group| group.goal.zip(group.reached.get(&node)).is_some_and(|((goal, _), own)| *own < goal);
+    /// True if `node` has not reached the goal of some group, or has stated no index since its restart.
+    pub(crate) fn may_lag(&self, node: NodeId) -> bool {
+        let lags = |group: &Group| {
+            let is_behind = |((goal, _), own): ((u64, NodeId), &u64)| *own < goal || group.restarted.contains(node);
+            group.goal.zip(group.reached.get(&node)).is_some_and(is_behind)
+        };
         self.stated.as_ref().is_some_and(|stated| stated.indexes.groups.values().any(lags))
     }
 

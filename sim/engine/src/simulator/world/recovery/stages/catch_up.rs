@@ -57,7 +57,7 @@ impl Stage for CatchUp {
             None => Poll::Done,
             Some(problem) if sim.exposes_raft() => sim.fail_to_settle(adapter, problem),
             // The servers show their progress only in log lines. The others cannot get ahead of a leader that lags.
-            Some(_) if sim.stated_leader().is_some_and(|leader| sim.lags(leader)) => Poll::Done,
+            Some(_) if sim.stated_leader().is_some_and(|leader| sim.may_lag(leader)) => Poll::Done,
             Some(_) if sim.cluster.now_ns < sim.recovery_deadline_ns() => Poll::WakeAt(next_look_ns(sim)),
             Some(problem) => {
                 let more = sim.describe_stall(adapter, Miss::StillSo, HostSet::NONE);

@@ -24,10 +24,11 @@ use self::commits::Commits;
 use self::lines::Lines;
 use crate::base::{Fingerprint, NodeId, PerHost};
 use crate::model::findings::Finding;
+use crate::model::plan::FactKind;
 use crate::simulator::context::RunContext;
 use crate::simulator::texts::{Detail, TurningPoint, frequent_lines};
 use crate::simulator::trace::advice::Advice;
-use crate::simulator::world::{Says, Simulator, Statement};
+use crate::simulator::world::{Simulator, Statement};
 
 /// The bucket is checked after this many events.
 const CHECKED_EVERY: u64 = 500;
@@ -119,7 +120,8 @@ impl Work {
 
     /// Called with each fact that a server states.
     pub(crate) fn note_statement(&mut self, node: NodeId, statement: &Statement<'_>) {
-        let index = [Says::Snapshot, Says::Appended, Says::Applied].iter().position(|says| *says == statement.says);
+        let index =
+            [FactKind::Snapshot, FactKind::Appended, FactKind::Applied].iter().position(|kind| *kind == statement.kind);
         let Some((work, index)) = self.servers.as_mut().zip(index) else { return };
         let repeats = &mut work.repeats[node][index];
         let entry = [statement.index, statement.term, statement.group.as_ref().map(Fingerprint::of)];

@@ -97,7 +97,12 @@ impl File {
                 return self.end_sync(result);
             }
         }
-        self.begin_sync(true).map(drop)
+        let running = Running::owner(self.0.process)?;
+        let ProcessFaults { sync_error, owed_sync_error, .. } = RunContext::process(running.0.node());
+        let Some(error) = sync_error.or(owed_sync_error) else { return self.begin_sync(true).map(drop) };
+        RunContext::change_process(running.0.node(), |faults| faults.owed_sync_error = None);
+        running.io().files().fail_sync(self.0.inode, error);
+        self.end_sync(Err(error))
     }
 
     /// The same as [`sync_all`](Self::sync_all).
@@ -115,6 +120,7 @@ impl File {
             tokio::without_pauses(&mut || io.transmit(running.0.now_ns()));
             (io.ask)(IoAsk::Block);
             Heard::Blocks.tell_listener();
+            RunContext::change_process(running.0.node(), |faults| faults.blocking_syncs += 1);
         }
         Ok(result)
     }

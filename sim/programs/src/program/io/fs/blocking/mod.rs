@@ -1,10 +1,10 @@
 //! The types and functions of `std::fs`, for code that is not async, such as the storage backend of a database.
 //!
-//! With the feature `hermetic`, call them from `sim::fs::spawn_blocking`. In most runs, other tasks and threads then go on during a sync,
-//! and the sync can return an error.
+//! With the feature `hermetic`, call them from `sim::fs::spawn_blocking`. In most runs, other tasks and threads then go
+//! on during a sync.
 //!
 //! Anywhere else, a sync makes the whole node wait: until it is durable, no message and no answer leaves the node, and its tasks get no
-//! further turn. If that sync fails, the node stops.
+//! further turn. In both cases, a sync can return an error.
 //!
 //! # Errors
 //! The functions return the kinds of errors that they return on Linux, without `raw_os_error`.

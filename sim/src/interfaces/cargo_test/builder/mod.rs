@@ -1,33 +1,31 @@
 //! [`Test`]: a test of services on tokio, without a trait to implement.
 
-use std::cell::RefCell;
+mod workloads;
+
 use std::fmt;
 use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, Location};
-use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-
-use litemap::LiteMap;
 
 use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
 use crate::analysis::run::{CampaignReport, Scenario};
-use crate::interfaces::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::nemesis::Nemesis;
-use sim_engine::base::{Environment, HostSet, MAX_HOSTS, Names, NodeId};
-use sim_engine::histories::workload::{Call, Reply, Rules, Workload};
+use sim_engine::base::{Environment, HostSet, MAX_HOSTS, Names, NodeId, sort_by_key};
+use sim_engine::histories::workload::Rules;
 use sim_engine::model::findings::{Class, Failure};
 use sim_engine::model::plan::{Engine, FaultClass, HostRole, LONGEST_NS, Pct};
 use sim_engine::simulator::subject::system::AfterRun;
 use sim_engine::simulator::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
 use sim_histories::raft_facts::Patterns;
-use sim_programs::program::hosts::{AddedCode, Code, Either};
-use sim_programs::program::script::{Error, Faults};
-use sim_programs::program::{Node, Process};
+use sim_programs::program::Process;
+use sim_programs::program::hosts::{AddedCode, Code};
+use sim_programs::program::script::{Change, Error, Faults};
 
 /// The name of the host that runs the workload.
 const WORKLOAD: &str = "workload";
+const OPERATOR: &str = "operator";
 /// The shortest timeout that a service is taken to have, unless its longest one is very short too. A script expects its requests to
 /// succeed, so it gets shorter latencies and holds.
 const SHORTEST_NS: u64 = 100_000_000;
@@ -76,6 +74,8 @@ pub struct Test {
     names: Vec<String>,
     roles: Vec<HostRole>,
     code: Vec<AddedCode>,
+    /// A role, and the numbers of hosts that the seed chooses from.
+    sizes: Option<(String, Vec<u8>)>,
     workload: Option<Code>,
     /// `None` if the workload is that of puts and gets.
     rules: Option<Rules>,
@@ -96,6 +96,7 @@ impl Test {
             names: Vec::new(),
             roles: Vec::new(),
             code: Vec::new(),
+            sizes: None,
             workload: None,
             rules: None,
             nemesis: None,
@@ -162,7 +163,7 @@ impl Test {
         }
         let (first, all) = (self.names.len(), self.names.len() + hosts.len());
         assert!(all <= MAX_HOSTS, "with {role:?}, the test has {all} hosts and clients; the limit is {MAX_HOSTS}");
-        let is_client = matches!(hosts[0].1, Code::Client(_) | Code::Condition(..));
+        let is_client = matches!(hosts[0].1, Code::Client(_) | Code::Condition(..) | Code::Operator(..));
         self.roles.push(HostRole {
             name: role.to_owned(),
             hosts: HostSet::all(all as u8).difference(HostSet::all(first as u8)),
@@ -184,6 +185,58 @@ impl Test {
         Self { nemesis: Some(nemesis), ..self }
     }
 
+    /// Lets the seed choose how many hosts `role` has. A run with the size 3 has only the first three. Hosts and
+    /// clients get the size from [`host_count`](crate::script::host_count).
+    ///
+    /// ```
+    /// # async fn serve(_: u8, _: u8) -> std::io::Result<()> { Ok(()) }
+    /// let test = sim::Test::new()
+    ///     .hosts("raft", 5, async |number| serve(number, sim::script::host_count("raft")).await)
+    ///     .sizes("raft", &[1, 3, 3, 4, 5]);
+    /// ```
+    ///
+    /// # Panics
+    /// If a size is 0 or more than the role has, if there is none, or if another role has sizes already.
+    #[track_caller]
+    pub fn sizes(mut self, role: &str, sizes: &[u8]) -> Self {
+        assert!(self.sizes.is_none(), "only one role of a test can have sizes");
+        let HostRole { name, hosts, .. } = self.role(role).clone();
+        let fits = |size: &u8| (1..=hosts.len()).contains(&usize::from(*size));
+        assert!(
+            !sizes.is_empty() && sizes.iter().all(fits),
+            "the sizes of {role:?} must be from 1 to {}, the number of its hosts, but are {sizes:?}",
+            hosts.len()
+        );
+        Self { sizes: Some((name, sizes.to_vec())), ..self }
+    }
+
+    /// Adds the host `operator`, which changes the members of a cluster through your own calls. All hosts of `role`
+    /// must be voters at the start, and must keep running when they are removed.
+    ///
+    /// While the faults last, it asks at random times to remove a server or to add it again, and leaves at least two.
+    /// Then it adds each server, which must succeed before the recovery deadline. `change` must return `Ok` once the
+    /// [`Change`] is committed, or was made before. An error means that the outcome is unknown.
+    ///
+    /// ```
+    /// # async fn serve(_: u8) -> std::io::Result<()> { Ok(()) }
+    /// # async fn add_voter(_: u8) -> std::io::Result<()> { Ok(()) }
+    /// # async fn remove_voter(_: u8) -> std::io::Result<()> { Ok(()) }
+    /// let test = sim::Test::new().hosts("raft", 5, serve).operator("raft", async |change| match change.joins {
+    ///     true => add_voter(change.host).await,
+    ///     false => remove_voter(change.host).await,
+    /// });
+    /// ```
+    #[track_caller]
+    pub fn operator<E: Into<Error>>(
+        mut self,
+        role: &str,
+        change: impl AsyncFn(Change) -> Result<(), E> + Send + Sync + 'static,
+    ) -> Self {
+        let change = Arc::new(async move |asked| change(asked).await.map_err(Error::of_host));
+        let code = Code::Operator(change, self.role(role).name.clone(), Duration::ZERO);
+        self.with_role(OPERATOR, vec![(OPERATOR.to_owned(), code)])
+    }
+
     /// Exempts the processes, disks and clocks of `role` from the [random faults](Self::faults). Its links can still
     /// fail.
     #[track_caller]
@@ -199,109 +252,18 @@ impl Test {
 
     #[track_caller]
     fn limit_faults(mut self, name: &str, most_struck: fn(usize) -> usize) -> Self {
-        let known: Vec<String> = self.roles.iter().map(|role| role.name.clone()).collect();
-        let Some(role) = self.roles.iter_mut().find(|role| role.name.eq_ignore_ascii_case(name)) else {
-            panic!("there is no role {name:?} so far. The roles are: {}", known.join(", "));
-        };
+        let role = self.role(name);
         role.most_struck = most_struck(role.hosts.len());
         self
     }
 
-    /// Adds the host `workload`, which puts and gets values at random. It has up to four clients, and in some runs
-    /// without a script up to 64. A client that gives up on a call begins its next one, while the first goes on. What
-    /// clients see must be linearizable, and after the faults their requests must succeed.
-    ///
-    /// `connect` creates your client, at the start and after each crash of this host. Keys and values are decimal
-    /// numbers, and no value is written twice. `put` and `get` must always return, so they need a timeout. An error
-    /// means that the outcome is unknown. For a key without a value, `get` returns `Ok(None)`.
-    ///
-    /// ```
-    /// # struct Client;
-    /// # impl Client {
-    /// #     fn new(_: &str) -> Self { Self }
-    /// #     async fn put(&self, _: &str, _: String) -> std::io::Result<()> { Ok(()) }
-    /// #     async fn get(&self, _: &str) -> std::io::Result<Option<String>> { Ok(None) }
-    /// # }
-    /// let test = sim::Test::new().workload(
-    ///     || Client::new("db:3000"),
-    ///     async |client, key, value| client.put(&key, value).await,
-    ///     async |client, key| client.get(&key).await,
-    /// );
-    /// ```
     #[track_caller]
-    pub fn workload<C: 'static, E: Into<AnyError>, F: Into<AnyError>>(
-        self,
-        connect: impl Fn() -> C + Send + Sync + 'static,
-        put: impl AsyncFn(&C, String, String) -> Result<(), E> + Send + Sync + 'static,
-        get: impl AsyncFn(&C, String) -> Result<Option<String>, F> + Send + Sync + 'static,
-    ) -> Self {
-        assert!(self.workload.is_none(), "a test has one workload");
-        let calls = Arc::new((put, get));
-        let run = async move |node: Node<System>| {
-            let (client, calls) = (connect(), Arc::clone(&calls));
-            let call = async move |command| {
-                let Either::Plain(command): Either<MapCommand, _> = command else {
-                    unreachable!("the test has no such workload")
-                };
-                Ok(Either::Plain(match command.texts() {
-                    (key, Some(value)) => {
-                        calls.0(&client, key, value).await.map_err(E::into)?;
-                        MapAnswer::Done
-                    }
-                    (key, None) => MapAnswer::Found(calls.1(&client, key).await.map_err(F::into)?),
-                }))
-            };
-            Ok(node.for_each_command(call).await?)
-        };
-        Self { workload: Some(Code::Workload(Arc::new(run))), ..self }
-    }
-
-    /// Like [`workload`](Self::workload), for a [set, a log, transactions or another workload](crate::workload).
-    ///
-    /// `connect` creates one of your clients for each simulated client, and again after a crash of this host. `call`
-    /// performs one call with it, and must always return. An error means that the outcome is unknown. Return
-    /// [`Reply::Failed`] if the call certainly had no effect.
-    ///
-    /// ```
-    /// use sim::workload::{Action, Guarantee, Reply, Workload};
-    /// # struct Client;
-    /// # impl Client {
-    /// #     fn new(_: &str) -> Self { Self }
-    /// #     async fn add(&self, _: u64) -> std::io::Result<()> { Ok(()) }
-    /// #     async fn members(&self) -> std::io::Result<Vec<u64>> { Ok(Vec::new()) }
-    /// # }
-    ///
-    /// let test = sim::Test::new().calls(
-    ///     Workload::set().promises(Guarantee::Eventual),
-    ///     || Client::new("db:3000"),
-    ///     async |client, call| match call.action {
-    ///         Action::Add { value } => client.add(value).await.map(|()| Reply::Done),
-    ///         Action::Read => client.members().await.map(Reply::Values),
-    ///         _ => unreachable!(),
-    ///     },
-    /// );
-    /// ```
-    #[track_caller]
-    pub fn calls<C: 'static, E: Into<AnyError>>(
-        self,
-        workload: Workload,
-        connect: impl Fn() -> C + Send + Sync + 'static,
-        call: impl AsyncFn(&C, Call) -> Result<Reply, E> + Send + Sync + 'static,
-    ) -> Self {
-        assert!(self.workload.is_none(), "a test has one workload");
-        let code = Arc::new((connect, call));
-        let run = async move |node: Node<System>| {
-            let (clients, code) = (RefCell::new(LiteMap::<u16, Rc<C>>::new()), Arc::clone(&code));
-            let call = async move |command| {
-                let Either::OfWorkload(call @ Call { client, .. }) = command else {
-                    unreachable!("the test has a workload")
-                };
-                let client = Rc::clone(clients.borrow_mut().entry(client).or_insert_with(|| Rc::new(code.0())));
-                code.1(&client, call).await.map(Either::OfWorkload).map_err(E::into)
-            };
-            Ok(node.for_each_command(call).await?)
-        };
-        Self { workload: Some(Code::Workload(Arc::new(run))), rules: Some(workload.rules), ..self }
+    fn role(&mut self, name: &str) -> &mut HostRole {
+        let known: Vec<String> = self.roles.iter().map(|role| role.name.clone()).collect();
+        match self.roles.iter_mut().find(|role| role.name.eq_ignore_ascii_case(name)) {
+            Some(role) => role,
+            None => panic!("there is no role {name:?} so far. The roles are: {}", known.join(", ")),
+        }
     }
 
     /// Adds a host that calls `condition` repeatedly, once the scripts and the random faults have ended. The condition
@@ -456,14 +418,46 @@ impl Test {
             Some(code) => self.clone().with_role(WORKLOAD, vec![(WORKLOAD.to_owned(), code.clone())]),
             None => self.clone(),
         };
-        let system = test.system(name);
+        let mut tests = match &self.sizes {
+            Some((role, sizes)) => sizes.iter().map(|size| test.with_size(role, (*size).into())).collect(),
+            None => vec![test],
+        };
+        // The largest cluster can have every fault, so the others join its scenario.
+        sort_by_key(&mut tests, |test| test.names.len());
+        let systems = System::of_one_scenario(tests.iter().map(|test| test.layout(name)).collect());
+        let mut scenarios = Vec::from_iter(systems.into_iter().map(|system| self.scenario_of(name, system)));
+        let largest = scenarios.pop().expect("there is a size");
+        if scenarios.is_empty() { largest } else { largest.or(&scenarios) }
+    }
+
+    /// This test with only the first `size` hosts of the role `name`.
+    fn with_size(&self, name: &str, size: usize) -> Self {
+        let mut test = Self { names: Vec::new(), roles: Vec::new(), code: Vec::new(), ..self.clone() };
+        for role in &self.roles {
+            let first = test.names.len() as u8;
+            for host in role.hosts.iter().take(if role.name == name { size } else { MAX_HOSTS }) {
+                test.names.push(self.names[host.index()].clone());
+                test.code.push(self.code[host.index()].clone());
+            }
+            let hosts = HostSet::all(test.names.len() as u8).difference(HostSet::all(first));
+            let most_struck = match role.most_struck {
+                all if all == role.hosts.len() => hosts.len(),
+                minority => minority.min((hosts.len() - 1) / 2),
+            };
+            test.roles.push(HostRole { name: role.name.clone(), hosts, most_struck });
+        }
+        test
+    }
+
+    #[track_caller]
+    fn scenario_of(&self, name: &'static str, system: System) -> Scenario<Process<System>> {
         let SubjectInfo { has_scripts, has_clients, has_eventually, client_hosts, options, .. } = system.0.subject;
         assert!(
             has_scripts || has_clients || has_eventually || options.has_raft_facts,
             "the test checks nothing: call `client`, `workload`, `calls`, `eventually` or `raft_facts`"
         );
         let mut nemesis = self.nemesis.clone().unwrap_or_else(|| Nemesis::plain(&[]));
-        nemesis.nodes = vec![((test.names.len() as u8).saturating_sub(client_hosts), 1)];
+        nemesis.nodes = vec![((system.0.names.all().len() as u8).saturating_sub(client_hosts), 1)];
         (nemesis.clients, nemesis.heal_ppm, nemesis.operations) = ((1, 4), 0, Vec::new());
         if has_scripts {
             // For the crashes of scripts.
@@ -482,19 +476,19 @@ impl Test {
         if has_clients || has_eventually { scenario.with_liveness() } else { scenario }
     }
 
-    fn system(&self, scenario: &'static str) -> System {
+    fn layout(&self, scenario: &'static str) -> Layout {
         let with = |is_meant: fn(&Code) -> bool| -> HostSet {
             (0..).map(NodeId).zip(&self.code).filter(|(_, (code, _))| is_meant(code)).map(|(node, _)| node).collect()
         };
         let clients = with(|code| matches!(code, Code::Client(_)));
-        let conditions = with(|code| matches!(code, Code::Condition(..)));
+        let conditions = with(|code| matches!(code, Code::Condition(..) | Code::Operator(..)));
         let mut code = self.code.clone();
         for (code, _) in &mut code {
-            if let Code::Condition(_, pause) = code {
+            if let Code::Condition(_, pause) | Code::Operator(.., pause) = code {
                 *pause = self.timeout;
             }
         }
-        System::new(Layout {
+        Layout {
             scenario,
             subject: subject(self, !clients.is_empty(), !conditions.is_empty()),
             names: Names::new(self.names.clone()),
@@ -506,7 +500,7 @@ impl Test {
             raft_patterns: self.raft_patterns.clone().map(Patterns::erased),
             after: AssertUnwindSafe(self.after.clone()),
             code: AssertUnwindSafe(Box::new(code)),
-        })
+        }
     }
 }
 

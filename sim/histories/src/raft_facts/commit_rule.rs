@@ -1,0 +1,101 @@
+//! A leader commits by counting replicas only entries of its own term (§5.4.2, Figure 8).
+//!
+//! A leader may state each index of one advance of its commit index. So an advance is judged by its last line, once the
+//! leader has stated something else. Two kinds of entries are exempt, and only all lines can rule them out: one that
+//! was committed in an earlier term, and one that all servers have.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::fact::{Fact, Kind};
+use super::ordered::{Line, Ordered};
+use super::results::Results;
+use sim_engine::model::findings::rules;
+use sim_engine::simulator::trace::fact_counts::Lines;
+use sim_engine::simulator::trace::quotes::Quote;
+
+/// The entries that one server may ever have had.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Holdings {
+    /// The highest index of each term.
+    last_indexes: BTreeMap<u64, u64>,
+    /// True from a restart until a line shows its log. The crash may have come between a write and its line.
+    is_unknown: bool,
+}
+
+impl Holdings {
+    pub(super) fn restart(&mut self) {
+        self.is_unknown = true;
+    }
+
+    pub(super) fn take(&mut self, fact: &Fact) {
+        let entry = match fact.kind {
+            Kind::Appended | Kind::Snapshot => fact.term.zip(fact.index),
+            Kind::Acknowledged => fact.term.or(fact.in_term).zip(fact.index),
+            _ => fact.last(),
+        };
+        if let Some((term, index)) = entry {
+            let known = self.last_indexes.entry(term).or_default();
+            *known = index.max(*known);
+            self.is_unknown &= fact.kind != Kind::Appended && fact.last().is_none();
+        }
+    }
+
+    fn may_have(&self, term: u64, index: u64) -> bool {
+        self.is_unknown || self.last_indexes.range(term..).any(|(_, last)| *last >= index)
+    }
+}
+
+/// The leader of `term` has committed an entry of an earlier term.
+#[derive(Clone, Debug)]
+pub(super) struct Advance {
+    server: usize,
+    term: u64,
+    index: u64,
+    entry_term: u64,
+    quote: Arc<Quote>,
+}
+
+impl Advance {
+    pub(super) fn fail(&self, results: &mut Results) {
+        let Self { term, index, entry_term, ref quote, .. } = *self;
+        results.check([quote, quote], &|node, _| rules::check_leader_committed(node, term, index, entry_term));
+    }
+}
+
+impl Ordered {
+    /// Called when the leader of `term` states that it has committed `index`.
+    pub(super) fn note_advance(
+        &mut self,
+        line: Line<'_>,
+        (term, index): (u64, u64),
+        lines: Lines,
+        results: &mut Results,
+    ) {
+        let Some(entry_term) = line.fact.term.filter(|_| lines >= Lines::All) else { return };
+        results.counts.commits_of_leaders += 1;
+        let advance = Advance { server: line.server, term, index, entry_term, quote: Arc::clone(line.quote) };
+        let is_open = entry_term < term && (lines == Lines::All || !self.is_excused(&advance));
+        if let Some(server) = self.servers.get_mut(&line.server) {
+            server.process.advance = is_open.then_some(advance);
+        }
+    }
+
+    /// Called when `server` states something that is no part of an advance.
+    pub(super) fn end_advance(&mut self, server: usize, lines: Lines, results: &mut Results) {
+        match self.servers.get_mut(&server).and_then(|server| server.process.advance.take()) {
+            Some(advance) if lines == Lines::Timely => advance.fail(results),
+            Some(advance) if lines == Lines::All => self.advances.push(advance),
+            _ => {}
+        }
+    }
+
+    pub(super) fn is_excused(&self, &Advance { server, term, index, entry_term, .. }: &Advance) -> bool {
+        let members = self.servers.get(&server).and_then(|leader| leader.process.members[0].as_ref());
+        let is_voter = |other: usize| {
+            members.is_none_or(|it| it.voters.all().iter().any(|place| self.roster.server_at(place) == Some(other)))
+        };
+        let mut others = self.servers.iter().filter(|(other, _)| **other != server && is_voter(**other));
+        self.commits.has_before(term, index) || others.all(|(_, other)| other.holdings.may_have(entry_term, index))
+    }
+}
