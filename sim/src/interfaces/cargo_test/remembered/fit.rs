@@ -268,7 +268,7 @@ impl<'a> Today<'a> {
     }
 }
 
-fn as_value(settings: &AnySettings) -> Value {
+pub(super) fn as_value(settings: &AnySettings) -> Value {
     settings.to_json().ok().and_then(|json| json.parse().ok()).unwrap_or_default()
 }
 

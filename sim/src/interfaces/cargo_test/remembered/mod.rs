@@ -196,7 +196,13 @@ fn is_for(check: Check<'_>, tape: &RememberedTape) -> bool {
         let (own, stored) = (cluster_of(scenario), tape.run.settings["origin"]["file"].as_str());
         own.zip(stored).is_none_or(|(own, stored)| own.ends_with(stored) || !own.with_file_name(stored).exists())
     };
-    tape.subject == check.subject().name && tape.scenario == check.name() && has_its_servers()
+    // So have all values of `Test`. One with other hosts is another system.
+    let has_its_hosts = || {
+        let Check::Seeds(scenario) = check else { return true };
+        let is_same = |seed| fit::as_value(&scenario.plan(seed).settings) == *tape.drawn_settings();
+        scenario.plan(0).settings.layout().is_none() || (0..fit::PLANS as u64).any(is_same)
+    };
+    tape.subject == check.subject().name && tape.scenario == check.name() && has_its_servers() && has_its_hosts()
 }
 
 fn unreadable(file: &Path, problem: &dyn ToString) -> String {
@@ -255,7 +261,9 @@ impl Stored {
         let must_repeat =
             Code::all().any(|code| code.class() == Class::Divergence && code.checker() == checker_in(&tape.expects));
         let failure = repeated(tape.run_once().ok()?, must_repeat, &|| tape.world()).ok()?.failure?;
-        let counts = !check.is_known(&failure) && is_fair(tape, &failure);
+        // A short run may do too little for a verdict.
+        let is_decided = failure.class() != Class::Undecided || failure.checker == checker_in(&tape.expects);
+        let counts = is_decided && !check.is_known(&failure) && is_fair(tape, &failure);
         counts.then_some(Again { check, stored: self, tape, failure, nearby: None })
     }
 

@@ -261,24 +261,32 @@ impl Links {
         arrivals: Arrivals,
         counts: &mut FaultCounts,
     ) -> Arrivals {
-        let mut latency_ns = None;
-        let mut loss_ppm = 0;
-        // Later settings override earlier ones.
-        RunContext::with(|context| {
-            for setting in context.link_settings.iter().filter(|setting| setting.covers(from, to)) {
-                latency_ns = setting.latency_ns.or(latency_ns);
-                loss_ppm = setting.loss_ppm.unwrap_or(loss_ppm);
-            }
-        });
+        let (_, loss_ppm) = Self::settings_of(from, to);
         if loss_ppm > 0 && self.link_unless_lost(from, to, kind, loss_ppm, counts).is_none() {
             return Arrivals::default();
         }
-        let Some(latency_ns) = latency_ns else { return arrivals };
-        Arrivals {
-            first_ns: arrivals.first_ns.and(Some(latency_ns)),
-            again_ns: arrivals.again_ns.and(Some(latency_ns)),
-            stale_ns: arrivals.stale_ns.map(|stale_ns| stale_ns + latency_ns),
+        Self::within_settings(from, to, arrivals)
+    }
+
+    /// Corrects `arrivals` that contradict what a script has set. The script may rely on that, whatever a tape says.
+    pub(crate) fn within_settings(from: NodeId, to: NodeId, arrivals: Arrivals) -> Arrivals {
+        match Self::settings_of(from, to) {
+            (_, 1_000_000..) => Arrivals::default(),
+            (None, _) => arrivals,
+            (Some(latency_ns), _) => Arrivals {
+                first_ns: arrivals.first_ns.and(Some(latency_ns)),
+                again_ns: arrivals.again_ns.and(Some(latency_ns)),
+                stale_ns: arrivals.stale_ns.map(|stale_ns| stale_ns.max(latency_ns)),
+            },
         }
+    }
+
+    /// The latency and the loss in ppm that scripts have set for a link. Later settings override earlier ones.
+    fn settings_of(from: NodeId, to: NodeId) -> (Option<u64>, u32) {
+        RunContext::with(|context| {
+            let settings = context.link_settings.iter().filter(|setting| setting.covers(from, to));
+            settings.fold((None, 0), |(ns, ppm), setting| (setting.latency_ns.or(ns), setting.loss_ppm.unwrap_or(ppm)))
+        })
     }
 
     /// Decides what happens to a message on its arrival.

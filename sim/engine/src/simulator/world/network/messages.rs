@@ -69,6 +69,9 @@ impl Simulator {
         }
         if let Some(taped) = &mut self.taped {
             arrivals = taped.sent((from, to, kind), arrivals, self.cluster.plan.network.median_ns());
+            if self.script.is_some() {
+                arrivals = super::links::Links::within_settings(from, to, arrivals);
+            }
         }
         if let Some(traffic) = &mut self.traffic {
             arrivals = traffic.carry(self.cluster.now_ns, from, to, adapter.message_bytes(&message), arrivals);
