@@ -55,7 +55,7 @@ fn log_files_get_a_verdict_and_bad_input_gets_one_error() {
         (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'follower=x(?<term>1)'", 6, "for follower, `x"),
         (r"e <(cat e) --pattern 'follower=follow (?<term>2)' --pattern 'leader=x(?<term>1)'", 6, "pattern for leaders"),
         ("--raft facts d e", 6, "and none of the others"),
-        ("--raft facts a c", 0, "NOT CHECKED\n      needs raft-fact: voted term=T for=ID :end"),
+        ("--raft facts a c", 0, "last_term=L :end\n      for one_vote, election_restriction"),
         ("--raft facts a c", 0, "cannot be read: 1."),
         ("--raft facts a c silent", 0, "no fact was found in silent"),
         ("--raft facts <(cat a b)", 6, "are of one server"),

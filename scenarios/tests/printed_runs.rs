@@ -221,9 +221,11 @@ fn facts<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Vec<Vec<String>> {
     let all = sim::checkers::ALL.iter().chain(S::CHECKERS).map(|checker| checker.name);
     let off: Vec<_> = all.filter(|name| *name != "runaway").collect();
     let printing = Scenario::<Printing<S>>::new("printing", "", &[], move |_| plan.clone()).without(&off);
-    let run = sim::run_seed(&printing, seed).expect("the plan is valid");
-    assert!(run.failure.is_none() || S::NAME == KvstoreGo::NAME, "seed {seed}: {:?}", run.failure);
-    PRINTED.take().into_iter().take(run.nodes.into()).collect()
+    // `run_seed` would run some seeds twice.
+    let mut run = sim::run::World::<Printing<S>>::new(printing.plan(seed), seed).expect("the plan is valid");
+    run.run();
+    assert!(run.failure().is_none() || S::NAME == KvstoreGo::NAME, "seed {seed}: {:?}", run.failure());
+    PRINTED.take().into_iter().take(run.plan().nodes.into()).collect()
 }
 
 /// What `check --json` says with these further `arguments`.

@@ -54,7 +54,7 @@ fn a_digest_tells_commands_apart() {
 fn a_snapshot_is_stated_when_it_is_installed_and_at_a_start() {
     let (mut follower, snapshot) = (node().term(3).follower_of(2), snapshot(at(9, 2), 1..=3, 1));
     assert!(facts(&mut follower, |it| it.receive(2, install_snapshot(3, &snapshot, 0, &[0]))).is_empty());
-    assert_eq!(facts(&mut follower, LoneNode::persist), ["snapshot index=9 term=2"]);
+    assert_eq!(facts(&mut follower, LoneNode::persist), ["snapshot index=9 term=2", "acknowledged index=9 in_term=3"]);
     let text = node().term(3).snapshot(snapshot).follower().raft.facts_at_start();
     let expected = [
         "started server=1 term=3 vote=none last_index=9 last_term=2",

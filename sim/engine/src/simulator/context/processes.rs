@@ -63,11 +63,11 @@ pub struct TaskHold {
 }
 
 impl ProcessFaults {
-    /// Clears the faults that the seed has drawn. Keeps what scripts have done to the process and its clock, and an
-    /// exit that is not handled yet.
+    /// Clears the faults that the seed has drawn. Keeps what scripts have done to the process and its clock, an exit
+    /// that is not handled yet, and the syncs under way.
     pub(super) fn end(&mut self) {
-        let Self { is_stopped, has_exited, wall_lag_ns, .. } = *self;
-        *self = Self { is_stopped, has_exited, wall_lag_ns, ..Self::default() };
+        let Self { is_stopped, has_exited, wall_lag_ns, blocking_syncs, .. } = *self;
+        *self = Self { is_stopped, has_exited, wall_lag_ns, blocking_syncs, ..Self::default() };
     }
 }
 
