@@ -253,8 +253,13 @@ fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
 /// The result for whole logs of that run, with `--all-lines`.
 fn check_all_lines(scenario: &Scenario<RaftCore>, seed: u64, here: &Path) -> Value {
     let mut arguments = vec!["--all-lines".to_owned()];
+    // Some runs have disks that lose what was durable. An operator would have to say so.
+    let loses_logs = scenario.plan(seed).faults().any(|fault| fault.effect == sim::faults::Effect::LoseLog);
     for (node, facts) in (0..).map(NodeId).zip(facts(scenario, seed)) {
-        let named = |fact: &String| fact.replace(" :end", &format!(" server={node} :end\n"));
+        let named = |fact: &String| {
+            let excuse = if loses_logs && fact.contains(" started ") { "raft-fact: wiped :end" } else { "" };
+            (excuse.to_owned() + fact).replace(" :end", &format!(" server={node} :end\n"))
+        };
         fs::write(here.join(node.to_string()), facts.iter().map(named).collect::<String>()).expect("a file");
         arguments.push(node.to_string());
     }

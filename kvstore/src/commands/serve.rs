@@ -8,6 +8,7 @@ use kvstore::server::{LogOutput, Options, SecurityOptions, Server};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::info;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
 use super::Problem;
 
@@ -104,9 +105,12 @@ fn start_log(log: &LogOutput, has_facts: bool) -> Result<(), Problem> {
         filter = filter.add_directive("raft_facts=trace".parse().expect("a valid directive"));
     }
     let lines = log.clone();
+    // Some rules need each fact, before the messages that follow from it. The queue of `log` delays and drops lines.
+    let writer =
+        if has_facts { BoxMakeWriter::new(std::io::stderr) } else { BoxMakeWriter::new(move || lines.clone()) };
     tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(move || lines.clone())
+        .with_writer(writer)
         .with_ansi(false)
         .log_internal_errors(false)
         .init();

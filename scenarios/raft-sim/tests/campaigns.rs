@@ -319,7 +319,8 @@ fn two_cluster_files_share_a_folder_even_if_they_fail_in_the_same_way() {
         assert_has(&read(&format!("campaign{suffix}.json")), file);
         assert_has(&read(&format!("index{suffix}.html")), file);
     }
-    assert_eq!(fs::read_dir(project.folder.join("out")).expect("a folder").count(), 6);
+    // The seventh has the checksums.
+    assert_eq!(fs::read_dir(project.folder.join("out")).expect("a folder").count(), 7);
 }
 
 #[test]

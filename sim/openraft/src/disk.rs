@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::rc::Rc;
 
 use openraft::EntryPayload;
+use sim::faults::WriteKind;
 use sim::subject::{AppliedDigest, Membership, TermAndVote};
 use sim::{Choice, Disk, LogEntry, NodeSet};
 
@@ -184,6 +185,23 @@ impl<C: Types, D> Stored<C, D> {
 
 impl<S: Service> Disk for NodeDisk<S> {
     type Write = Write<S::Types, DataOf<S>>;
+
+    const WRITE_KINDS: &'static [WriteKind] = {
+        use WriteKind::{Append, Compaction, FileSync, Members, Snapshot, Truncation, Vote};
+        &[Vote, Append, Truncation, Snapshot, Compaction, Members, FileSync]
+    };
+
+    fn is_of_kind(write: &Self::Write, kind: WriteKind) -> bool {
+        kind == match write {
+            Write::Vote(_) => WriteKind::Vote,
+            Write::Append(records) if records.iter().any(|record| record.membership.is_some()) => WriteKind::Members,
+            Write::Append(_) | Write::Committed(_) => WriteKind::Append,
+            Write::Truncate(_) => WriteKind::Truncation,
+            Write::Purge(_) => WriteKind::Compaction,
+            Write::Snapshot(_) => WriteKind::Snapshot,
+            Write::Files(_) => WriteKind::FileSync,
+        }
+    }
 
     fn write(&mut self, write: &Self::Write) {
         match write {

@@ -3,6 +3,7 @@
 //! A server that forgets a vote does harm only if it crashes before its next write. Random times seldom hit that
 //! moment, and votes are much rarer than entries. So each fault waits for a fact, and all kinds are equally likely.
 
+use super::allows;
 use sim_engine::base::{Choice, HostSet, Role};
 use sim_engine::model::plan::{Aim, Effect, FactKind, Fault, FaultClass, Moment, Plan, Step, Trigger, WriteError};
 
@@ -33,8 +34,8 @@ pub fn add_faults_around_facts<Settings>(
     timeout_ns: u64,
     choice: &mut Choice,
 ) {
-    let fixed = choice.fixed.classes();
-    let is_on = |class| classes.contains(&class) && fixed.as_ref().is_none_or(|fixed| fixed.contains(&class));
+    let fixed = choice.fixed;
+    let is_on = |class| allows(classes, fixed, class);
     let crashes = [(FaultClass::Crash, Effect::Crash), (FaultClass::ProcessCrash, Effect::Kill)];
     let Some((_, crash)) = crashes.into_iter().find(|(class, _)| is_on(*class)) else { return };
     if !is_on(FaultClass::Ambush) || !choice.chance_ppm(RUN_PPM) {

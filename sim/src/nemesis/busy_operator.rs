@@ -9,8 +9,6 @@ use super::operations::{draw_change, next_voters};
 use sim_engine::base::{Choice, HostSet, NodeId, NodeSet};
 use sim_engine::model::plan::{Effect, Fault, MAX_PLANNED, Operation, Plan, Step, TimedOperation};
 
-/// Of the plans with operations, one in `BUSY_ONE_IN` has a busy operator.
-pub(crate) const BUSY_ONE_IN: u64 = 3;
 /// The range of a plan's longest gap between two operations, as divisors of the longest election timeout: from 1/64 to
 /// 1/4 of it.
 const GAPS_IN_TIMEOUT: (u64, u64) = (64, 4);
@@ -26,9 +24,6 @@ const REFILL_PPM: u32 = 700_000;
 
 /// Replaces the operations of `plan` by many more of the same classes. `timeout_ns` is the longest election timeout.
 pub(crate) fn add_busy_operator<S>(plan: &mut Plan<S>, timeout_ns: u64, has_fault_points: bool, choice: &mut Choice) {
-    if plan.operations.is_empty() {
-        return;
-    }
     let is_change = |timed: &TimedOperation| matches!(timed.operation, Operation::ChangeMembership { .. });
     let transfers_ppm = match (plan.operations.iter().any(is_change), plan.operations.iter().all(is_change)) {
         (_, true) => 0,

@@ -22,7 +22,8 @@ pub(super) struct Draw {
 }
 
 /// True if single faults of this class are drawn. The others are properties of the network, the disks or the clocks, or
-/// `Ambush`, which makes other faults wait for a moment, or are drawn for [services](super::aimed_errors).
+/// `Ambush`, which makes other faults wait for a moment, or are drawn for [services](super::aimed_errors), or have
+/// [a recipe](super::lost_disks).
 fn is_timed(class: FaultClass) -> bool {
     use FaultClass::{
         Ambush, ClockDrift, Duplication, Loss, LostWrite, ReorderedWrites, Reordering, StaleReplay, TornWrite,
@@ -30,7 +31,11 @@ fn is_timed(class: FaultClass) -> bool {
     };
     let is_of_network = matches!(class, Loss | Duplication | Reordering | StaleReplay | UnevenLatency);
     let is_of_disks = matches!(class, LostWrite | TornWrite | ReorderedWrites);
-    !is_of_network && !is_of_disks && !matches!(class, ClockDrift | Ambush) && !class.needs_sockets()
+    !is_of_network
+        && !is_of_disks
+        && !matches!(class, ClockDrift | Ambush)
+        && !class.needs_sockets()
+        && !class.replaces_disks()
 }
 
 /// True for the faults that Raft is mainly about: servers that stop, and servers that do not hear each other or hear

@@ -3,6 +3,7 @@
 //! Random faults seldom hit a snapshot. If they do, the next change of leader hides that nobody has sent it again. So
 //! the loss comes after all other faults: the plan gives the cluster a reason to send a snapshot, and loses it.
 
+use super::allows;
 use sim_engine::base::{Choice, NodeId, NodeSet};
 use sim_engine::model::plan::{
     Aim, Effect, Fault, FaultClass, LONGEST_NS, Moment, Operation, Plan, Step, TimedOperation, Trigger,
@@ -37,8 +38,7 @@ pub(crate) struct LostSnapshot<'a> {
 
 impl LostSnapshot<'_> {
     pub(crate) fn add_to<S>(&self, plan: &mut Plan<S>, choice: &mut Choice) {
-        let chosen = choice.fixed.classes();
-        let is_allowed = |class| self.classes.contains(class) && chosen.as_ref().is_none_or(|it| it.contains(class));
+        let is_allowed = |class: &FaultClass| allows(self.classes, choice.fixed, *class);
         let fits = self.timeout_ns.saturating_mul(CALM + GROWTH + ABSENCE + WAIT)
             <= LONGEST_NS.saturating_sub(plan.duration_ns);
         if plan.groups() < 3 || !fits || !NEEDED.iter().all(is_allowed) {

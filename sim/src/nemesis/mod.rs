@@ -4,6 +4,7 @@
 //! have only one class of faults, and others have combinations that would be lost in a run with all classes on.
 
 mod aimed_errors;
+mod aimed_writes;
 pub(crate) mod around_facts;
 mod busy_operator;
 mod compound_writes;
@@ -13,6 +14,7 @@ mod faults;
 mod held_tasks;
 mod holds;
 mod long_runs;
+pub(crate) mod lost_disks;
 mod lost_snapshots;
 mod operations;
 mod pace;
@@ -25,7 +27,8 @@ mod stragglers;
 mod surroundings;
 
 pub(crate) use aimed_errors::AimedErrors;
-pub(crate) use busy_operator::{BUSY_ONE_IN, add_busy_operator};
+pub(crate) use aimed_writes::{AimedWrites, add_crashes_at_wrong_disks};
+pub(crate) use busy_operator::add_busy_operator;
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
 pub(crate) use fault_points::{add_fault_points, shrink_knobs_of_first_fault_points};
 use faults::{Draw, draw_faults, is_frequent};
@@ -37,19 +40,25 @@ use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
 pub(crate) use race_runs::{draw_place, make_burst_run, make_race_run};
 pub(crate) use roles::{harms_its_hosts, hasten, spread};
-pub(crate) use stragglers::add_straggler;
+pub(crate) use stragglers::{add_last_cut, make_long_absence};
 pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 
-use sim_engine::base::{Choice, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
+use sim_engine::base::{Choice, Fixed, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
 use sim_engine::model::plan::{
-    Clients, FaultClass, LONGEST_NS, MAX_CLIENTS, OperationClass, Outside, Plan, PlanError, RecoveryPhase, is_timely,
+    Clients, FaultClass, LONGEST_NS, MAX_CLIENTS, OperationClass, Outside, Plan, PlanError, Recipe, RecoveryPhase,
+    is_timely,
 };
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
 /// The smallest value for the longest election timeout.
 const SHORTEST_TIMEOUT_NS: u64 = 100_000;
+
+/// True if `class` is among the `classes` of a scenario, and among those of `--faults`.
+pub(crate) fn allows(classes: &[FaultClass], fixed: Fixed, class: FaultClass) -> bool {
+    classes.contains(&class) && fixed.classes().is_none_or(|chosen| chosen.contains(&class))
+}
 
 /// Draws plans from seeds: which faults a run has, how many nodes and clients, and what operators ask for.
 ///
@@ -328,6 +337,7 @@ impl Nemesis {
             disk,
             clock_drift_ppm,
             clients,
+            recipe: Some(Recipe::Swarm),
             steps: faults,
             operations,
             recovery: heal,
@@ -350,7 +360,7 @@ impl Nemesis {
             _ => usual_ppm,
         };
         let mut on = self.faults.clone();
-        on.retain(|class| !class.needs_sockets() && !choice.fixed.removes(*class));
+        on.retain(|class| !class.needs_sockets() && !class.replaces_disks() && !choice.fixed.removes(*class));
         on.retain(|class| choice.chance_ppm(on_ppm(*class)) || self.about.contains(class));
         on.retain(|class| class.least_nodes() <= nodes);
         on

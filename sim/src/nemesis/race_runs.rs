@@ -8,25 +8,17 @@ use super::held_tasks::longest_hold_ns;
 use sim_engine::base::{Choice, NodeSet};
 use sim_engine::model::plan::{Clients, Effect, Fault, Plan, Step};
 
-/// How many of a million plans become such runs.
-const RACE_RUN_PPM: u32 = 400_000;
 /// The largest number of holds in a race run.
 const HOLDS: u64 = 128;
-/// How many of a million plans become burst runs.
-const BURST_RUN_PPM: u32 = 125_000;
 
-/// With a chance of `RACE_RUN_PPM`, turns `plan` into a race run. `clients` is its number of clients. Returns true if
-/// the plan has changed.
+/// Turns `plan` into a race run. `clients` is its number of clients.
 pub(crate) fn make_race_run<Settings>(
     plan: &mut Plan<Settings>,
     servers: NodeSet,
     clients: u16,
     shortest_timeout_ns: u64,
     choice: &mut Choice,
-) -> bool {
-    if !choice.chance_ppm(RACE_RUN_PPM) {
-        return false;
-    }
+) {
     let longest_ns = longest_hold_ns(shortest_timeout_ns);
     let gap_ns = longest_ns >> choice.within((3, 5));
     let duration_ns = plan.duration_ns.min(HOLDS * gap_ns + longest_ns);
@@ -47,10 +39,9 @@ pub(crate) fn make_race_run<Settings>(
             Fault::new(nodes, Effect::HoldTasks { polls, after, each_ns, times: 1, at: None }, 0),
         ));
     }
-    true
 }
 
-/// Turns some plans into runs in which up to 64 clients call at the same instant, twice. Returns true if it does.
+/// Turns `plan` into a run in which up to 64 clients call at the same instant, twice.
 ///
 /// Tasks take no time, and calls pile up only behind one that waits. So tasks on the `held` nodes are held during each
 /// burst.
@@ -59,10 +50,7 @@ pub(crate) fn make_burst_run<Settings>(
     held: Option<NodeSet>,
     shortest_timeout_ns: u64,
     choice: &mut Choice,
-) -> bool {
-    if !choice.chance_ppm(BURST_RUN_PPM) {
-        return false;
-    }
+) {
     let each_ns = longest_hold_ns(shortest_timeout_ns).max(1);
     let duration_ns = plan.duration_ns.min(16 * each_ns).max(1);
     make_short_and_fast(plan, duration_ns, each_ns);
@@ -76,7 +64,6 @@ pub(crate) fn make_burst_run<Settings>(
         }));
         plan.add_burst(at_ns, 1, 0);
     }
-    true
 }
 
 /// Ends the faults after `duration_ns`. The network loses nothing, and is much faster than a hold of `longest_ns`.

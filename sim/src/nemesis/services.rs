@@ -9,22 +9,17 @@ use sim_engine::model::plan::{
 /// A plan with very long faults gets no more crashes than this.
 const MAX_VANISHINGS: u64 = 200;
 
-/// Lets one node lose its power again and again, in one of eight plans. Its peers keep their ends of its connections.
-/// All other faults are left out, since a restart would free what the peers have leaked.
+/// Lets one node lose its power again and again. Its peers keep their ends of its connections. All other faults are
+/// left out, since a restart would free what the peers have leaked.
 ///
 /// That node is one of the last `client_hosts`, if there are any. `timeout_ns` is the longest timeout of the protocol.
-/// Returns true if the plan is changed.
 pub(crate) fn add_vanishing_peer<Settings>(
     plan: &mut Plan<Settings>,
     client_hosts: u8,
     timeout_ns: u64,
     choice: &mut Choice,
-) -> bool {
-    let measures_growth = |effect: &Effect| *effect == Effect::MeasureGrowth;
-    let is_long = plan.has(measures_growth);
-    if plan.groups() < 2 || !choice.chance_ppm(if is_long { 333_333 } else { 125_000 }) {
-        return false;
-    }
+) {
+    let is_long = plan.has(|effect| *effect == Effect::MeasureGrowth);
     plan.clear_faults();
     plan.steps.extend(is_long.then(|| Step::at(0, Fault::new(HostSet::NONE, Effect::MeasureGrowth, 0))));
     let candidates = if client_hosts > 0 { client_hosts.min(plan.groups()) } else { plan.groups() };
@@ -43,7 +38,6 @@ pub(crate) fn add_vanishing_peer<Settings>(
         let (at_ns, down_ns) = (number * gap_ns + choice.within((0, gap_ns)), choice.within((0, gap_ns / 8)));
         plan.steps.push(Step::at(at_ns, Fault::new(nodes, Effect::Crash, down_ns)));
     }
-    true
 }
 
 /// Removes the trigger from half of the kills, so that they happen at the time of their step, and not during a write.

@@ -4,13 +4,12 @@
 //! of its predecessor, which then returns for the next election. Independent random faults seldom form this sequence,
 //! and services and real servers make too few runs to hit it by chance.
 
+use super::allows;
 use super::held_tasks::{longest_hold_ns, small};
-use sim_engine::base::{Choice, HostSet};
+use sim_engine::base::{Choice, Fixed, HostSet};
 use sim_engine::model::plan::short_plan::{ISOLATION, Scale};
-use sim_engine::model::plan::{Action, Clients, Effect, Fault, FaultClass, Plan, Step, Trigger};
+use sim_engine::model::plan::{Action, Clients, Effect, Fault, FaultClass, Plan, Recipe, Step, Trigger};
 
-/// How many of a million plans become such runs.
-const RUN_PPM: u32 = 500_000;
 /// The chance that such a run keeps one of its other faults, in ppm.
 const KEPT_PPM: u32 = 125_000;
 /// In how many of a million such runs of a service clients give up early, and in how many tasks are held.
@@ -48,16 +47,15 @@ pub struct ShortPlans {
 }
 
 impl ShortPlans {
-    /// Draws whether this run gets short plans. `None` if it does not. `classes` are the faults that the scenario
-    /// allows.
-    pub fn draw(classes: &[FaultClass], servers: u8, choice: &mut Choice) -> Option<Self> {
-        let fixed = choice.fixed.classes();
-        let is_on = |class| classes.contains(&class) && fixed.as_ref().is_none_or(|fixed| fixed.contains(&class));
+    /// `None` if `classes`, the faults that the scenario allows, cannot depose the leader of so many `servers`.
+    #[must_use]
+    pub fn of(classes: &[FaultClass], servers: u8, fixed: Fixed) -> Option<Self> {
+        let is_on = |class| allows(classes, fixed, class);
         let effects: Vec<Effect> = EFFECTS.iter().filter(|(class, _)| is_on(*class)).map(|(_, it)| *it).collect();
         let is_possible = servers >= 3 && is_on(FaultClass::Ambush) && !effects.is_empty();
         let plans =
             Self { effects, servers, hold_ns: None, has_impatient_clients: false, every_timeouts: PLAN_IN_TIMEOUTS };
-        (is_possible && choice.chance_ppm(RUN_PPM)).then_some(plans)
+        is_possible.then_some(plans)
     }
 
     /// Adapts the plans to a service: they come more often, some runs have impatient clients, and if `may_hold` is
@@ -75,6 +73,7 @@ impl ShortPlans {
     /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout.
     pub fn add_to<Settings>(&self, plan: &mut Plan<Settings>, timeout_ns: u64, choice: &mut Choice) {
         let timeouts = (plan.duration_ns / timeout_ns).min(MAX_TIMEOUTS);
+        plan.recipe = Some(Recipe::ShortPlans);
         let has_victims = |effect: &Effect| effect.has_hosts() || effect.closes_links();
         plan.retain_steps(&mut |step| {
             let is_in_the_way = step.at_ns < timeouts * timeout_ns && step.has(has_victims);

@@ -112,4 +112,11 @@ bugs! {
     PreVoteRestartsTimer,
     /// No server grants a pre-vote, so nearly every story fails.
     NeverVotes,
+
+    /// openraft 674e78aa: one write stores a snapshot, and the next removes the conflicting entries after it.
+    SnapshotInTwoWrites,
+    /// No mistake in the classics: the same, but a start removes entries that are older than the snapshot.
+    RepairsSnapshotAtStart,
+    /// A leader appends an entry with each heartbeat.
+    WritesWhenIdle,
 }

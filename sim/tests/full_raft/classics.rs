@@ -65,7 +65,7 @@ fn the_table_of_the_classics_names_the_one_that_fails() {
     let text = panic.downcast_ref::<String>().expect("a text");
     assert!(text.lines().count() <= 57, "{text}");
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert_has(&text, &["removed_and_added_again FAILED", "52 passed, 1 failed, 10 not applicable"]);
+    assert_has(&text, &["removed_and_added_again FAILED", "53 passed, 1 failed, 11 not applicable"]);
 }
 
 #[test]

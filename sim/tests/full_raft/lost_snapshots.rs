@@ -1,5 +1,7 @@
 //! Some plans end with the loss of a snapshot.
 
+use sim::faults::{Aim, Effect, Moment, Step};
+use sim::plan::Plan;
 use sim::raft::scenario;
 use sim::run::run_seed;
 use sim::{FaultClass, Nemesis, Scenario};
@@ -7,10 +9,17 @@ use sim::{FaultClass, Nemesis, Scenario};
 use super::Server;
 use super::bug::Bug;
 
-/// Those of the first 100 seeds that make all knobs small. Apart from long runs, only the plans for a lost snapshot do.
+/// Those of the first 100 seeds that end with the loss of a snapshot.
 fn aimed_seeds(scenario: Scenario<Server>) -> Vec<u64> {
     let scenario = scenario.with_long_runs(0);
-    (0..100).filter(|seed| scenario.plan(*seed).small_knobs == u64::MAX).collect()
+    let is_loss = |step: &Step| {
+        let is_aimed = step.trigger().is_some_and(|it| it.aim == Aim::Peer && matches!(it.moment, Moment::Sent { .. }));
+        is_aimed && step.has(|effect| matches!(effect, Effect::OneWayPartition { .. }))
+    };
+    // The first loss and a later one are two steps in a row.
+    let is_pair = |pair: &[Step]| pair.iter().all(is_loss) && pair[0].at_ns == pair[1].at_ns;
+    let has_loss = |plan: Plan<usize>| plan.small_knobs == u64::MAX && plan.steps.windows(2).any(is_pair);
+    (0..100).filter(|seed| has_loss(scenario.plan(*seed))).collect()
 }
 
 #[test]

@@ -8,8 +8,10 @@ mod declared;
 mod defaults;
 mod golden;
 pub(crate) mod lone_voter;
+mod lost_disks;
 mod lost_snapshots;
 mod raft;
+mod rare_writes;
 mod reports;
 mod stored;
 mod stories;
@@ -50,8 +52,10 @@ fn the_defaults_find_each_of_these_mistakes() {
         (Bug::LateWriteConfirms, "promises/"),
         (Bug::RepeatsLastEntry, "progress_order/"),
     ] {
-        let failure = first_failure(&scenario(Nemesis::raft(), bug as usize), 300);
-        assert!(failure.as_ref().is_some_and(|it| it.signature.starts_with(words)), "{bug:?}: {failure:?}");
+        // A mistake can break several rules.
+        let scenario = scenario::<Server>(Nemesis::raft(), bug as usize);
+        let mut failures = (0..300).filter_map(|seed| run_seed(&scenario, seed).expect("a plan").failure);
+        assert!(failures.any(|failure| failure.signature.starts_with(words)), "{bug:?}");
     }
 }
 

@@ -249,11 +249,15 @@ impl<M: Machine> Raft<M> {
     pub(crate) fn new(
         id: Id,
         first: Config,
-        store: Store<M>,
+        mut store: Store<M>,
         tuning: Tuning,
         now: u64,
         mut timeout: Box<dyn FnMut() -> u64>,
     ) -> Self {
+        let is_outdated = store.log.first().is_some_and(|first| first.0 < store.snapshot.last.0);
+        if is_outdated && tuning.bug == Bug::RepairsSnapshotAtStart {
+            store.log.clear();
+        }
         let mut raft = Self {
             id,
             machine: store.snapshot.state.clone(),
@@ -310,6 +314,9 @@ impl<M: Machine> Raft<M> {
             self.deadline = self.now + HEARTBEAT * (1 + u64::from(self.is(Bug::SlowHeartbeats)));
             self.peers.values_mut().for_each(|peer| peer.wait = peer.wait.saturating_sub(1));
             self.ping();
+            if self.is(Bug::WritesWhenIdle) {
+                self.append(Data::Noop);
+            }
             if !self.is(Bug::AdditionNeverEnds) && self.goal.as_ref().is_some_and(|goal| self.now >= goal.1) {
                 self.end_change(Changed::Abandoned);
             }
@@ -542,7 +549,12 @@ impl<M: Machine> Raft<M> {
         } else {
             self.forget_after(self.commit);
             (self.machine, self.commit) = (snapshot.state.clone(), index);
-            self.save(Save::Snapshot { snapshot, keep_tail: false });
+            let is_split = self.is(Bug::SnapshotInTwoWrites) || self.is(Bug::RepairsSnapshotAtStart);
+            let keep_tail = is_split && self.store.last().1 > index;
+            self.save(Save::Snapshot { snapshot, keep_tail });
+            if keep_tail {
+                self.save(Save::Entries(index + 1, Vec::new()));
+            }
         }
         self.send(from, Body::Ack { index: self.commit });
     }

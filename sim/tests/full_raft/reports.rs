@@ -49,7 +49,7 @@ fn a_lost_snapshot_or_reply_is_shown_apart_from_the_heartbeats() {
 #[test]
 fn an_endless_exchange_is_shown_once() {
     // This mistake is rare, so the search begins at a seed that shows it.
-    let report = report(Bug::RejectsBelowSnapshot, 18_446);
+    let report = report(Bug::RejectsBelowSnapshot, 6_638);
     for kind in ["Append", "Nack", "Ping", "Pong"] {
         assert_eq!(count(&report, CYCLE, &["──▶", kind, "times)"]), 1, "{kind}: {report}");
     }

@@ -14,7 +14,7 @@ pub(super) fn story(bug: Bug) -> Story {
 }
 
 /// The text with which `script` fails.
-fn failure(story: &Story, script: impl Fn(&mut Script<'_>) + Sync) -> String {
+pub(super) fn failure(story: &Story, script: impl Fn(&mut Script<'_>) + Sync) -> String {
     let panic = catch_unwind(AssertUnwindSafe(|| story.play(script))).expect_err("the story fails");
     panic.downcast_ref::<String>().expect("a text").replace('\n', " ")
 }

@@ -88,7 +88,8 @@ fn a_node_must_pause_between_its_dials() {
         })
     };
     for addresses in [["n2:9"; 2], ["n2:80"; 2], ["n2:9", "n2:10"]] {
-        assert_fails(&scenario(addresses, usize::MAX), 5, &["runaway", "without a pause", "10.0.0.2:", file!()]);
+        // A race run is too short to show it.
+        assert_fails(&scenario(addresses, usize::MAX), 10, &["runaway", "without a pause", "10.0.0.2:", file!()]);
         assert_eq!(first_failure(&scenario(addresses, 5), 5), None);
     }
 }

@@ -126,12 +126,13 @@ fn a_join_error_is_the_same_in_each_run() {
 #[test]
 fn blocking_work_that_is_aborted_before_it_begins_never_does() {
     script(async |_| {
-        let task = fs::spawn_blocking(|| fs::blocking::write("done", ""));
+        let (begins, mut has_begun) = tokio::sync::oneshot::channel();
+        let task = fs::spawn_blocking(move || begins.send(()));
         task.abort();
         let was_cancelled = task.await.is_err();
-        let had_begun = fs::blocking::exists("done")?;
+        let _so_far = has_begun.try_recv();
         pause(100).await;
-        assert!(was_cancelled && had_begun == fs::blocking::exists("done")?);
+        assert!(was_cancelled && has_begun.try_recv().is_err());
         Ok(())
     })
     .options(sim::Options::new().on_one_thread())

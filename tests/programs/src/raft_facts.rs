@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
+use sim::faults::{Moment, Step};
 use sim::fs::blocking::File;
 use sim::script::PerRun;
 use sim::trace::{Change, Length, Slice, timeline};
@@ -108,7 +109,8 @@ fn a_fact_after_a_blocking_sync_counts_once_that_is_durable() {
         Test::new().host("db", serve).faults(Nemesis::crashes()).eventually("idle", async || Ok(())).raft_facts()
     };
     voting(true).check(10);
-    assert_eq!(voting(false).expect_failure(10).checker, "one_vote");
+    let checker = voting(false).expect_failure(10).checker;
+    assert!(["one_vote", "monotonic_term"].contains(&checker.as_str()), "{checker}");
 }
 
 #[test]
@@ -181,10 +183,11 @@ fn facts_alone_are_a_check_and_the_report_has_whole_names() {
     assert!(text.contains("two leaders in term 1") && text.contains("event   server-1 server-2 "), "{text}");
 }
 
-/// How often each host crashes in some runs.
+/// How often each host crashes in some runs. None of them has faults that wait for any server's facts.
 fn crashes(test: &Test) -> [u32; 4] {
     let (scenario, mut counts) = (test.scenario("crashes"), [0; 4]);
-    for seed in 0..20 {
+    let waits_for_fact = |step: &Step| step.trigger().is_some_and(|it| matches!(it.moment, Moment::States { .. }));
+    for seed in (0..).filter(|seed| !scenario.plan(*seed).steps.iter().any(waits_for_fact)).take(20) {
         let (world, _) = sim::run::record_seed(&scenario, seed).unwrap();
         for change in world.records().iter().flat_map(|record| &record.changes) {
             if let Change::Crashes { node } = change {

@@ -385,3 +385,21 @@ fn a_tape_that_fits_several_scenarios_must_name_one() {
     let refusal = panic_of(|| sim::check_tape::<Hosts>(&json.replace("\"first\"", "\"third\"")));
     assert!(refusal.contains("in its place: first, second"), "{refusal}");
 }
+
+#[test]
+fn a_script_rolls_a_disk_back_to_the_last_start_or_empties_it() {
+    with_db(async |faults| {
+        put("db", "key", "old").await?;
+        faults.restart("db").await;
+        put("db", "key", "new").await?;
+        faults.kill("db");
+        faults.roll_back_disk("db");
+        faults.restart("db").await;
+        assert_eq!(get("db", "key").await?, "old");
+        faults.empty_disk("db");
+        faults.restart("db").await;
+        assert_eq!(get("db", "key").await?, "");
+        Ok(())
+    })
+    .check(10);
+}

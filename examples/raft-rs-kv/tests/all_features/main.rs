@@ -9,6 +9,7 @@ mod members;
 mod messages;
 mod reads;
 mod ready;
+mod requested_snapshots;
 mod server;
 mod storage;
 #[path = "../connection/timeout.rs"]

@@ -36,6 +36,7 @@ pub struct Server {
     /// It applies nothing before this tick.
     pub stalled_until: u64,
     pub snapshot_interval: u64,
+    requests_snapshots: bool,
 
     // The open requests.
     /// By the indexes of their entries.
@@ -53,7 +54,7 @@ pub struct Server {
 }
 
 impl Server {
-    pub fn new(mut start: Start<'_, ()>, mut store: Store) -> Self {
+    pub fn new(mut start: Start<'_, bool>, mut store: Store) -> Self {
         if store.snapshot.is_empty() {
             store.snapshot.mut_metadata().mut_conf_state().voters = start.voters.iter().map(server_id).collect();
         }
@@ -85,6 +86,7 @@ impl Server {
             applies_at_ticks: sim::knob("applies at ticks", false, true),
             stalled_until: 0,
             snapshot_interval: sim::knob("snapshot interval", 10_000, 10),
+            requests_snapshots: *start.settings,
             puts: BTreeMap::new(),
             reads: Reads::new(start.random.below(1 << 60)),
             change: None,
@@ -112,6 +114,9 @@ impl Server {
         // A follower would obey, and so break its election timeout.
         if self.leads() && sim::buggify("an operator asks for a campaign") {
             _ = self.node.campaign();
+        }
+        if self.requests_snapshots && sim::buggify("a follower asks for a snapshot") {
+            _ = self.node.request_snapshot();
         }
         if self.ticks.is_multiple_of(16) && sim::buggify("applying stalls") {
             self.stalled_until = self.ticks + self.random.below(40);

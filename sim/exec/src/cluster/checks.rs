@@ -150,6 +150,7 @@ impl Description {
         let own = [
             ("command", self.command.is_some()),
             ("upgrade", self.upgrade.is_some()),
+            ("rejoin", self.rejoin.is_some()),
             ("extra", !self.extra.is_empty()),
             ("bootstrap", self.bootstrap.is_some()),
         ];

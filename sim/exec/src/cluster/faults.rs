@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::__private::{ShortPlans, add_faults_around_facts};
+use sim::__private::{LostDisks, ShortPlans, add_faults_around_facts};
 use sim::choices::Choices;
 use sim::faults::{Effect, Fault, Moment, Step, WriteError};
-use sim::plan::{DiskPlan, Network, Plan, RecoveryPhase};
+use sim::plan::{DiskPlan, Network, Plan, Recipe, RecoveryPhase};
 use sim::subject::{HostSet, MAX_NODES};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 
@@ -20,6 +20,9 @@ const WARM_UP_IN_TIMEOUTS: u64 = 4;
 const DURATION_IN_TIMEOUTS: u64 = 16;
 /// Of so many classes or fewer, every run has all.
 const FEW_CLASSES: usize = 4;
+/// How many of a million runs of a Raft have short plans, and how many lose disks if the file asks for that.
+const SHORT_PLANS_PPM: u32 = 500_000;
+const LOST_DISKS_PPM: u32 = 200_000;
 const SHORTEST_SYNC_NS: (u64, u64) = (1, 500_000);
 /// The latencies of the network and the disks in the set-up.
 const SET_UP_LATENCY_NS: (u64, u64) = (100_000, 500_000);
@@ -66,7 +69,8 @@ const OTHERS: [FaultClass; 14] = [
 ];
 
 /// A file must ask for these, since many servers do not promise to survive them.
-const ON_REQUEST: [FaultClass; 1] = [FaultClass::BitRot];
+const ON_REQUEST: [FaultClass; 4] =
+    [FaultClass::BitRot, FaultClass::EmptyDisk, FaultClass::EmptyMajority, FaultClass::OldDisk];
 
 /// A dense run has aims, and short latencies.
 const ONLY_LIGHT: [FaultClass; 2] = [FaultClass::Ambush, FaultClass::UnevenLatency];
@@ -83,6 +87,9 @@ pub(crate) struct Faults {
     pub(super) requests: Option<u32>,
     /// Each run has some of these. By default, all that apply.
     classes: Option<Vec<FaultClass>>,
+    /// Added to `classes`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    with: Vec<FaultClass>,
     /// Taken out of `classes`.
     #[serde(default)]
     without: Vec<FaultClass>,
@@ -192,12 +199,16 @@ fn planned_fault(class: FaultClass, nodes: HostSet, ns: u64) -> Option<Fault> {
 
 impl Faults {
     pub(super) fn check(&self, cluster: &Description) -> Result<(), String> {
-        for class in self.classes.iter().flatten() {
+        for class in self.classes.iter().flatten().chain(&self.with) {
             let known = [&WITHOUT_CRASHES[..], &OTHERS, &ON_REQUEST].concat();
-            if *class == FaultClass::BitRot && (cluster.nodes < 3 || cluster.has_groups()) {
+            let name = class.name();
+            if ON_REQUEST.contains(class) && (cluster.nodes < 3 || cluster.has_groups()) {
                 return Err(format!(
-                    "faults.classes: bit_rot needs at least 3 servers, and at most {MAX_NODES} machines"
+                    "faults.classes: {name} needs at least 3 servers, and at most {MAX_NODES} machines"
                 ));
+            }
+            if class.replaces_disks() && !cluster.fault_classes().contains(&FaultClass::Partition) {
+                return Err(format!("faults.classes: {name} needs the class partition too"));
             }
             if !known.contains(class) {
                 let known: Vec<&str> = known.iter().map(|class| class.name()).collect();
@@ -236,6 +247,11 @@ impl Faults {
         if cluster.has_upgrade() && !has(FaultClass::RollingUpgrade) {
             return Err("upgrade: it would never run, since the faults do not include rolling_upgrade".to_owned());
         }
+        if cluster.roles().iter().any(|role| role.rejoin.is_some()) && !classes.iter().any(|it| it.replaces_disks()) {
+            return Err(
+                "rejoin: it would never run, since the faults include neither empty_disk nor old_disk".to_owned()
+            );
+        }
         if cluster.moves && !POWER_FAILURES.into_iter().any(has) {
             return Err("moves: no machine would move, since the faults do not include crash".to_owned());
         }
@@ -259,6 +275,8 @@ impl Description {
             None if workload.protocol == Protocol::Maelstrom => WITHOUT_CRASHES.to_vec(),
             None => [&WITHOUT_CRASHES[..], &OTHERS].concat(),
         };
+        let added = Vec::from_iter(faults.with.iter().filter(|class| !classes.contains(class)));
+        classes.extend(added);
         classes.retain(|class| class.least_nodes() <= self.machines() && !faults.without.contains(class));
         // Client machines are cut off like any others.
         classes.retain(|class| *class != FaultClass::ClientPartition || workload.machines == 0);
@@ -275,7 +293,8 @@ impl Description {
     /// Such runs are light, and would leave out most upgrades.
     fn draw_short_plans(&self, choice: &mut Choice) -> Option<ShortPlans> {
         let is_wanted = self.raft.is_some() && self.faults.runs() != Runs::Dense && !self.has_upgrade();
-        is_wanted.then(|| ShortPlans::draw(&self.fault_classes(), self.nodes, choice)).flatten()
+        let plans = is_wanted.then(|| ShortPlans::of(&self.fault_classes(), self.nodes, choice.fixed)).flatten();
+        plans.filter(|_| choice.chance_ppm(SHORT_PLANS_PPM))
     }
 
     /// True if the nemesis draws its faults for groups of machines.
@@ -306,6 +325,10 @@ impl Cluster {
         let short_plans = self.0.draw_short_plans(choice);
         let is_dense = faults.runs().is_dense(own) && short_plans.is_none() && workload.has_clients();
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
+        // In a first start, no server may know the cluster yet.
+        let lost_disks = LostDisks::of(&self.0.fault_classes(), self.0.nodes, choice.fixed)
+            .filter(|_| settings.0.start != Start::First && own.chance_ppm(LOST_DISKS_PPM));
+        let is_dense = is_dense && lost_disks.is_none();
         let (mut classes, clients) =
             (self.0.fault_classes(), u64::from(workload.clients()) * u64::from(workload.has_clients()));
         let is_upgrade = |class: &FaultClass| *class == FaultClass::RollingUpgrade && self.0.has_upgrade();
@@ -341,6 +364,7 @@ impl Cluster {
         if has_facts && !is_dense && !self.0.has_upgrade() {
             add_faults_around_facts(&mut plan, &classes, *timeout_ns, own);
         }
+        lost_disks.inspect(|losses| losses.add_to(&mut plan, *timeout_ns, own));
         plan.steps.retain(|timed| match timed.trigger().map(|trigger| trigger.moment) {
             Some(Moment::LeaderElected | Moment::LeaderCommits) => has_facts,
             moment => moment != Some(Moment::Disturbed),
@@ -351,7 +375,8 @@ impl Cluster {
             _ => 0,
         };
         plan.steps.iter_mut().for_each(|timed| timed.at_ns += warm_up_ns);
-        plan.duration_ns = warm_up_ns + faults.duration.map_or(plan.duration_ns, |time| time.0);
+        let duration = faults.duration.filter(|_| plan.recipe != Some(Recipe::LostDisk));
+        plan.duration_ns = warm_up_ns + duration.map_or(plan.duration_ns, |time| time.0);
         // A sync always takes time, so that the power can fail during it. It does not wait for those of other threads.
         plan.disk.write_ns = plan.disk.write_ns.max(SHORTEST_SYNC_NS);
         plan.disk.overtakes = true;
@@ -366,6 +391,7 @@ impl Cluster {
         }
         if is_dense {
             rounds::make_dense(&mut plan, warm_up_ns, own);
+            plan.recipe = Some(Recipe::Dense);
         }
         self.0.choose_roles(&mut plan.steps);
 

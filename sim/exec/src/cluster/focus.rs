@@ -26,6 +26,8 @@ fn weight(class: FaultClass, servers: u8) -> usize {
         | FaultClass::UnevenLatency
         | FaultClass::ClockDrift
         | FaultClass::Ambush => 0,
+        // They have a recipe of their own.
+        FaultClass::EmptyDisk | FaultClass::EmptyMajority | FaultClass::OldDisk => 0,
         _ => 1,
     }
 }

@@ -103,6 +103,9 @@ pub(crate) struct Description {
     pub(crate) storm_after: Option<u32>,
     /// What a node runs after a rolling upgrade.
     pub(crate) upgrade: Option<String>,
+    /// What a node runs once it has lost its disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rejoin: Option<String>,
     /// Further arguments, by the id of the node.
     #[serde(default)]
     pub(crate) extra: BTreeMap<String, String>,

@@ -44,6 +44,7 @@ impl Description {
         };
         add("", "command", &mut self.command.iter());
         add("", "upgrade", &mut self.upgrade.iter());
+        add("", "rejoin", &mut self.rejoin.iter());
         add("", "setup", &mut self.setup.iter());
         add("", "cluster_setup", &mut self.cluster_setup.iter());
         add("", "ready", &mut self.ready_task().and_then(Task::command).into_iter());
@@ -55,6 +56,7 @@ impl Description {
             let prefix = format!("role.{}.", role.name);
             add(&prefix, "command", &mut [&role.command].into_iter());
             add(&prefix, "upgrade", &mut role.upgrade.iter());
+            add(&prefix, "rejoin", &mut role.rejoin.iter());
             add(&prefix, "setup", &mut role.setup.iter());
             add(&prefix, "ready", &mut role.ready.iter().filter_map(Task::command));
         }

@@ -17,6 +17,8 @@ pub(crate) struct Role {
     pub(crate) nodes: Option<Vec<u8>>,
     pub(crate) command: String,
     pub(crate) upgrade: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rejoin: Option<String>,
     #[serde(default)]
     pub(crate) extra: BTreeMap<String, String>,
     pub(crate) bootstrap: Option<String>,
@@ -58,6 +60,7 @@ impl Description {
             nodes: None,
             command: self.command.clone().unwrap_or_default(),
             upgrade: self.upgrade.clone(),
+            rejoin: self.rejoin.clone(),
             extra: self.extra.clone(),
             bootstrap: self.bootstrap.clone(),
             setup: Vec::new(),

@@ -73,7 +73,8 @@ impl Clients {
     /// Begins to probe the server of this machine, if clients ask that.
     pub(super) fn begin_probes(&mut self, machine: Machine<'_>, why: &str) {
         let probe = Probe { next_at_ns: Some(0), key: 0, last: why.to_owned(), has_replied: false, has_served: false };
-        self.probe = machine.cluster.asked().contains(&machine.node).then_some(probe);
+        let has_clients = machine.cluster.workload.protocol != Protocol::None;
+        self.probe = (has_clients && machine.cluster.asked().contains(&machine.node)).then_some(probe);
     }
 
     /// Ends the probes, and closes the connections that they have left. No other request may be under way.

@@ -37,6 +37,10 @@ pub(super) struct Kept {
     pub(super) is_upgraded: bool,
     /// True once a fault has damaged a file. Its servers need not work any more.
     pub(super) is_damaged: bool,
+    /// True once a fault has replaced the disk. Its servers may exit, and must work again only if they can `rejoin`.
+    pub(super) is_replaced: bool,
+    /// True if the next boot finds the files of the set-up.
+    pub(super) returns_to_set_up: bool,
     /// True if a sync has failed since the last boot.
     pub(super) has_failed_sync: bool,
     /// The report of a sanitizer that a power failure has interrupted. It fails the run at the next boot.
@@ -84,6 +88,13 @@ impl Disk for Drive {
     type Write = Sync;
 
     fn write(&mut self, _: &Sync) {}
+
+    /// Only the files are replaced. The machine is the same.
+    fn replace(&mut self, earlier: Option<Self>) {
+        let (earlier, mut kept) = (earlier.map(|drive| drive.0.take()), self.0.borrow_mut());
+        (kept.is_replaced, kept.returns_to_set_up) = (true, earlier.as_ref().is_some_and(|it| it.boots == 0));
+        kept.files = earlier.and_then(|earlier| earlier.files);
+    }
 }
 
 /// The bytes of each file that no further sync would save, because one has failed.

@@ -1,5 +1,6 @@
 //! Whether a cluster works. It must before the faults, if its file waits for that, and again after them.
 
+use super::drive::Kept;
 use super::host::{Host, Phase};
 use super::output::whole;
 use super::reports::Reports;
@@ -53,7 +54,9 @@ impl Host {
         if let Some(report) = self.report().filter(|_| !is_starting) {
             return Err(format!("on {name}, {report}"));
         }
-        if self.is_in_first_start() || self.drive.0.borrow().is_damaged {
+        let may_rejoin = self.services.iter().any(|service| service.role.rejoin.is_some());
+        let Kept { is_damaged, is_replaced, .. } = *self.drive.0.borrow();
+        if self.is_in_first_start() || is_damaged || is_replaced && !may_rejoin {
             return Ok(());
         }
         if let Some(problem) = self.services.iter().find_map(|service| service.problem(&name)) {

@@ -117,7 +117,11 @@ impl Host {
         let phase = if boots == 1 && machine.cluster.start != Start::Timed { Phase::Starting } else { Phase::Running };
         let has_commands = phase == Phase::Starting && !roles.is_empty();
         let commands = if has_commands { Commands::of(machine, &roles) } else { Commands::default() };
-        let service = |role: Role| {
+        let is_replaced = drive.0.borrow().is_replaced;
+        let service = |mut role: Role| {
+            if let Some(rejoin) = role.rejoin.clone().filter(|_| is_replaced) {
+                (role.command, role.upgrade) = (rejoin, None);
+            }
             let bootstraps = boots == 1 && machine.with_role(Some(&role)).servers().next() == Some(place.node);
             Service::new(role, bootstraps)
         };
@@ -531,7 +535,7 @@ impl Host {
         if let Some(service) = self.services.iter_mut().find(|service| service.job == Some(job)) {
             let kept = self.drive.0.borrow();
             // It is right to refuse damaged files.
-            service.role.may_exit = service.role.may_exit.max(kept.is_damaged.then_some(true));
+            service.role.may_exit = service.role.may_exit.max((kept.is_damaged || kept.is_replaced).then_some(true));
             service.ended(
                 end,
                 crash,

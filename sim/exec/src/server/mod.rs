@@ -122,6 +122,9 @@ impl Server {
         if let Some(saved) = (kept.boots == 0).then(|| set_up::saved_disk(&place.cluster, place.node)).flatten() {
             *kept = saved;
         }
+        if std::mem::take(&mut kept.returns_to_set_up) {
+            kept.files = set_up::saved_disk(&place.cluster, place.node).and_then(|saved| saved.files);
+        }
         if let Some(report) = kept.report.take() {
             return Err(Stop::Failure(report));
         }

@@ -62,6 +62,10 @@ impl Checker {
     /// From now on, the servers of `source` may break their promises.
     pub(crate) fn damage_disk(&mut self, source: usize) {
         self.damaged.extend((!self.damaged.contains(&source)).then_some(source));
+        for Group { sequences, elections, .. } in self.groups.values_mut() {
+            let servers = sequences.keys().filter(|(own, _)| *own == source).filter_map(|(_, server)| *server);
+            servers.for_each(|server| elections.forget_votes(server));
+        }
     }
 
     /// Called when the process of `source` ends, or one of its lines cannot be read. Later lines take nothing from
@@ -169,6 +173,9 @@ impl Group {
                 self.elections.voted(term, candidate, quote, results);
                 let is_own = quote.speaker.name() == Some(candidate);
                 self.restriction.take((term, candidate), (fact, is_own), quote, results);
+            }
+            (Kind::Wiped, ..) => {
+                quote.speaker.server.into_iter().for_each(|server| self.elections.forget_votes(server));
             }
             (Kind::Appended, Some(term), Some(index), _) => {
                 self.entries.appended((index, term), fact, quote, results);

@@ -133,6 +133,14 @@ impl Elections {
         }
     }
 
+    /// Called when `voter` has lost its disk. It may vote again in each term.
+    pub(super) fn forget_votes(&mut self, voter: usize) {
+        for known in self.0.values_mut() {
+            known.votes.remove(&voter);
+            known.open.retain(|open| *open != voter);
+        }
+    }
+
     pub(super) fn finish(&mut self, results: &mut Results) {
         self.0.iter_mut().for_each(|(term, known)| known.judge(*term, true, results));
     }

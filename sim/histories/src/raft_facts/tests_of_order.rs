@@ -77,6 +77,8 @@ fn what_a_correct_server_may_print_passes() {
         "1 voted term=7 for=b; 1 crashes; 1 follower term=0; 1 follower term=7; 1 started term=7 vote=Some(\"b\")",
         "1 voted term=7 for=b; 1 started term=7; 1 started term=8 vote=none",
         "1 voted term=7 for=b; 1 wiped; 1 started term=0 vote=none",
+        "1 voted term=7 for=b; 1 wiped; 1 started term=0 vote=none; 1 voted term=7 for=c; 1 voted term=8 for=c",
+        "1 voted term=7 for=b; 1 is damaged; 1 started term=0 vote=none; 1 voted term=7 for=c; 2 leader term=7",
         "1 is damaged; 1 acknowledged index=5 in_term=7; 1 started term=0 last_index=0",
         // A later leader has removed what was not committed.
         "2 committed index=3 in_term=2; 1 acknowledged index=5 in_term=2; 1 started term=3 last_index=3",

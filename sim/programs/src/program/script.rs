@@ -175,6 +175,21 @@ impl Faults {
         inject(&[(hosts, NO_ROOM)], format!("no room on the disks of {hosts:?}"));
     }
 
+    /// [Cuts the power](Self::crash) of `hosts`, and gives them empty disks. They stay down until their
+    /// [restart](Self::restart).
+    #[track_caller]
+    pub fn empty_disk(&self, hosts: &str) {
+        let (hosts, effect) = (self.servers(hosts), Effect::EmptyDisk { is_of_majority: false });
+        inject(&[(hosts, Effect::Crash), (hosts, effect)], format!("empty disks for {hosts:?}"));
+    }
+
+    /// Like [`empty_disk`](Self::empty_disk), but each host gets the files that it had when its program last started.
+    #[track_caller]
+    pub fn roll_back_disk(&self, hosts: &str) {
+        let hosts = self.servers(hosts);
+        inject(&[(hosts, Effect::Crash), (hosts, Effect::OldDisk)], format!("rollback of the disks of {hosts:?}"));
+    }
+
     /// Ends the effects of `fail_disk` and `fill_disk` on `hosts`.
     #[track_caller]
     pub fn repair_disk(&self, hosts: &str) {

@@ -143,9 +143,14 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
     if missing.is_empty() {
         return Ok(());
     }
+    let why = if scenario.source.long_one_in == 1 {
+        ". All its runs are long: give `with_long_runs` 2 or more"
+    } else if missing.iter().any(|class| class.replaces_disks()) {
+        ". Lost disks need three to seven nodes, and the class partition"
+    } else {
+        ""
+    };
     let names = missing.into_iter().map(FaultClass::name).collect::<Vec<_>>().join(", ");
-    let why =
-        if scenario.source.long_one_in == 1 { ". All its runs are long: give `with_long_runs` 2 or more" } else { "" };
     Err(format!("scenario {}: it names the faults {names}, but none of its plans contains them{why}", scenario.name))
 }
 

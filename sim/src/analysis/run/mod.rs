@@ -7,9 +7,11 @@ pub(crate) mod any_scenario;
 pub(crate) mod any_world;
 #[doc(hidden)]
 pub mod campaign;
+mod drawing;
 pub(crate) mod goals;
 pub(crate) mod growth;
 mod log_lines;
+mod recipes;
 mod repeating;
 pub(crate) mod scenario;
 pub(crate) mod supported;

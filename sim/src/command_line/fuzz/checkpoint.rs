@@ -37,6 +37,7 @@ const ASSERTION: &str = "assertion.";
 const GOAL: &str = "assertion.the goal \"";
 /// Those of their exits begin with this.
 const EXIT: &str = "exit.";
+const RECIPE: &str = "recipe.";
 /// Those of the evidence for Raft's properties begin with this.
 const EVIDENCE: &str = "evidence.";
 /// The time between two checkpoints.
@@ -170,6 +171,8 @@ impl Progress<Tally> {
                 totals.features.named.add(name, *count);
             } else if let Some(cause) = key.strip_prefix(EXIT) {
                 totals.features.exits.add(cause, *count);
+            } else if let Some(name) = key.strip_prefix(RECIPE) {
+                totals.features.recipes.add(name, *count);
             }
         }
         (totals.features.advice, totals.features.raft_facts) = (advice, self.raft_facts);
@@ -278,8 +281,9 @@ impl Checkpoints {
         }
         let mut counts = BTreeMap::new();
         tally.report.totals.for_each_count(self.features, |name, count| _ = counts.insert(name.join("."), *count));
-        let FeatureCounts { named, goals, exits, .. } = &tally.report.totals.features;
-        for (start, all, end) in [(ASSERTION, named, ""), (GOAL, goals, "\""), (EXIT, exits, "")] {
+        let FeatureCounts { named, goals, exits, recipes, .. } = &tally.report.totals.features;
+        for (start, all, end) in [(ASSERTION, named, ""), (GOAL, goals, "\""), (EXIT, exits, ""), (RECIPE, recipes, "")]
+        {
             counts.extend(all.0.iter().map(|(name, count)| (format!("{start}{name}{end}"), *count)));
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;

@@ -50,6 +50,8 @@ pub(super) struct Document<'a> {
     keys_left_open: u64,
     unknown: u64,
     faults: Map<String, Value>,
+    /// The runs of each recipe.
+    recipes: Map<String, Value>,
     features: Map<String, Value>,
     /// How often each rare state was reached.
     marks: Map<String, Value>,
@@ -154,6 +156,7 @@ impl<'a> Document<'a> {
             marks: map_of(
                 counters::marks(subject, &report.totals).map(|(name, count)| (name.to_owned(), count.into())),
             ),
+            recipes: map_of(report.totals.features.recipes.0.iter().map(|(name, runs)| (name.clone(), (*runs).into()))),
             exits: map_of(report.totals.features.exits.0.iter().map(|(cause, count)| (cause.clone(), (*count).into()))),
             #[cfg(feature = "os")]
             of_servers: super::servers::keys(tally),

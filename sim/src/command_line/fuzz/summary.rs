@@ -7,7 +7,7 @@ use super::tally::{Group, Tally};
 use super::{counters, properties};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::conclusion::{Conclusion, Verdict};
-use crate::analysis::report::stages::stages_in_words;
+use crate::analysis::report::stages::{recipes_in_words, stages_in_words};
 use crate::analysis::run::unsupported_faults;
 use crate::command_line::engine;
 use crate::command_line::numbers::{counted, grouped, readable};
@@ -52,6 +52,9 @@ pub(super) fn text(
         counters::count_rows(&mut text, scenario, &report.totals);
     } else {
         counters::short_rows(&mut text, scenario, &report.totals);
+    }
+    for (place, line) in recipes_in_words(&report.totals, grouped).iter().enumerate() {
+        row(&mut text, if place == 0 { "recipes" } else { "" }, line);
     }
     for (place, line) in stages_in_words(&report.totals.features.stages, args.verbose, grouped).iter().enumerate() {
         row(&mut text, if place == 0 { "recovery" } else { "" }, line);

@@ -12,7 +12,7 @@ use super::workers::{self, Workers};
 use crate::analysis::report::active_checkers::{ActiveCheckers, Sample};
 use crate::analysis::report::conclusion::Verdict;
 use crate::analysis::report::ledger::{Ledger, open_verdicts, run_warnings};
-use crate::analysis::report::stages::stages_in_words;
+use crate::analysis::report::stages::{recipes_in_words, stages_in_words};
 use crate::analysis::run::any_world::work_of_thread;
 use crate::analysis::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
 use crate::interfaces::cargo_test;
@@ -122,11 +122,15 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     Ok(report)
 }
 
-/// Further lines with the stages of the recovery phase.
+/// Further lines with the recipes, and the stages of the recovery phase.
 fn stages_of(report: &CampaignReport) -> String {
-    let lines = stages_in_words(&report.totals.features.stages, false, |runs| runs.to_string());
-    let head = if lines.is_empty() { "" } else { "\nThe runs of each stage of the recovery:" };
-    lines.iter().fold(head.to_owned(), |text, line| format!("{text}\n  {}", wrapped_within(line, 2, SCREEN_WIDTH)))
+    let list = |of: &str, lines: Vec<String>| {
+        let head = if lines.is_empty() { String::new() } else { format!("\nThe runs of each {of}:") };
+        lines.iter().fold(head, |text, line| format!("{text}\n  {}", wrapped_within(line, 2, SCREEN_WIDTH)))
+    };
+    let (totals, number) = (&report.totals, |runs: u64| runs.to_string());
+    list("recipe", recipes_in_words(totals, number))
+        + &list("stage of the recovery", stages_in_words(&totals.features.stages, false, number))
 }
 
 /// A call of [`check`], in one order of events.

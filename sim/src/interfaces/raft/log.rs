@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::fmt::{self, Debug};
 
 use sim_engine::base::{Choice, Membership, NodeId};
+use sim_engine::model::plan::WriteKind;
 use sim_engine::simulator::subject::{self, LogEntry, TermAndVote};
 
 /// The persistent state of a server (Figure 2), in memory or on its disk.
@@ -155,7 +156,8 @@ pub struct Stored<D>(pub(super) D);
 pub struct Write<W> {
     pub(super) write: W,
     pub(super) log_from: Option<u64>,
-    pub(super) is_snapshot: bool,
+    /// The [bit](WriteKind::bit) of each of its kinds.
+    pub(super) kinds: u16,
 }
 
 impl<W: Debug> Debug for Write<W> {
@@ -166,6 +168,15 @@ impl<W: Debug> Debug for Write<W> {
 
 impl<D: Disk> subject::Disk for Stored<D> {
     type Write = Write<D::Write>;
+
+    const WRITE_KINDS: &'static [WriteKind] = {
+        use WriteKind::{Append, Compaction, Members, Snapshot, Truncation, Vote};
+        &[Vote, Append, Truncation, Snapshot, Compaction, Members]
+    };
+
+    fn is_of_kind(write: &Self::Write, kind: WriteKind) -> bool {
+        write.kinds & kind.bit() != 0
+    }
 
     fn write(&mut self, write: &Self::Write) {
         self.0.write(&write.write);
@@ -180,7 +191,7 @@ impl<D: Disk> subject::Disk for Stored<D> {
     }
 
     fn stores_snapshot(write: &Self::Write) -> bool {
-        write.is_snapshot
+        write.kinds & (WriteKind::Snapshot.bit() | WriteKind::Compaction.bit()) != 0
     }
 
     fn term_and_vote(&self) -> Option<TermAndVote> {

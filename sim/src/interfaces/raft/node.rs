@@ -118,14 +118,14 @@ impl<R: Raft> Node<R> {
                     out.send(to, message);
                 }
                 Output::Write(write) => {
-                    let (log_from, is_snapshot) = match &mut self.coming_disk {
+                    let (log_from, kinds) = match &mut self.coming_disk {
                         Some(disk) => {
                             disk.write(&write);
                             self.view.write(disk)
                         }
-                        None => (Some(1), false),
+                        None => (Some(1), 0),
                     };
-                    out.write(Write { write, log_from, is_snapshot });
+                    out.write(Write { write, log_from, kinds });
                 }
                 Output::Reply(id, reply) => match (reply, self.relays.ends(id)) {
                     (Reply::Unknown, _) => out.give_up(id),

@@ -2,9 +2,12 @@
 //!
 //! This runs after every step. It is generic or inlined, and so optimised with the user's crate, although `sim` is not.
 
+use std::mem::replace;
+
 use super::log::{LogCopy, entry_at, term_and_vote};
 use super::{Entry, Log};
 use sim_engine::base::{MAX_NODES, Membership, NodeId};
+use sim_engine::model::plan::WriteKind;
 use sim_engine::simulator::subject::{LogEntry, Observation, Role};
 
 /// What a server has shown and written so far.
@@ -23,6 +26,8 @@ pub(super) struct View {
     written: LogCopy,
     /// The term and the index of the snapshot on that disk. Zero once a write has failed.
     written_snapshot: (u64, u64),
+    /// The term and the vote on that disk.
+    written_vote: (u64, Option<NodeId>),
 }
 
 impl View {
@@ -36,14 +41,29 @@ impl View {
             shown_snapshot: log.snapshot().1,
             written: LogCopy::of(disk),
             written_snapshot: disk.snapshot(),
+            written_vote: disk.term_and_vote(),
         }
     }
 
     /// The server starts a write, which will lead to `disk`. Returns the first log index that the write changes, and
-    /// whether it stores a snapshot.
-    pub(super) fn write(&mut self, disk: &impl Log) -> (Option<u64>, bool) {
-        let before = std::mem::replace(&mut self.written_snapshot, disk.snapshot());
-        (self.written.follow(disk, self.written_snapshot.1), self.written_snapshot != before)
+    /// the [bits](WriteKind::bit) of its kinds.
+    pub(super) fn write(&mut self, disk: &impl Log) -> (Option<u64>, u16) {
+        let (snapshot, vote, last) = (disk.snapshot(), disk.term_and_vote(), self.written.last_index());
+        let mut kinds = if replace(&mut self.written_vote, vote) == vote { 0 } else { WriteKind::Vote.bit() };
+        if replace(&mut self.written_snapshot, snapshot) != snapshot {
+            let is_own = self.written.get(snapshot.1).is_some_and(|last| last.entry.term == snapshot.0);
+            kinds |= if is_own { WriteKind::Compaction.bit() } else { WriteKind::Snapshot.bit() };
+        }
+        let log_from = self.written.follow(disk, snapshot.1);
+        if let Some(from) = log_from {
+            kinds |= if from <= last { WriteKind::Truncation.bit() } else { 0 };
+            let mut index = from.max(snapshot.1 + 1);
+            while let Some(entry) = self.written.get(index) {
+                kinds |= if entry.members.is_some() { WriteKind::Members.bit() } else { WriteKind::Append.bit() };
+                index += 1;
+            }
+        }
+        (log_from, kinds)
     }
 
     #[inline]
@@ -62,7 +82,7 @@ impl View {
             && self.written.get(index).is_some_and(|last| last.entry.term == term);
         self.shown_snapshot = if hides_entries { self.shown_snapshot } else { index };
         let mut log_changed_from = None;
-        if std::mem::replace(&mut self.is_stale, false) {
+        if replace(&mut self.is_stale, false) {
             log_changed_from = self.shown.follow(log, index);
             self.read_from = log_changed_from.map_or(self.shown.last_index(), |from| from - 1);
         }

@@ -1,5 +1,6 @@
 //! Plays a script once, and says why it has failed.
 
+use std::collections::BTreeSet;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -45,9 +46,9 @@ impl Story {
         Ok(scenario.without(&without))
     }
 
-    /// The plan of `seed`, with all that a script relies on. Without a seed, it has no faults.
-    fn plan(&self, scenario: &AnyScenario, seed: Option<u64>) -> Result<AnyPlan, String> {
-        let drawn = scenario.checked_plan(seed.unwrap_or(SEED)).map_err(|problem| problem.to_string())?;
+    /// A plan with all that a script relies on. Only that of a seed has faults.
+    fn plan(&self, scenario: &AnyScenario, purpose: Purpose) -> Result<AnyPlan, String> {
+        let drawn = scenario.checked_plan(purpose.seed().unwrap_or(SEED)).map_err(|problem| problem.to_string())?;
         let (shortest_ns, longest_ns) = self.rules.election_timeout_ns;
         let mut plan = Plan {
             members: NodeSet::all(self.voters.unwrap_or(self.servers)),
@@ -61,12 +62,20 @@ impl Story {
             small_knobs: if self.has_small_knobs { u64::MAX } else { 0 },
             ..drawn
         };
-        match seed {
-            Some(seed) => {
+        match purpose {
+            Purpose::Fork { seed, .. } => {
                 let reseed = Effect::Reseed { salt: (seed ^ seed >> 32) as u32 };
                 plan.steps.insert(0, Step::at(0, Fault::new(HostSet::NONE, reseed, 0)));
             }
-            None => (plan.steps, plan.operations, plan.bursts, plan.recovery) = Default::default(),
+            Purpose::Whole => (plan.steps, plan.operations, plan.bursts, plan.recovery) = Default::default(),
+            Purpose::Crash { .. } => {
+                (plan.steps, plan.operations, plan.bursts, plan.links) = Default::default();
+                (plan.duration_ns, plan.network) = (shortest_ns / 32, plan.network.calm());
+                // There are many such runs, so the cluster must only settle. Seeds have the other stages.
+                plan.without.extend(["catch_up", "calm", "stable_leader"]);
+                plan.ask_for_no_stages();
+                plan.recovery.iter_mut().for_each(|recovery| (recovery.outside, recovery.then) = Default::default());
+            }
         }
         Ok(plan)
     }
@@ -79,7 +88,7 @@ impl Story {
         is_recorded: bool,
         script: Lines<'_>,
     ) -> Result<(AnyWorld, Outcome), String> {
-        let plan = self.plan(scenario, purpose.seed())?;
+        let plan = self.plan(scenario, purpose)?;
         let world = AnyWorld::taped(plan, SEED, Arc::new(Decisions::default()));
         let world = world.map_err(|problem| problem.to_string())?;
         let mut world = if is_recorded { world.recorded_with_log_lines() } else { world };
@@ -99,6 +108,26 @@ impl Story {
         let (world, outcome) = self.run(&self.scenario()?, Purpose::Whole, true, script)?;
         let problem = problem_of(&world, &outcome);
         Ok((Transcript { name: name.to_owned(), world, outcome }, problem))
+    }
+
+    /// Plays a story that has passed once more for each of its writes, with a crash after that write. `tried` has the
+    /// writes of earlier stories, which often begin alike. Returns the first run that fails, and why.
+    pub(super) fn crash_at_writes(
+        &self,
+        passed: &Transcript,
+        script: Lines<'_>,
+        tried: &mut BTreeSet<u64>,
+    ) -> Result<Option<(Transcript, String)>, String> {
+        let scenario = self.scenario()?;
+        for (write, hash) in passed.outcome.writes.iter().enumerate() {
+            let run = |is_recorded| self.run(&scenario, Purpose::Crash { write }, is_recorded, script);
+            if hash.is_some_and(|hash| tried.insert(hash)) && run(false)?.0.failure().is_some() {
+                let (world, outcome) = run(true)?;
+                let problem = problem_of(&world, &outcome).unwrap_or_else(|| "it is not deterministic".to_owned());
+                return Ok(Some((Transcript { name: passed.name.clone(), world, outcome }, problem)));
+            }
+        }
+        Ok(None)
     }
 
     pub(super) fn play_in_test(&self, at: &Location<'_>, script: Lines<'_>) -> Result<Transcript, String> {

@@ -16,6 +16,11 @@ use sim_engine::simulator::world::by_hand::{Hand, HandMove};
 const EVENTS_IN_TIMEOUT: u64 = 20_000;
 /// If there are more messages under way, or more events without a timeout or a request, they have no end.
 const ENDLESS: usize = 10_000;
+/// If a server's writes in one step change its disk in the same way, only this many of them get a crash.
+const ALIKE_WRITES: usize = 2;
+
+/// Whether a write has raised or lowered the term, the vote, the snapshot and the log on its disk.
+type DiskMove = [std::cmp::Ordering; 4];
 
 /// The handle with which the script of a [`Story`](super::Story) controls and inspects the cluster. Each call that acts
 /// on the cluster is a *step*.
@@ -29,7 +34,7 @@ const ENDLESS: usize = 10_000;
 /// | reach a goal | [`elect`](Self::elect), [`campaign`](Self::campaign), [`replicate`](Self::replicate), [`commit`](Self::commit), [`catch_up`](Self::catch_up), [`compact`](Self::compact), [`settle`](Self::settle) |
 /// | ask for something | [`propose`](Self::propose), [`read`](Self::read), [`change_members`](Self::change_members), [`transfer`](Self::transfer) |
 /// | choose messages | [`messages`](Self::messages), [`held`](Self::held), [`exchange`](Self::exchange) |
-/// | break something | [`crash`](Self::crash), [`partition`](Self::partition), [`stall_disk`](Self::stall_disk), [`fail_writes`](Self::fail_writes) |
+/// | break something | [`crash`](Self::crash), [`partition`](Self::partition), [`stall_disk`](Self::stall_disk), [`fail_writes`](Self::fail_writes), [`empty_disk`](Self::empty_disk) |
 /// | let time pass | [`time_out`](Self::time_out), [`sleep`](Self::sleep), [`run`](Self::run), [`run_until`](Self::run_until) |
 /// | check | `assert!` with [`role`](Self::role), [`log`](Self::log), [`answer`](Self::answer) and others; [`never`](Self::never) |
 /// | go on at random | [`try_seeds`](Self::try_seeds) |
@@ -47,6 +52,8 @@ pub struct Script<'a> {
     pub(super) bound: Option<Duration>,
     /// The deliveries and writes since the last other event, or since the step began.
     reactions: usize,
+    /// The writes of the current step.
+    writes: Vec<(NodeId, DiskMove)>,
     pub(super) diary: Diary,
     pub(super) purpose: Purpose,
     pub(super) outcome: Outcome,
@@ -76,6 +83,10 @@ pub(super) enum Purpose {
         fork: usize,
         seed: u64,
     },
+    /// The writer of the write with this index crashes when it is durable. The cluster must then recover.
+    Crash {
+        write: usize,
+    },
 }
 
 /// What is left of a script that was played.
@@ -87,6 +98,8 @@ pub(super) struct Outcome {
     pub(super) step: Option<Begun>,
     /// The number of seeds, and the line, of each call of `try_seeds`.
     pub(super) forks: Vec<(u64, &'static Location<'static>)>,
+    /// The trace hash after each write that has completed. `None` for one that only repeats earlier ones of its step.
+    pub(super) writes: Vec<Option<u64>>,
     pub(super) transcript: String,
 }
 
@@ -145,6 +158,7 @@ impl<'a> Script<'a> {
             requests: Vec::new(),
             bound: None,
             reactions: 0,
+            writes: Vec::new(),
             diary: Diary::default(),
             purpose,
             outcome: Outcome::default(),
@@ -166,9 +180,14 @@ impl<'a> Script<'a> {
         }
         self.note_states(true);
         let Self { world, adapter, rules, hand, diary, purpose, outcome, .. } = self;
-        match (&outcome.ending, purpose.seed()) {
-            (Some(Ending::HandedOver), Some(seed)) => {
+        match (&outcome.ending, purpose) {
+            (Some(Ending::HandedOver), Purpose::Fork { seed, .. }) => {
                 world.hand_over(hand, seed, rules.election_timeout_ns.1.saturating_mul(2));
+                world.finish(adapter);
+            }
+            (Some(Ending::HandedOver), Purpose::Crash { write }) => {
+                let within_ns = world.plan().duration_ns / 2;
+                world.hand_over(hand, write as u64, within_ns);
                 world.finish(adapter);
             }
             _ if world.failure().is_none() => world.catching_panics(&mut |world| world.stop(adapter)),
@@ -185,6 +204,7 @@ impl<'a> Script<'a> {
         self.note_states(true);
         self.diary.add_step(&says);
         self.reactions = 0;
+        self.writes.clear();
         self.hand.caption = Some(format!("STEP: {says}"));
         self.outcome.step = Some(Begun { says, at: Location::caller(), first_event: self.world.events() + 1 });
     }
@@ -276,11 +296,29 @@ impl<'a> Script<'a> {
         }
         let at_ns = self.world.now_ns() + (self.rules.election_timeout_ns.0 / EVENTS_IN_TIMEOUT).max(1);
         self.world.skip_to(at_ns);
+        let writer = if let HandMove::Finish(event) = &chosen { self.world.writer_of(event) } else { None };
+        let writer = writer.map(|node| (node, self.world.durable_marks(node)));
         let mut chosen = Some(chosen);
         self.with_nodes(&mut |world, adapter, hand| {
             chosen.take().into_iter().for_each(|chosen| world.make_by_hand(adapter, hand, chosen));
         });
         self.find_entries();
+        if let Some((node, before)) = writer.filter(|(node, _)| self.is_running(*node)) {
+            self.note_write(node, before);
+        }
+    }
+
+    /// Called when a write of `node` is durable. `before` are the marks of its disk before that.
+    fn note_write(&mut self, node: NodeId, before: [u64; 4]) {
+        let (now, write) = (self.world.durable_marks(node), self.outcome.writes.len());
+        let moved = (node, std::array::from_fn(|mark| now[mark].cmp(&before[mark])));
+        // One step can make thousands of appends.
+        let is_new = self.writes.iter().filter(|earlier| **earlier == moved).count() < ALIKE_WRITES;
+        self.writes.extend(is_new.then_some(moved));
+        self.outcome.writes.push(is_new.then(|| self.world.trace_hash()));
+        if self.purpose == (Purpose::Crash { write }) {
+            self.interrupt(node);
+        }
     }
 
     /// Looks for the entries of requests, in what their leaders have appended since the last event.

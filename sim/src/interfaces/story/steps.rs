@@ -131,8 +131,46 @@ impl Script<'_> {
         let nodes = self.set(servers);
         self.begin(format!("restart {}", names(nodes)));
         nodes.intersection(self.world.cluster().running).iter().for_each(|node| self.take_down(node));
-        self.undo(&|fault| fault.effect == Effect::Crash && fault.hosts.is_within(nodes));
+        let keeps_down = |effect: Effect| effect == Effect::Crash || effect.replaces_disks();
+        self.undo(&|fault| keeps_down(fault.effect) && fault.hosts.is_within(nodes));
         self.need_running(nodes);
+    }
+
+    /// Cuts the power of `servers` if they run, and gives them empty disks. They stay down until their
+    /// [restart](Self::restart).
+    ///
+    /// Such a server has forgotten its promises. The checkers excuse that, and report the harm that follows, such as
+    /// two leaders in a term or an entry that is overwritten.
+    #[track_caller]
+    pub fn empty_disk(&mut self, servers: &str) {
+        self.replace_disks("empty", servers, Effect::EmptyDisk { is_of_majority: false });
+    }
+
+    /// Like [`empty_disk`](Self::empty_disk), but each server gets the disk that it had at its last start.
+    #[track_caller]
+    pub fn roll_back_disk(&mut self, servers: &str) {
+        self.replace_disks("roll back", servers, Effect::OldDisk);
+    }
+
+    #[track_caller]
+    fn replace_disks(&mut self, verb: &str, servers: &str, effect: Effect) {
+        let nodes = self.set(servers);
+        self.begin(format!("{verb} the disk of {}", names(nodes)));
+        self.stalled = self.stalled.difference(nodes);
+        nodes.iter().for_each(|node| self.inject(HostSet::only(node), effect));
+    }
+
+    /// Crashes `node` just after one of its writes, and drops the rest of the script. It does not return.
+    pub(super) fn interrupt(&mut self, node: NodeId) {
+        self.diary.depth = 0;
+        let interrupted = self.outcome.step.as_ref().map(|step| step.at);
+        let [term, _, snapshot, last] = self.world.durable_marks(node);
+        self.begin(format!("crash {node} with term {term}, snapshot {snapshot} and last index {last} on its disk"));
+        self.outcome.step.iter_mut().for_each(|step| step.at = interrupted.unwrap_or(step.at));
+        // Its other writes must not complete.
+        self.stalled = self.world.cluster().all();
+        self.inject(HostSet::only(node), Effect::Crash);
+        self.end(Ending::HandedOver);
     }
 
     fn take_down(&mut self, node: NodeId) {

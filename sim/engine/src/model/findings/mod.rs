@@ -57,6 +57,7 @@ pub(crate) use self::signature::Signature;
 pub use self::signature::{checker_in, for_any_checkout, without_numbers};
 pub use self::table::{Code, Finding};
 
+use self::fields::Field;
 use crate::base::{NO_BACKOFF, NodeId, RUNAWAY};
 
 /// The result of checking a rule. The error says how the rule is broken.
@@ -166,6 +167,15 @@ impl Finding {
         let mut own = Code::NoLeader;
         self.with_parts(&mut |code, _| own = code);
         own
+    }
+
+    /// The first host that it names by itself.
+    pub(crate) fn first_host(&self) -> Option<NodeId> {
+        let mut first = None;
+        self.with_parts(&mut |_, fields| {
+            first = fields.iter().find_map(|field| if let Field::Host(host) = field { Some(**host) } else { None });
+        });
+        first
     }
 
     /// For `NoProgress`, only its `problem`: its `verdict` names every node of the healthy quorum, and would hide which

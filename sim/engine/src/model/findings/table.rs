@@ -529,6 +529,12 @@ findings! {
             "the healthy quorum {quorum} has begun more than {terms} terms in a row without a leader",
     }
     Liveness "calm" {
+        DropsRelayedRead { node: Host, leader: Host }
+            "a read that {node} has relayed to {leader} is dropped without a reply, although no message is lost. \
+             {leader} has just handed its leadership over, and could pass the read on or refuse it",
+        NeverRests { node: Host, count: Number, timeouts: Number }
+            "{node} has made {count} writes or log entries in {timeouts} election timeouts, although no client has \
+             asked for anything. An idle cluster should come to rest",
         LostInCalm { node: Host, id: Request }
             "{node} has lost or given up request {id.number} of client {id.client}, although the leader has a healthy \
              quorum",

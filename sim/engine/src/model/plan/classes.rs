@@ -172,22 +172,33 @@ classes! {
         "the established connections of a host are reset at both ends (only with sim::net)";
     AcceptError "accept_error", in Connections, nodes 1:
         "a host cannot accept connections for a while (EMFILE; only with sim::net)";
+    EmptyDisk "empty_disk", in Disks, nodes 3:
+        "a node starts again with an empty disk (outside Raft's contract)";
+    EmptyMajority "empty_majority", in Disks, nodes 3:
+        "most nodes start again with empty disks, while the others are cut off (outside Raft's contract)";
+    OldDisk "old_disk", in Disks, nodes 3:
+        "a node starts again with an earlier copy of its disk (outside Raft's contract)";
 }
 
 impl FaultClass {
     /// True if Raft must survive this class. A default scenario has one of the other classes only if its protocol
-    /// promises to survive it, so every failure in such a scenario is a bug. The other classes lose durable data, and
-    /// the simulator lets them do so only if a quorum of the other nodes has every committed entry.
+    /// promises to survive it, so every failure in such a scenario is a bug. The other classes lose durable data.
     #[must_use]
     pub fn must_survive(self) -> bool {
-        !matches!(self, Self::LostLog | Self::LyingSync | Self::BitRot)
+        !matches!(self, Self::LostLog | Self::LyingSync | Self::BitRot) && !self.replaces_disks()
     }
 
-    /// True if faults of this class need the state of a Raft: the simulator reads it to decide whether the cluster can
-    /// survive the fault.
+    /// True if faults of this class need the state of a Raft: the simulator injects one only if a quorum of the other
+    /// nodes has every committed entry.
     #[doc(hidden)]
     pub fn needs_raft(self) -> bool {
-        !self.must_survive() || self == Self::Wipe
+        matches!(self, Self::LostLog | Self::LyingSync | Self::BitRot | Self::Wipe)
+    }
+
+    /// True for the classes of the recipe [`LostDisk`](super::Recipe::LostDisk).
+    #[doc(hidden)]
+    pub fn replaces_disks(self) -> bool {
+        matches!(self, Self::EmptyDisk | Self::EmptyMajority | Self::OldDisk)
     }
 
     /// True if only programs with `sim::net` can have faults of this class. Such a class changes no plan of any other

@@ -186,6 +186,14 @@ pub enum Effect {
     ///
     /// The fault is injected only if a quorum of the other nodes has everything that is committed.
     LoseLog,
+    /// The power fails, and the hosts restart under their ids with empty disks. Raft does not promise to survive that.
+    EmptyDisk {
+        /// True if the hosts are a majority. Scenarios give such a run no recovery phase.
+        is_of_majority: bool,
+    },
+    /// The power fails, and each host restarts with a copy of the disk that it had at its last start. Raft does not
+    /// promise to survive that.
+    OldDisk,
 
     // ---- Clocks ----
     /// The clocks are set to another time.
@@ -276,6 +284,9 @@ impl Effect {
             Self::LyingSync => (Some(Class::LyingSync), Hosts, Timed),
             Self::BitRot => (Some(Class::BitRot), Hosts, Timed),
             Self::LoseLog => (Some(Class::LostLog), Hosts, Timed),
+            Self::EmptyDisk { is_of_majority: false } => (Some(Class::EmptyDisk), Hosts, Timed),
+            Self::EmptyDisk { is_of_majority: true } => (Some(Class::EmptyMajority), Hosts, Timed),
+            Self::OldDisk => (Some(Class::OldDisk), Hosts, Timed),
 
             Self::StepClock { by_ns: ..0 } => (Some(Class::ClockBackward), Hosts, Untimed),
             Self::StepClock { .. } => (Some(Class::ClockForward), Hosts, Untimed),
@@ -332,6 +343,12 @@ impl Effect {
     #[doc(hidden)]
     pub fn loses_durable_data(&self) -> bool {
         self.class().is_some_and(FaultClass::needs_raft)
+    }
+
+    /// True if its hosts get other disks, whether or not the cluster can survive that.
+    #[doc(hidden)]
+    pub fn replaces_disks(&self) -> bool {
+        self.class().is_some_and(FaultClass::replaces_disks)
     }
 
     /// True if a clock differs by more than its drift afterwards, which breaks protocols that rely on clocks.

@@ -8,4 +8,4 @@ pub use super::classes::{FaultClass, FaultCounts};
 pub use super::effect::{CutLinks, Direction, Effect, HoldPoint, Shape, StartOrder, WriteError};
 pub use super::fault::Fault;
 pub use super::step::{Action, Step};
-pub use super::triggers::{Aim, CallTrigger, Calls, FactKind, Milestone, Moment, Trigger};
+pub use super::triggers::{Aim, CallTrigger, Calls, FactKind, Milestone, Moment, Trigger, WriteKind};

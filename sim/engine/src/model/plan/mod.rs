@@ -9,7 +9,7 @@
 // | Their effects, hosts and lengths | `effect.rs`, `fault.rs`, and `words.rs` for their text |
 // | What lasts for the whole run | `surroundings.rs`, `latency.rs`, `order.rs` |
 // | Operators, and the time after the faults | `operation.rs`, `recovery.rs` |
-// | How seeds draw plans | `nemesis/`, and `narrowing.rs` for what a test leaves out |
+// | How seeds draw plans | `nemesis/`, `recipe.rs`, and `narrowing.rs` for what a test leaves out |
 // | Plans in words | `text.rs`, `parts.rs` |
 // | What a tape adds | `decisions/` |
 // | The JSON of steps | `json.rs` |
@@ -31,6 +31,7 @@ mod operation;
 #[doc(hidden)]
 pub mod order;
 pub mod parts;
+mod recipe;
 mod recovery;
 #[doc(hidden)]
 pub mod short_plan;
@@ -68,6 +69,7 @@ pub use self::limits::{MAX_CLIENTS, MAX_EVENTS_BY_PRIORITY, MAX_PLANNED};
 pub use self::operation::{Operation, OperationClass, TimedOperation};
 #[doc(hidden)]
 pub use self::order::{Engine, Pct};
+pub use self::recipe::Recipe;
 #[doc(hidden)]
 pub use self::recovery::is_timely;
 pub use self::recovery::{AskedStages, Outside, RecoveryPhase};
@@ -80,7 +82,7 @@ pub use self::surroundings::Background;
 pub use self::surroundings::{Clients, DiskPlan, Network};
 pub(crate) use self::triggers::Milestone;
 #[doc(hidden)]
-pub use self::triggers::{Aim, CallTrigger, Calls, FactKind, MAX_KINDS, Moment, Trigger};
+pub use self::triggers::{Aim, CallTrigger, Calls, FactKind, MAX_KINDS, Moment, Trigger, WriteKind};
 pub(crate) use self::words::{ProcessRole, Wording, clocks_in_words};
 #[doc(hidden)]
 pub use classes::Family;
@@ -133,6 +135,9 @@ pub struct Plan<Settings> {
     /// The times in which the clients send requests faster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bursts: Vec<Burst>,
+    /// How the faults were drawn. `None` if no nemesis has drawn them. It has no effect on the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recipe: Option<Recipe>,
     /// The faults, and when each of them strikes.
     pub steps: Vec<Step>,
     /// What an operator asks the cluster to do, and when.
@@ -166,6 +171,7 @@ impl<Settings> Plan<Settings> {
             clock_drift_ppm: vec![0; nodes.into()],
             clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 },
             bursts: Vec::new(),
+            recipe: None,
             steps: Vec::new(),
             operations: Vec::new(),
             small_knobs: 0,
@@ -189,6 +195,7 @@ impl<Settings> Plan<Settings> {
             clock_drift_ppm: self.clock_drift_ppm.clone(),
             clients: self.clients,
             bursts: self.bursts.clone(),
+            recipe: self.recipe,
             steps: self.steps.clone(),
             operations: self.operations.clone(),
             small_knobs: self.small_knobs,

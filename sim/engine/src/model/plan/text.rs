@@ -75,6 +75,7 @@ impl Plan<&dyn Debug> {
             .field("clock_drift_ppm", &self.clock_drift_ppm)
             .field("clients", &self.clients)
             .field("bursts", &self.bursts)
+            .field("recipe", &self.recipe)
             .field("steps", &self.steps)
             .field("operations", &self.operations)
             .field("small_knobs", &self.small_knobs)

@@ -98,6 +98,50 @@ pub enum Moment {
         /// The kind of that fact.
         fact: FactKind,
     },
+    /// A node starts a write of a [kind that its disk knows](crate::Disk::WRITE_KINDS).
+    Writes {
+        /// The kind of that write.
+        kind: WriteKind,
+    },
+    /// A write leaves a log on the disk of a Raft that no server has had: an entry is missing, or follows another one
+    /// than it should. A crash in that instant loses all later writes of the node.
+    DiskLooksWrong,
+}
+
+/// What a write does. One write can have several kinds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum WriteKind {
+    /// It stores a term or a vote.
+    Vote,
+    /// It adds entries to a log.
+    Append,
+    /// It cuts the end off a log or a file.
+    Truncation,
+    /// It stores a snapshot from another server.
+    Snapshot,
+    /// It replaces entries of a log by a snapshot of them.
+    Compaction,
+    /// It stores a change of members.
+    Members,
+    /// It renames a file.
+    Rename,
+    /// It removes a file.
+    Removal,
+    /// It syncs a file.
+    FileSync,
+    /// It syncs a folder.
+    FolderSync,
+}
+
+impl WriteKind {
+    /// The bit of this kind in a set of kinds.
+    #[doc(hidden)]
+    #[inline]
+    pub const fn bit(self) -> u16 {
+        1 << self as u16
+    }
 }
 
 /// A kind of [fact of Raft](crate::Options::with_raft_facts). Each has the name that it has in log lines.
@@ -132,7 +176,7 @@ pub const MAX_KINDS: u8 = 24;
 
 impl Moment {
     /// The bit of this moment in the mask of moments that faults are waiting for. A run looks only for moments in that
-    /// mask. Bits 0 to 5 are the plain moments, and bits 8 to 31 the `MAX_KINDS` message types.
+    /// mask. Bits 0 to 7 are the plain moments, and bits 8 to 31 the `MAX_KINDS` message types.
     pub(crate) fn bit(self) -> u32 {
         match self {
             Self::WriteStarts => 1,
@@ -141,6 +185,8 @@ impl Moment {
             Self::Restarted => 1 << 3,
             Self::Disturbed => 1 << 4,
             Self::States { .. } => 1 << 5,
+            Self::Writes { .. } => 1 << 6,
+            Self::DiskLooksWrong => 1 << 7,
             Self::Sent { kind } => 1 << (8 + kind % MAX_KINDS),
         }
     }

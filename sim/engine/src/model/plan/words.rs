@@ -2,7 +2,7 @@
 
 use super::{
     Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, FactKind, Fault, Milestone, Moment, Network,
-    Trigger, WriteError, class_of,
+    Trigger, WriteError, WriteKind, class_of,
 };
 use crate::base::{HostSet, NodeId, Role, in_ms};
 
@@ -131,6 +131,8 @@ impl Fault {
             Effect::LyingSync => [format!("the disk of {host} lies about what is durable"), lasting],
             Effect::BitRot => [format!("a record of {host} goes bad"), format!(", and it is down{lasting}")],
             Effect::LoseLog => [format!("{host} loses the end of its log"), format!(", and is down{lasting}")],
+            Effect::EmptyDisk { .. } => [format!("disks of {hosts} emptied"), format!(", down{lasting}")],
+            Effect::OldDisk => [format!("disks of {hosts} rolled back"), format!(", down{lasting}")],
             Effect::StepClock { by_ns } => {
                 let direction = if by_ns < 0 { "back" } else { "forward" };
                 [format!("clocks of {hosts} set {direction} by {}", ms(by_ns.unsigned_abs())), String::new()]
@@ -300,6 +302,25 @@ impl Moment {
             Self::Disturbed => "a candidate asks a node that has just heard from a leader".to_owned(),
             Self::Sent { kind } => format!("{} is sent", kind_in_words(kind, kinds)),
             Self::States { fact } => format!("a server logs the fact `{}`", fact.name()),
+            Self::Writes { kind } => format!("a node starts to write {}", kind.in_words()),
+            Self::DiskLooksWrong => "a write leaves a log that looks wrong".to_owned(),
+        }
+    }
+}
+
+impl WriteKind {
+    fn in_words(self) -> &'static str {
+        match self {
+            Self::Vote => "a term or a vote",
+            Self::Append => "entries",
+            Self::Truncation => "a truncation",
+            Self::Snapshot => "a snapshot that it has received",
+            Self::Compaction => "a compaction",
+            Self::Members => "a change of members",
+            Self::Rename => "after a rename",
+            Self::Removal => "after the removal of a file",
+            Self::FileSync => "a file",
+            Self::FolderSync => "a folder",
         }
     }
 }

@@ -72,8 +72,8 @@ pub use opting_out::to_switch_off;
 pub use stranded_requests::STRANDED_REQUESTS;
 
 use self::warnings::Warnings;
-use crate::base::{Fingerprint, NodeId};
-use crate::model::findings::Finding;
+use crate::base::{Fingerprint, HostSet, NodeId};
+use crate::model::findings::{Class, Finding};
 use crate::simulator::subject::{
     AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId,
     SubjectInfo, TermAndVote,
@@ -86,6 +86,15 @@ use crate::simulator::world::{
     Answered, Appended, Arrival, Checked, Cluster, Envelope, LogChange, Observer, Parts, Question, SearchedObserver,
     SnapshotChange, Start, VoteRequest,
 };
+
+/// True if `finding` has done no harm so far, and may follow from the loss of the disks of `lost`. Most rules rest on
+/// the disks of a quorum. Only those about a node's own promises still hold for the other nodes.
+fn is_excused(finding: &Finding, lost: HostSet) -> bool {
+    let code = finding.without_verdict().code();
+    let is_own = ["promises", "one_vote", "monotonic_term"].contains(&code.checker());
+    let is_of_other = is_own && finding.first_host().is_some_and(|node| !lost.contains(node));
+    !lost.is_empty() && code.class() == Class::Safety && !code.shows_harm() && !code.has_users_text() && !is_of_other
+}
 
 /// Implements each method of [`Observer`] by calling it on all `$checkers`. `with_facts!` supplies the list of methods.
 macro_rules! tell_all {
@@ -124,6 +133,9 @@ macro_rules! checkers {
             /// The names of checkers whose findings are ignored.
             off: Vec<&'static str>,
             warnings: Warnings,
+            /// The nodes that expose the state of a Raft, and have [lost their
+            /// disks](crate::model::plan::Effect::EmptyDisk).
+            pub(crate) lost_disks: HostSet,
         }
 
         /// The properties of each checker, and those that the simulator checks itself.
@@ -142,7 +154,7 @@ macro_rules! checkers {
             }
 
             fn tolerates(&mut self, finding: &Finding) -> bool {
-                self.ignores(finding.checker()) || self.warnings.keep(finding)
+ self.ignores(finding.checker()) || is_excused(finding, self.lost_disks) || self.warnings.keep(finding)
             }
 
             fn ignores(&self, checker: &str) -> bool {

@@ -34,7 +34,7 @@ impl Warnings {
     pub(super) fn keep(&mut self, finding: &Finding) -> bool {
         let code = finding.without_verdict().code();
         let may_be_warning = (self.is_lenient && code.costs_only_time())
-            || code == Code::PutCommittedTwice
+            || matches!(code, Code::PutCommittedTwice | Code::DropsRelayedRead | Code::NeverRests)
             || self.warning_checkers.contains(&finding.checker());
         if !may_be_warning || self.is_expected(finding) {
             return false;

@@ -4,6 +4,7 @@ use std::fmt::Debug;
 
 use super::observation::{LogEntry, TermAndVote};
 use crate::base::Choice;
+use crate::model::plan::WriteKind;
 
 /// What survives a crash of a node.
 ///
@@ -37,6 +38,16 @@ pub trait Disk: Clone + Default + Debug {
     /// It is called only if [`HAS_COMPOUND_WRITES`](Disk::HAS_COMPOUND_WRITES) is true.
     fn is_compound(write: &Self::Write) -> bool {
         let _ = write;
+        false
+    }
+
+    /// The kinds of write that [`is_of_kind`](Disk::is_of_kind) tells apart. Faults aim at each of them equally often,
+    /// however rare its writes are.
+    const WRITE_KINDS: &'static [WriteKind] = &[];
+
+    /// True if `write` is of this `kind`, which is one of [`WRITE_KINDS`](Disk::WRITE_KINDS).
+    fn is_of_kind(write: &Self::Write, kind: WriteKind) -> bool {
+        let _ = (write, kind);
         false
     }
 
@@ -82,6 +93,12 @@ pub trait Disk: Clone + Default + Debug {
     fn rot(&mut self, choice: &mut Choice) -> bool {
         let _ = choice;
         false
+    }
+
+    /// Replaces the disk of a node that is down by an `earlier` copy, or else by an empty one.
+    #[doc(hidden)]
+    fn replace(&mut self, earlier: Option<Self>) {
+        *self = earlier.unwrap_or_default();
     }
 
     /// Sizes that must level off in long runs, such as `("snapshot files", 2)`.

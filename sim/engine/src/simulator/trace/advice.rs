@@ -46,6 +46,8 @@ impl Advice {
             "If that happens in many runs, raise timeout"
         } else if code == Code::PutCommittedTwice.name() {
             "That is safe only if the state machine skips the copy, and no run has shown that"
+        } else if code == Code::DropsRelayedRead.name() || code == Code::NeverRests.name() {
+            "That can cost only time"
         } else if checker == "calm" {
             "That can cost only time. With `Rules::strict`, or with `CALM` in `CHECKERS`, it fails the run"
         } else {

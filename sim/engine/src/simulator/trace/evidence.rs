@@ -28,6 +28,8 @@ pub(crate) struct Furthest {
     /// The term and the index of its latest entry.
     pub(crate) entry: (u64, u64),
     pub(crate) commit_index: u64,
+    /// The number of its durable writes, if its disk shows the state of a Raft.
+    pub(crate) writes: u64,
 }
 
 impl Evidence {

@@ -115,6 +115,10 @@ pub struct FeatureCounts {
     /// How often real servers have ended, by cause.
     #[doc(hidden)]
     pub exits: Named,
+    /// The runs of each [recipe](crate::model::plan::Recipe).
+    #[serde(default)]
+    #[doc(hidden)]
+    pub recipes: Named,
     /// This field and the following ones belong in [`Totals`]. But all fields of that type are public, so a new one
     /// would break users' code.
     #[serde(skip)]
@@ -156,6 +160,7 @@ impl FeatureCounts {
             named: named.clone(),
             goals: goals.clone(),
             exits: exits.clone(),
+            recipes: Named::default(),
             evidence: Evidence::default(),
             advice: Vec::new(),
             stages: StageCounts::default(),
@@ -171,6 +176,7 @@ impl FeatureCounts {
         other.advice.iter().for_each(|advice| advice.add_to(&mut self.advice));
         other.raft_facts.iter().for_each(|counts| self.raft_facts.get_or_insert_default().add(counts));
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));
+        other.recipes.0.iter().for_each(|(name, count)| self.recipes.add(name, *count));
         other.goals.0.iter().for_each(|(name, count)| self.goals.add(name, *count));
         other.exits.0.iter().for_each(|(cause, count)| self.exits.add_cause(cause, *count));
         for feature in &other.asserted {

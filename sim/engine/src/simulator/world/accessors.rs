@@ -80,6 +80,7 @@ impl Simulator {
         marks[Mark::TornWriteFound] = self.torn_writes_found;
         let mut features = self.features.with_assertions(&self.context.assertions);
         features.evidence.answers = self.history.answers();
+        self.cluster.plan.recipe.inspect(|recipe| features.recipes.add(recipe.name(), 1));
         features.stages = self.stage_counts();
         features.raft_facts = self.fact_counts();
         Totals {

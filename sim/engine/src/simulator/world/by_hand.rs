@@ -92,6 +92,19 @@ impl Simulator {
         Some(self.alarms.at_ns[node.index()]).filter(|at_ns| *at_ns != NEVER)
     }
 
+    /// The node whose write `event` makes durable.
+    pub fn writer_of(&self, event: &Event) -> Option<NodeId> {
+        let Event::Written { node, .. } = event else { return None };
+        self.hosts[*node].failing.is_none().then_some(*node)
+    }
+
+    /// The term, the vote, the snapshot index and the last index on the disk of `node`.
+    pub fn durable_marks(&self, node: NodeId) -> [u64; 4] {
+        let view = &self.cluster.view.nodes[node];
+        let vote = view.durable.voted_for.map_or(0, |node| u64::from(node.0) + 1);
+        [view.durable.term, vote, view.durable_snapshot, view.durable_index]
+    }
+
     /// Lets time pass without any event.
     pub fn skip_to(&mut self, at_ns: u64) {
         self.cluster.now_ns = self.cluster.now_ns.max(at_ns);

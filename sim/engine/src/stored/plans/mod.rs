@@ -13,7 +13,8 @@ use self::faults::TimedFault;
 use self::heal::Heal;
 use crate::base::NodeSet;
 use crate::model::plan::{
-    Burst, Clients, DiskPlan, Engine, LinkLatency, Network, Plan, PlanError, RecoveryPhase, Step, TimedOperation,
+    Burst, Clients, DiskPlan, Engine, LinkLatency, Network, Plan, PlanError, Recipe, RecoveryPhase, Step,
+    TimedOperation,
 };
 
 /// The JSON of a [`Plan`].
@@ -32,6 +33,7 @@ pub struct StoredPlan<Settings> {
     clients: Clients,
     #[serde(default)]
     bursts: Vec<Burst>,
+    recipe: Option<Recipe>,
     steps: Option<Vec<Step>>,
     operations: Vec<TimedOperation>,
     #[serde(default)]
@@ -66,6 +68,7 @@ impl<Settings> StoredPlan<Settings> {
             clock_drift_ppm: self.clock_drift_ppm,
             clients: self.clients,
             bursts: self.bursts,
+            recipe: self.recipe,
             steps: self.steps.unwrap_or_default(),
             operations: self.operations,
             small_knobs: self.small_knobs,

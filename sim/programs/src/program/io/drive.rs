@@ -25,7 +25,7 @@ use crate::program::promise::Promise;
 use crate::program::state::WriteResult;
 use sim_engine::base::hermetic::MISSED_FILE;
 use sim_engine::base::{Choice, Choices, Scope, sort_by_key};
-use sim_engine::model::plan::WriteError;
+use sim_engine::model::plan::{WriteError, WriteKind};
 use sim_engine::simulator::subject::Disk;
 
 /// The [`Disk`](crate::Program::Disk) of a program that uses [files](super::fs). It starts as an empty directory `/`.
@@ -54,6 +54,8 @@ pub struct Sync {
     path: String,
     /// True if names have changed, and are not durable. Such syncs are rare, and a crash between them is dangerous.
     follows_new_names: bool,
+    /// The [bits](WriteKind::bit) for what is synced, and for what has happened to any file since the last sync.
+    kinds: u16,
     /// `None` for a blocking sync.
     pending: Option<PendingSync>,
 }
@@ -88,6 +90,7 @@ impl Drive {
             blocked: RefCell::default(),
             yields: Cell::new(0),
             operations: Cell::new(0),
+            changes: Cell::new(0),
             order: choice.below(u64::MAX),
         }
     }
@@ -125,6 +128,15 @@ impl Disk for Drive {
     const HAS_CACHE: bool = true;
     const HAS_FILES: bool = true;
     const HAS_COMPOUND_WRITES: bool = true;
+
+    const WRITE_KINDS: &'static [WriteKind] = {
+        use WriteKind::{FileSync, FolderSync, Removal, Rename, Truncation};
+        &[Rename, Truncation, Removal, FileSync, FolderSync]
+    };
+
+    fn is_of_kind(sync: &Sync, kind: WriteKind) -> bool {
+        sync.kinds & kind.bit() != 0
+    }
 
     fn is_compound(sync: &Sync) -> bool {
         sync.follows_new_names
@@ -198,6 +210,8 @@ pub(super) struct Files {
     yields: Cell<u8>,
     /// How many operations of this step could have taken time.
     operations: Cell<u32>,
+    /// The [bits](WriteKind::bit) for what has happened to any file since the last sync.
+    changes: Cell<u16>,
     /// Decides the order in which directories are listed.
     pub(super) order: u64,
 }
@@ -249,6 +263,11 @@ impl Files {
         is_left
     }
 
+    /// Called after a rename, a truncation or a removal. Faults can aim at the next sync.
+    pub(super) fn note_change(&self, kind: WriteKind) {
+        self.changes.set(self.changes.get() | kind.bit());
+    }
+
     pub(super) fn hold(&self, inode: u64) {
         let current = &mut self.stored.borrow_mut().current;
         current.system.hold(inode);
@@ -268,6 +287,8 @@ impl Files {
         let path = stored.current.system.path_of(inode).unwrap_or_else(|| NO_NAME.to_owned());
         note(format_args!("syncs {path}"));
         let follows_new_names = stored.current.system.has_dirty_names();
+        let is_folder = stored.current.system.metadata(inode).kind == FileKind::Directory;
+        let kinds = self.changes.take() | if is_folder { WriteKind::FolderSync } else { WriteKind::FileSync }.bit();
         let mut pending = Some(stored.current.system.begin_sync(Some(inode)));
         if let Some(pending) = pending.take_if(|_| is_blocking) {
             stored.earlier.push_back(stored.current.clone());
@@ -275,7 +296,7 @@ impl Files {
         }
         let result = Local::new(Promise::new());
         self.syncs.borrow_mut().push_back((pending.clone(), result.clone()));
-        (Sync { path, follows_new_names, pending }, result)
+        (Sync { path, follows_new_names, kinds, pending }, result)
     }
 
     /// See [`Io::synced`](super::Io::synced).

@@ -16,6 +16,8 @@ mod replication;
 mod snapshots;
 mod transfers;
 
+use std::collections::BTreeSet;
+
 use self::needs::{Abilities, Need};
 use super::playing::{SEED, failure_text};
 use super::script::Ending;
@@ -94,10 +96,12 @@ const CLASSICS: &[Classic] = classics! {
     reads::new_leader_gets_a_relayed_read, 3 of 3, [], "tikv#1634";
     reads::duplicated_relayed_read, 3 of 3, [], "etcd#20418";
     reads::reads_at_a_follower, 3 of 3, [Retries], "raft-rs#169";
+    reads::read_at_a_former_leader, 3 of 3, [Transfers], "raft-rs#329";
     snapshots::snapshot_over_a_conflicting_log, 3 of 3, [Snapshots, SmallKnobs], "paper, Figure 13";
     snapshots::late_snapshot, 3 of 3, [Snapshots, SmallKnobs], "paper §7";
     snapshots::lost_snapshot, 3 of 3, [Snapshots, SmallKnobs], "dissertation §5.1";
     snapshots::snapshot_write_fails, 3 of 3, [Snapshots, SmallKnobs], "paper §7";
+    snapshots::second_snapshot, 3 of 3, [Snapshots, SmallKnobs], "raft-rs#417";
     snapshots::election_with_compacted_logs, 3 of 3, [Snapshots, SmallKnobs], "NuRaft#668";
     members::single_server_changes, 4 of 5, [Members], "raft-dev, July 2015";
     members::change_is_rolled_back, 3 of 4, [Members], "dissertation §4.1";
@@ -131,7 +135,7 @@ const CLASSICS: &[Classic] = classics! {
 };
 
 /// Plays all built-in stories on a Raft with its default settings, and prints a table of their verdicts. Each kind of
-/// warning is printed once.
+/// warning is printed once. If all pass, each is played again with a crash at every one of its writes.
 ///
 /// # Panics
 /// If a story fails. The message has the transcript of the first failing story, and the names of the others.
@@ -158,8 +162,33 @@ impl Story {
     /// can accept a known one.
     #[must_use]
     pub fn classics(&self) -> Vec<(&'static str, Verdict)> {
-        let abilities = Abilities::of(self);
-        CLASSICS.iter().map(|classic| (classic.name, self.play_classic(classic, &abilities).0)).collect()
+        let verdicts = self.play_classics(false).into_iter().map(|(verdict, _)| verdict);
+        CLASSICS.iter().map(|classic| classic.name).zip(verdicts).collect()
+    }
+
+    /// Plays each built-in story, and then each that has passed with a crash at every one of its writes. One bug fails
+    /// most stories with such crashes. So if `stops_at_failure`, those end once any story has failed.
+    fn play_classics(&self, stops_at_failure: bool) -> Vec<(Verdict, Option<Transcript>)> {
+        let (abilities, mut tried) = (Abilities::of(self), BTreeSet::new());
+        let mut results = Vec::from_iter(CLASSICS.iter().map(|classic| self.play_classic(classic, &abilities)));
+        for (index, classic) in CLASSICS.iter().enumerate() {
+            if stops_at_failure && results.iter().any(|(verdict, _)| matches!(verdict, Verdict::Failed(_))) {
+                break;
+            }
+            let (Verdict::Passed, Some(passed)) = &results[index] else { continue };
+            let _called = cargo_test::plays_tape();
+            match self.of_classic(classic).crash_at_writes(passed, &classic.script, &mut tried) {
+                Ok(None) => {}
+                Ok(Some((transcript, problem))) => results[index] = (Verdict::Failed(problem), Some(transcript)),
+                Err(problem) => results[index] = (Verdict::Failed(problem), None),
+            }
+        }
+        results
+    }
+
+    fn of_classic(&self, classic: &Classic) -> Self {
+        let has_small_knobs = self.has_small_knobs || classic.needs.contains(&Need::SmallKnobs);
+        Self { has_small_knobs, ..self.clone().servers(classic.servers.0).voters(classic.servers.1) }
     }
 
     fn play_classic(&self, classic: &Classic, abilities: &Abilities) -> (Verdict, Option<Transcript>) {
@@ -168,9 +197,7 @@ impl Story {
             return (Verdict::NotApplicable(lacking.join(" and ")), None);
         }
         let _called = cargo_test::plays_tape();
-        let has_small_knobs = self.has_small_knobs || classic.needs.contains(&Need::SmallKnobs);
-        let story = Self { has_small_knobs, ..self.clone().servers(classic.servers.0).voters(classic.servers.1) };
-        match story.play_once(classic.name, &classic.script) {
+        match self.of_classic(classic).play_once(classic.name, &classic.script) {
             Ok((transcript, problem)) => {
                 let verdict = match (problem, &transcript.outcome.ending) {
                     (Some(problem), _) => Verdict::Failed(problem),
@@ -188,9 +215,8 @@ impl Story {
         let environment = Environment::read()?;
         let mut table = format!("The classic stories on {}:\n", self.settings.subject.name);
         let (mut counts, mut first, mut names, mut rows) = ([0; 3], None, Vec::new(), String::new());
-        let (mut advised, abilities) = (Vec::new(), Abilities::of(self));
-        for classic in CLASSICS {
-            let (verdict, transcript) = self.play_classic(classic, &abilities);
+        let mut advised = Vec::new();
+        for (classic, (verdict, transcript)) in CLASSICS.iter().zip(self.play_classics(true)) {
             let (column, word, remark) = match &verdict {
                 Verdict::Passed => (0, "passed", classic.source.to_owned()),
                 Verdict::Failed(_) => (1, "FAILED", classic.source.to_owned()),
@@ -219,7 +245,9 @@ impl Story {
         }
         let [passed, failed, not_applicable] = counts;
         let sum = format!("{passed} passed, {failed} failed, {not_applicable} not applicable.");
-        let Some((transcript, problem)) = first else { return Ok(table + &sum) };
+        let Some((transcript, problem)) = first else {
+            return Ok(table + &sum + "\nEach has also passed with crashes at its writes.");
+        };
         // `#[should_panic]` may look for the name of any of them.
         let list = if failed <= MOST_ROWS { rows } else { format!("  FAILED: {}\n", wrapped(&names.join(", "), 10)) };
         let first = failure_text(&transcript, &problem, LINES - count(&list) - 5, &environment);

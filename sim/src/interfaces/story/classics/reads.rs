@@ -2,6 +2,7 @@
 
 use super::common::*;
 use crate::interfaces::story::{Answer, Script};
+use sim_engine::model::findings::Finding;
 
 /// A leader that is cut off does not know that it is deposed. It must hear from a majority before it answers a read
 /// (paper §8; etcd#741, found by Jepsen).
@@ -127,4 +128,25 @@ pub(super) fn reads_at_a_follower(s: &mut Script<'_>) {
         assert!(!was_open || matches!(s.answer(read), Some(Answer::Found(_))), "{read:?} was dropped");
         assert_not_stale(s, read, last);
     }
+}
+
+/// A relayed read arrives just after its leader has handed over. The former leader may pass it on or refuse it. If it
+/// drops it, the client waits for a timeout, which gets a warning (raft-rs#329).
+pub(super) fn read_at_a_former_leader(s: &mut Script<'_>) {
+    let [leader, successor, follower] = any_leader_of_all(s);
+    let (_, last) = commits_again(s);
+    let read = relayed_read(s, follower, leader);
+    s.messages(follower, leader).hold();
+    s.transfer(leader, successor);
+    s.run(s.timeouts(1) / 8);
+    let is_in_time = s.leader() == Some(successor) && s.answer(read).is_none();
+    s.held(follower, leader).deliver();
+    s.run(s.timeouts(1) / 4);
+    let is_slow = is_in_time && s.answer(read).is_none();
+    s.run(s.timeouts(10));
+    if is_slow && !matches!(s.answer(read), Some(Answer::Found(_))) {
+        let warning = Finding::DropsRelayedRead { node: s.node(follower), leader: s.node(leader) };
+        s.world.fail(warning);
+    }
+    assert_not_stale(s, read, last);
 }

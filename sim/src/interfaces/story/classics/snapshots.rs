@@ -46,6 +46,27 @@ pub(super) fn snapshot_write_fails(s: &mut Script<'_>) {
     commits_again(s);
 }
 
+/// A follower is still writing one snapshot when a later one arrives. It may wait, refuse, or take the later one
+/// (raft-rs#417).
+pub(super) fn second_snapshot(s: &mut Script<'_>) {
+    let (leader, laggard) = snapshot_is_under_way(s);
+    let other = ["n1", "n2", "n3"].into_iter().find(|server| ![leader, laggard].contains(server)).unwrap_or(leader);
+    s.messages(leader, laggard).of("snapshot").hold();
+    // A leader may keep its log for that follower, or wait long for an answer.
+    let has_second = s.manages(|s| {
+        let entry = s.propose(leader);
+        s.compact(entry, other);
+        s.run_until("another snapshot is sent", |s| s.messages(leader, laggard).of("snapshot").count() > 0);
+    });
+    s.stall_disk(laggard);
+    s.held(leader, laggard).deliver();
+    if has_second {
+        s.messages(leader, laggard).of("snapshot").deliver();
+    }
+    s.repair_disk(laggard);
+    commits_again(s);
+}
+
 /// A snapshot may have replaced a whole log. Its last term and index then count in elections, for the candidate and for
 /// the voter (paper §7; NuRaft#668).
 pub(super) fn election_with_compacted_logs(s: &mut Script<'_>) {

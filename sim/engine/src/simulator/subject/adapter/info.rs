@@ -46,6 +46,7 @@ pub struct SubjectInfo {
     pub has_files: bool,
     /// [`Disk::HAS_COMPOUND_WRITES`].
     pub has_compound_writes: bool,
+    pub write_kinds: &'static [crate::model::plan::WriteKind],
     /// False if the commands are [`NoClients`](crate::NoClients).
     pub has_clients: bool,
     /// False if commands have no contents, as `()` has none.
@@ -97,6 +98,7 @@ impl SubjectInfo {
                 has_cache: S::Disk::HAS_CACHE,
                 has_files: S::Disk::HAS_FILES,
                 has_compound_writes: S::Disk::HAS_COMPOUND_WRITES,
+                write_kinds: S::Disk::WRITE_KINDS,
                 has_clients: has_values::<S::Command>(),
                 has_commands: size_of::<S::Command>() > 0,
                 type_name: type_name::<S>,

@@ -35,7 +35,7 @@ use super::{
 use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::histories::linearizability::{Access, Outcome, Verb};
 use crate::histories::workload::{Call, Reply};
-use crate::model::plan::{Operation, WriteError};
+use crate::model::plan::{Operation, WriteError, WriteKind};
 
 /// The values of one run whose types only the subject knows. A function that takes a handle by value removes its value.
 pub trait AnyAdapter {
@@ -102,6 +102,11 @@ pub trait AnyAdapter {
     fn drop_write(&mut self, write: Handle);
     fn file(&self, write: &Handle) -> Option<u8>;
     fn is_compound(&self, write: &Handle) -> bool;
+    fn is_of_kind(&self, write: &Handle, kind: WriteKind) -> bool;
+    /// Keeps a copy of the disk of `node`, in place of any earlier one.
+    fn copy_disk(&mut self, node: NodeId);
+    /// Gives `node` that copy if `is_copied`, and otherwise an empty disk.
+    fn replace_disk(&mut self, node: NodeId, is_copied: bool);
 
     // ---- Commands and answers ----
 

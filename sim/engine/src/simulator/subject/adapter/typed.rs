@@ -13,6 +13,7 @@ use super::{
 use crate::base::{Aside, Choice, HostSet, MAX_HOSTS, MAX_NODES, NodeId, PerNode};
 use crate::histories::linearizability::Outcome;
 use crate::histories::workload::{Call, Reply};
+use crate::model::plan::WriteKind;
 use crate::simulator::subject::{
     ClusterState, Disk, Input, LogEntry, Observation, Outputs, RequestId, Setup, Subject, name_of,
 };
@@ -27,6 +28,8 @@ pub struct Adapter<S: Subject> {
     pub nodes: [Option<Box<S>>; MAX_HOSTS],
     crashed: Option<Box<S>>,
     pub(super) disks: Vec<S::Disk>,
+    /// By node, the disk that a rollback would give it. Empty in a run that can have none.
+    copies: Vec<Option<S::Disk>>,
     pub(super) messages: Slots<S::Message>,
     pub(super) writes: Slots<<S::Disk as Disk>::Write>,
     commands: Slots<S::Command>,
@@ -65,6 +68,7 @@ impl<S: Subject> Adapter<S> {
             nodes: [const { None }; MAX_HOSTS],
             crashed: None,
             disks,
+            copies: Vec::new(),
             messages: Slots::new(),
             writes: Slots::new(),
             commands: Slots::new(),
@@ -357,6 +361,22 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
 
     fn is_compound(&self, write: &Handle) -> bool {
         S::Disk::HAS_COMPOUND_WRITES && S::Disk::is_compound(self.writes.get(write))
+    }
+
+    fn is_of_kind(&self, write: &Handle, kind: WriteKind) -> bool {
+        S::Disk::is_of_kind(self.writes.get(write), kind)
+    }
+
+    fn copy_disk(&mut self, node: NodeId) {
+        while self.copies.len() < self.disks.len() {
+            self.copies.push(None);
+        }
+        self.copies[node.index()] = Some(self.disks[node.index()].clone());
+    }
+
+    fn replace_disk(&mut self, node: NodeId, is_copied: bool) {
+        let earlier = if is_copied { self.copies[node.index()].clone() } else { None };
+        self.disks[node.index()].replace(earlier);
     }
 
     fn draw_command(&mut self, id: RequestId, choice: &mut Choice) -> Command {

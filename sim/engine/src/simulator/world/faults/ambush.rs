@@ -21,6 +21,8 @@ pub(crate) struct Ambushes {
     is_compound: bool,
     /// True if a fault or a held message waits for the start of any write, compound or not.
     awaits_any_write: bool,
+    /// The [kinds of write](crate::model::plan::WriteKind::bit) that a fault waits for.
+    awaited_writes: u16,
     /// The queue of the faults that [take turns](Trigger::longest_wait_ns), are due, and have not been injected. Only
     /// the first one waits for its moment.
     in_line: Vec<(usize, Trigger)>,
@@ -67,6 +69,12 @@ impl Ambushes {
         self.awaited & Moment::Disturbed.bit() != 0
     }
 
+    /// True if a fault waits for [`Moment::DiskLooksWrong`].
+    #[inline]
+    pub(crate) fn watch_disks(&self) -> bool {
+        self.awaited & Moment::DiskLooksWrong.bit() != 0
+    }
+
     /// Counts that `moment` has come. Removes and returns the faults that this triggers.
     fn take_triggered(&mut self, moment: Moment) -> Vec<WaitingFault> {
         let mut triggered = Vec::new();
@@ -93,7 +101,7 @@ impl Ambushes {
         self.update_awaited();
     }
 
-    /// Recomputes `awaited` and `awaits_any_write`. Called whenever `waiting` or `releasing` has changed.
+    /// Recomputes what is awaited. Called whenever `waiting` or `releasing` has changed.
     fn update_awaited(&mut self) {
         // The union of the moments of held messages and those of all waiting faults.
         self.awaited = self.waiting.iter().fold(self.releasing, |bits, fault| bits | fault.trigger.moment.bit());
@@ -101,6 +109,10 @@ impl Ambushes {
             |fault: &WaitingFault| fault.trigger.moment == Moment::WriteStarts && !fault.needs_compound;
         let write_releases_messages = self.releasing & Moment::WriteStarts.bit() != 0;
         self.awaits_any_write = write_releases_messages || self.waiting.iter().any(accepts_any_write);
+        self.awaited_writes = self.waiting.iter().fold(0, |bits, fault| match fault.trigger.moment {
+            Moment::Writes { kind } => bits | kind.bit(),
+            _ => bits,
+        });
     }
 }
 
@@ -168,6 +180,13 @@ impl Simulator {
             self.ambushes.is_compound = adapter.is_compound(write);
             if self.ambushes.is_compound || self.ambushes.awaits_any_write {
                 self.trigger_faults(Moment::WriteStarts, node, node);
+            }
+        }
+        if self.ambushes.awaited_writes != 0 {
+            for &kind in self.cluster.subject.write_kinds {
+                if self.ambushes.awaited_writes & kind.bit() != 0 && adapter.is_of_kind(write, kind) {
+                    self.trigger_faults(Moment::Writes { kind }, node, node);
+                }
             }
         }
     }

@@ -30,7 +30,7 @@ impl Simulator {
         let for_ns = fault.for_ns;
         let number = owner.number();
         let end = fault.effect.has_length().then(|| fault.lasts_ns());
-        if fault.effect.loses_durable_data() {
+        if fault.effect.loses_durable_data() || fault.effect.replaces_disks() {
             self.excuse_promises(hosts);
         }
         // Some platforms carry out certain effects themselves, and only need to be told.
@@ -113,6 +113,7 @@ impl Simulator {
             Effect::Terminate => return self.terminate(adapter, node, number),
             Effect::Upgrade => return self.upgrade(adapter, node, number),
             Effect::LoseLog => return self.lose_log(adapter, node, number),
+            Effect::EmptyDisk { .. } | Effect::OldDisk => return self.replace_disk(adapter, node, effect, number),
             Effect::Pause => self.pause(node, number),
             Effect::HoldTasks { polls, after, each_ns, times, at } => {
                 let at = at.filter(|_| IS_HERMETIC).unwrap_or(HoldPoint::Operation);
@@ -214,6 +215,7 @@ impl Simulator {
             Effect::Crash | Effect::Kill | Effect::Upgrade | Effect::LoseLog | Effect::BitRot => {
                 return self.restart(adapter, node, number);
             }
+            Effect::EmptyDisk { .. } | Effect::OldDisk => return self.restart(adapter, node, number),
             Effect::Pause => self.resume(adapter, node, number),
             Effect::FailAccepts => {
                 RunContext::change_process(node, |faults| {

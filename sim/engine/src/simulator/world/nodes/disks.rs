@@ -98,6 +98,11 @@ impl Simulator {
         if host.write_generation != generation {
             return Ok(());
         }
+        // A crash may be due in this instant, and must find the disk as it is.
+        if host.looked_wrong_ns == self.cluster.now_ns {
+            self.queue.push(self.cluster.now_ns + 1, host.written(node));
+            return Ok(());
+        }
         if host.stalled_until_ns > self.cluster.now_ns {
             let until_ns = host.stalled_until_ns;
             self.counts[FaultClass::DiskStall] += 1;
@@ -252,7 +257,8 @@ impl Simulator {
         }
         let surviving = if self.cluster.plan.disk.loses {
             let max = writes.len() as u64;
-            let drawn = host.crash_choice.stream().below(max + 1);
+            let is_frozen = host.looked_wrong_ns == self.cluster.now_ns;
+            let drawn = if is_frozen { 0 } else { host.crash_choice.stream().below(max + 1) };
             self.taped.as_mut().map_or(drawn, |taped| taped.left(node, drawn, max)) as usize
         } else {
             writes.len()

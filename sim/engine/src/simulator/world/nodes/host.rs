@@ -60,6 +60,8 @@ pub(crate) struct Host {
     pub(crate) slow: Option<(u64, u64)>,
     /// No write completes before this time, in ns. 0 for a disk that never stalled.
     pub(crate) stalled_until_ns: u64,
+    /// When a write has last left a log that [looks wrong](super::wrong_disks), in ns. [`NEVER`] if none has.
+    pub(crate) looked_wrong_ns: u64,
     /// The number of the fault that makes every write fail, and the error of the writes.
     pub(crate) failing: Option<(usize, WriteError)>,
     /// What the disk held when it began to lie. It has reported all later writes as durable, and they may not be.
@@ -107,6 +109,7 @@ impl Host {
             crash_choice: LazyChoice::new(choices, Kind::Crash, node),
             slow: None,
             stalled_until_ns: 0,
+            looked_wrong_ns: NEVER,
             failing: None,
             disk_before_lie: None,
             is_rotten: false,

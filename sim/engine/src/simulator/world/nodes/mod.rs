@@ -10,3 +10,4 @@ pub(crate) mod outputs;
 pub(super) mod statements;
 pub(crate) mod step_changes;
 pub(crate) mod steps;
+mod wrong_disks;

@@ -19,7 +19,8 @@ impl Simulator {
         }
         let shows_decided = self.cluster.subject.options.shows_decided;
         let view = &mut self.cluster.view;
-        view.restarts(node, durable_term);
+        // A node whose disk was replaced has still led its terms.
+        view.restarts(node, durable_term.filter(|_| !self.observer.lost_disks.contains(node)));
         view.open_votes.forget(node);
         view.shows_roles |= found.is_some();
         view.shows_log |= shows_decided || found.is_some();
@@ -458,6 +459,7 @@ impl Simulator {
         let DiskState { term_and_vote: Some(durable), snapshot_index: snapshot, last_index } = change.state else {
             return Ok(());
         };
+        self.furthest[node].writes += 1;
         // If a leader has sent the snapshot, the entries after it may be gone too.
         let is_replaced = snapshot != self.cluster.view.nodes[node].durable_snapshot;
         let is_new_vote = durable != self.cluster.view.nodes[node].durable;
@@ -468,6 +470,9 @@ impl Simulator {
             change.log_from = Some(change.log_from.unwrap_or(u64::MAX).min(snapshot + 1));
         }
         self.observer.disk_changed(&self.cluster, node, &change)?;
+        if let Some(from) = change.log_from.filter(|_| self.ambushes.watch_disks()) {
+            self.look_at_disk(node, &change, from);
+        }
         let view = &mut self.cluster.view.nodes[node];
         if is_new_vote {
             view.durable = durable;

@@ -211,6 +211,7 @@ impl Simulator {
             self.listen_for_facts();
         }
         self.boot(node);
+        self.keep_disk_for_rollback(adapter, node);
         let started = adapter.start(self.cluster.setup(node, jitter));
         self.leave_node(node);
         if self.stated.is_some() {

@@ -64,7 +64,8 @@ impl Simulator {
 
     /// The servers whose disks a fault has damaged. They may refuse to work.
     pub(super) fn damaged_servers(&self) -> HostSet {
-        let damages = self.cluster.plan.faults().filter(|fault| fault.effect.loses_durable_data());
+        let faults = self.cluster.plan.faults();
+        let damages = faults.filter(|fault| fault.effect.loses_durable_data() || fault.effect.replaces_disks());
         damages.fold(HostSet::NONE, |hosts, fault| hosts.union(fault.hosts))
     }
 

@@ -33,7 +33,7 @@ fn copy_host(into: &mut Host, from: &Host) {
     copy_fields!(into = from: Host {
         incarnation, generation, downed_by, paused_by, backlog, requests, operations, queued_in_faults, gets_operation,
         later_term, writes, write_generation, writes_end_ns, writes_due_ns, delay_choice, crash_choice, slow,
-        stalled_until_ns, failing, disk_before_lie, is_rotten, has_torn_write, status, shown_reached
+        stalled_until_ns, looked_wrong_ns, failing, disk_before_lie, is_rotten, has_torn_write, status, shown_reached
     });
 }
 

@@ -1,6 +1,7 @@
 //! What the members of a healthy quorum must do while its leader [lasts](crate::simulator::world::recovery::stages).
 
 use super::final_requests::FinalRequests;
+use super::idling::Idling;
 use super::leftovers::Leftovers;
 use super::serving::Serving;
 use crate::base::NodeId;
@@ -18,6 +19,7 @@ pub(in crate::simulator::world::recovery) struct Duties {
     /// `None` if the subject lacks the checker `members_serve`, and once that checker is done.
     serving: Option<Serving>,
     leftovers: Leftovers,
+    idling: Idling,
 }
 
 impl Duties {
@@ -31,7 +33,12 @@ impl Duties {
     ) -> Self {
         let final_requests = FinalRequests::send(sim, adapter, leader);
         let serving = Serving::begin(sim, adapter, leader);
-        Self { leader, write, final_requests, serving, leftovers: Leftovers::default() }
+        Self { leader, write, final_requests, serving, leftovers: Leftovers::default(), idling: Idling::begin(sim) }
+    }
+
+    #[inline]
+    pub(in crate::simulator::world::recovery) fn after_event(&mut self, sim: &Simulator) {
+        self.idling.watch(sim);
     }
 
     pub(in crate::simulator::world::recovery) fn client_wakes(
@@ -50,6 +57,7 @@ impl Duties {
         adapter: &mut dyn AnyAdapter,
         reply: &Reply,
     ) -> Option<u64> {
+        self.idling = Idling::begin(sim);
         let id = reply.id;
         let response = reply.response.as_ref()?;
         let needed_ns = self.final_requests.node_replies(sim, adapter, id, response);
@@ -83,6 +91,7 @@ impl Duties {
         if !sim.has_working_quorum(leader) {
             return Ok(true);
         }
+        self.idling.find_restless(sim, leader).into_iter().for_each(|warning| sim.fail(warning));
         for violation in
             [sim.find_unapplied(leader, self.write), sim.find_unfinished_change(leader)].into_iter().flatten()
         {

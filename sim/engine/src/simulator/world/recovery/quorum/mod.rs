@@ -6,7 +6,7 @@
 //! | Which nodes it has | `choice.rs` draws them, `members.rs` follows changes of the configuration |
 //! | The other nodes | `outside.rs` |
 //! | Writes while it must catch up, transfer leadership, or promote a learner | `load.rs`, `growing.rs` |
-//! | What its members must do while their leader lasts | `duties.rs`, with `final_requests.rs` |
+//! | What its members must do while their leader lasts | `duties.rs`, with `final_requests.rs` and `idling.rs` |
 //! | Checkers that a subject must ask for | `serving.rs`, `changes.rs`, `leftovers.rs`, `split_votes.rs` |
 //! | The messages of the calm time | `traffic.rs` |
 
@@ -15,6 +15,7 @@ mod choice;
 mod duties;
 mod final_requests;
 mod growing;
+mod idling;
 mod leftovers;
 mod load;
 mod members;

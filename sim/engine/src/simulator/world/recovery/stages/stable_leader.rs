@@ -66,6 +66,7 @@ pub(super) fn begin(sim: &mut Simulator, adapter: &mut dyn AnyAdapter) -> Poll {
 
 impl Stage for StableLeader {
     fn after_event(&mut self, sim: &mut Simulator, adapter: &mut dyn AnyAdapter) -> Poll {
+        self.duties.iter_mut().for_each(|duties| duties.after_event(sim));
         let Some(problem) = sim.find_change_of_leader(self.leadership) else { return Poll::Waiting };
         let (leader, term) = self.leadership;
         let is_late = sim.cluster.now_ns > sim.recovery_deadline_ns();

@@ -16,6 +16,7 @@ use crate::program::{IoAsk, tokio};
 use sim_engine::base::NodeId;
 use sim_engine::base::logs::Heard;
 use sim_engine::model::plan::WriteError;
+use sim_engine::model::plan::WriteKind;
 use sim_engine::simulator::context::{ProcessFaults, RunContext};
 
 const FILES: &str = "files opened";
@@ -66,6 +67,9 @@ impl File {
         let (running, path) = (Running::node(NEEDS_DRIVE)?.after_delay()?, absolute(path)?);
         let inode = find_or_create(&mut running.io().files().system(), &path, flags)?;
         running.io().files().hold(inode);
+        if flags.truncate {
+            running.io().files().note_change(WriteKind::Truncation);
+        }
         running.io().census().count(FILES, place, 1);
         Ok(Self(Arc::new(Description { process: running.io().process, inode, flags, place, position: 0.into() })))
     }
@@ -85,7 +89,8 @@ impl File {
         if !self.0.flags.writes() || i64::try_from(size).is_err() {
             return Err(ErrorKind::InvalidInput.into());
         }
-        self.call(|system, inode| system.set_length(inode, size))
+        self.call(|system, inode| system.set_length(inode, size))?;
+        super::note_change(WriteKind::Truncation)
     }
 
     /// Makes the contents and the length of a file durable, or the entries of a directory. The [module](super) explains

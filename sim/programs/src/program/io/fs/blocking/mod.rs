@@ -20,11 +20,17 @@ pub use super::options::BlockingOpenOptions as OpenOptions;
 use super::{absolute, steps};
 use crate::os::FileSystem;
 use crate::program::io::{NEEDS_DRIVE, Running};
+use sim_engine::model::plan::WriteKind;
 
 /// Calls `call` with the files of the running node, and with `path` as they take it.
 fn at<T>(path: &Path, call: impl FnOnce(&mut FileSystem, &str) -> Result<T, ErrorKind>) -> io::Result<T> {
     let running = Running::node(NEEDS_DRIVE)?.after_delay()?;
     Ok(call(&mut running.io().files().system(), &absolute(path)?)?)
+}
+
+/// Called when an operation of this `kind` has succeeded.
+fn note_change(kind: WriteKind) -> io::Result<()> {
+    Running::node(NEEDS_DRIVE).map(|running| running.io().files().note_change(kind))
 }
 
 /// Returns all bytes of a file.
@@ -51,7 +57,8 @@ pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
 /// Renames a file or a directory, and replaces `to` if it exists.
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     let to = absolute(to.as_ref())?;
-    at(from.as_ref(), |system, from| system.rename(from, &to))
+    at(from.as_ref(), |system, from| system.rename(from, &to))?;
+    note_change(WriteKind::Rename)
 }
 
 /// Creates `link` as a hard link to the file `original`.
@@ -62,7 +69,8 @@ pub fn hard_link(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io::Resu
 
 /// Unlinks a file. Handles that are already open keep working.
 pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
-    at(path.as_ref(), |system, path| system.remove(path, false))
+    at(path.as_ref(), |system, path| system.remove(path, false))?;
+    note_change(WriteKind::Removal)
 }
 
 /// Creates a directory. Its parent must exist.
