@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::shell::{folder, shell, words};
 
 /// Line breaks in prose count as spaces.
-fn expect(here: &Path, line: &str, code: i32, part: &str) {
+pub(crate) fn expect(here: &Path, line: &str, code: i32, part: &str) {
     let output = shell(here, line);
     let text = words(&output.stdout) + &words(&output.stderr);
     let has_part = text.contains(part) || text.replace('\n', " ").contains(part);
@@ -15,7 +15,7 @@ fn expect(here: &Path, line: &str, code: i32, part: &str) {
 
 /// Each row has a folder's files, the exit code, and a part of the output. A file is `NAME: LINE; LINE`, and `<x>`
 /// stands for `raft-fact: x :end`.
-fn expect_of_folders(test: &str, library: &str, rows: &[(&[&str], i32, &str)]) {
+pub(crate) fn expect_of_folders(test: &str, library: &str, rows: &[(&[&str], i32, &str)]) {
     for (files, code, part) in rows {
         let here = folder(test);
         for (name, lines) in files.iter().map(|file| file.split_once(": ").expect("a name")) {

@@ -10,6 +10,7 @@ mod check_logs;
 mod command_line;
 mod compatibility;
 mod known_failures;
+mod log_forms;
 mod long_campaigns;
 mod narrowing;
 mod outputs;

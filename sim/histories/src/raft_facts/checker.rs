@@ -20,11 +20,15 @@ use sim_engine::base::{Role, visible};
 use sim_engine::simulator::trace::fact_counts::Lines;
 use sim_engine::simulator::trace::quotes::Quote;
 
+type Unclaimed = (Arc<Quote>, Fact);
+
 /// The rules for one Raft group.
 #[derive(Clone, Debug, Default)]
 struct Group {
     /// By source and server.
     sequences: BTreeMap<(usize, Option<usize>), Sequence>,
+    /// The wins in files that name no server, by source and term. A later line may [claim](Group::claim) them.
+    unclaimed: BTreeMap<(usize, u64), Vec<Unclaimed>>,
     elections: Elections,
     entries: Entries,
     completeness: Completeness,
@@ -112,6 +116,10 @@ impl Checker {
             None => Win::Certain,
         };
         counts::count(&mut results.counts, fact, speaker);
+        if let (Kind::Leads, Some(term)) = (fact.kind, fact.term) {
+            group.claim(term, quote, results);
+            return false;
+        }
         match speaker.server {
             _ if !fact.kind.is_fact() && fact.kind != Kind::Follows => return false,
             Some(server) if self.lines >= Lines::InOrder => {
@@ -126,6 +134,11 @@ impl Checker {
             return false;
         }
         if speaker.server.is_none() && matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) {
+            let may_be_claimed = self.reading.has_claims && fact.is_of_library && speaker.host().is_none();
+            if let Some(term) = fact.term.filter(|_| may_be_claimed) {
+                group.unclaimed.entry((speaker.source, term)).or_default().push((Arc::clone(quote), fact.clone()));
+                return true;
+            }
             results.counts.unattributed.count(&|| quote.shown());
         }
         if let (Kind::Role(_), Some(term)) = (fact.kind, fact.term) {
@@ -142,6 +155,10 @@ impl Checker {
     /// Called after the last line. Decides what has waited for a line that could excuse it.
     pub fn finish(&mut self) {
         for group in self.groups.values_mut() {
+            for (quote, fact) in std::mem::take(&mut group.unclaimed).into_values().flatten() {
+                self.results.counts.unattributed.count(&|| quote.shown());
+                group.take(&quote, &fact, &Win::Certain, &mut self.results);
+            }
             group.judge_sole_voters(&mut self.results);
             group.elections.finish(&mut self.results);
             group.completeness.finish(&mut self.results);
@@ -186,6 +203,14 @@ impl Group {
                 self.completeness.committed(index, fact, quote, results);
             }
             _ => {}
+        }
+    }
+
+    /// The server of `line` has campaigned in `term`, and now leads. So a win of that term in its source is its own.
+    fn claim(&mut self, term: u64, line: &Quote, results: &mut Results) {
+        if let Some((win, fact)) = self.unclaimed.get_mut(&(line.speaker.source, term)).and_then(Vec::pop) {
+            let win = Quote { speaker: Arc::clone(&line.speaker), place: win.place.clone(), text: win.text.clone() };
+            self.take(&Arc::new(win), &fact, &Win::Certain, results);
         }
     }
 

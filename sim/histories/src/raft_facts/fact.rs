@@ -40,6 +40,8 @@ pub enum Kind {
     Asks,
     /// The server names the leader of a term, and keeps its role.
     NamesLeader,
+    /// A candidate begins to lead, after a line with its win that does not name it.
+    Leads,
     /// The server follows a leader, and does not say in which term.
     Follows,
     /// A reply has raised the server's term. Up to version 3.2, etcd then names its sender as the leader.
@@ -100,6 +102,7 @@ pub(super) const CONTEXTS: &[Form] = &[
 pub(super) const OF_LIBRARIES: &[Form] = &[
     Form { name: "asks", kind: Kind::Asks, needed: &[], optional: &["term", "last_index", "last_term"] },
     Form { name: "names", kind: Kind::NamesLeader, needed: &["term", "leader"], optional: &[] },
+    Form { name: "leads", kind: Kind::Leads, needed: &[], optional: &[] },
     Form { name: "follows", kind: Kind::Follows, needed: &["leader"], optional: &[] },
     Form { name: "hears", kind: Kind::HearsReply, needed: &["term", "leader"], optional: &[] },
 ];

@@ -31,6 +31,8 @@ const ETCD: Table = &[
     // The etcd server prints these when it starts.
     ("cluster", r#"starting local member && cluster-id\\?"?: ?\\?"(?<cluster>\w+)"#),
     ("cluster", r"starting member \w+ in cluster (?<cluster>\w+)"),
+    // The ordering service of Hyperledger Fabric has a group for each channel.
+    ("group", r#"\bchannelIS(?<group>[\w.-]+)[\\", ]+nodeIS\d"#),
 ];
 const ID: (&str, &str) = ("ID ", r"(?:(?:\b|\\[nt])(?<server>[0-9a-f]+) )?");
 
@@ -66,11 +68,14 @@ const HASHICORP: Table = &[
     ("leader", r"election won: term=(?<term>\d+) tally"),
     ("leader", r#"election won\\?"[^{}]*?[ "]termIS(?<term>\d+)"#),
     ("leader", r#"election won\\?" && [ "]termIS(?<term>\d+)"#),
+    // Other loggers have their own punctuation, and put further fields anywhere.
+    ("leader", r#"election won && [\s"\[{(,]termIS(?<term>\d+) && \btallyIS\d"#),
     ("leader", "election won"),
     ("leader", r"Election won\. Tally"),
     ("candidate", r"entering candidate state && \btermIS(?<term>\d+)"),
     ("candidate", "entering candidate state"),
     ("candidate", r"entering Candidate state(?: in term (?<term>\d+))?"),
+    ("leads", "entering leader state"),
     ("follower", "entering [fF]ollower state"),
     ("follows", r#"entering follower state && leader-address(?:=|\\?": ?\\?")(?<leader>[\w.:\[\]-]+)"#),
     ("handover", "starting leadership transfer"),

@@ -95,6 +95,16 @@ impl Reader {
     /// Each fact of `line`, or why it is malformed, with the part of the line that reports quote. A line `is_cut`
     /// unless its line break was seen.
     pub(crate) fn read(&mut self, line: &str, is_cut: bool) -> Vec<(Result<Fact, String>, String)> {
+        self.read_below("", line, is_cut)
+    }
+
+    /// The same for a line whose server or group may be in `headings`.
+    pub(super) fn read_below(
+        &mut self,
+        headings: &str,
+        line: &str,
+        is_cut: bool,
+    ) -> Vec<(Result<Fact, String>, String)> {
         let line = without_colours(line);
         let stated = stated_in(&line, is_cut);
         let is_wanted = |kind| match kind {
@@ -121,7 +131,10 @@ impl Reader {
             return Vec::new();
         }
         let [server, group] =
-            [Kind::Server, Kind::Group].map(|kind| self.patterns.context(kind, &line, is_cut, has_several));
+            [Kind::Server, Kind::Group].map(|kind| match self.patterns.context(kind, &line, is_cut, has_several) {
+                Ok(None) if !headings.is_empty() => self.patterns.context(kind, headings, false, false),
+                own => own,
+            });
         let mut read = |fact: Result<Fact, String>| self.add_context(fact?, [&server, &group], is_cut);
         found.into_iter().map(|(start, fact)| (read(fact), excerpt(&line, start))).collect()
     }
@@ -185,6 +198,13 @@ fn stated_in(line: &str, is_cut: bool) -> Vec<Found> {
         all.push((start, fact));
     }
     all
+}
+
+/// Where the facts in our own format stand in `line`.
+#[cfg(feature = "check")]
+pub(super) fn stated_parts(line: &str) -> Vec<std::ops::Range<usize>> {
+    let end = |start| find_marker(line, start, END).map_or(line.len(), |end| end + END.len());
+    stated_in(line, false).into_iter().map(|(start, _)| start..end(start)).collect()
 }
 
 /// Where `marker` next begins, in any letter case. Both markers have a colon, which is quick to search for.

@@ -16,11 +16,18 @@ pub(super) struct Reading {
     /// True if patterns find the current term, and requests for votes.
     has_terms: bool,
     has_requests: bool,
+    /// True if patterns find the line by which a winner [names itself](Kind::Leads).
+    pub(super) has_claims: bool,
 }
 
 impl Reading {
     pub(super) fn new(patterns: &Patterns, has_all_lines: bool) -> Self {
-        Self { has_all_lines, has_terms: patterns.has(Kind::Term), has_requests: patterns.has(Kind::Asks) }
+        Self {
+            has_all_lines,
+            has_terms: patterns.has(Kind::Term),
+            has_requests: patterns.has(Kind::Asks),
+            has_claims: patterns.has(Kind::Leads),
+        }
     }
 }
 
@@ -99,6 +106,7 @@ impl Sequence {
                     (fact.term.or(self.term.filter(|_| reading.has_all_lines)), (fact.last_index, fact.last_term));
                 self.request = Some(Request { term, last, quote: Arc::clone(quote) });
             }
+            Kind::Leads => fact.term = self.term,
             Kind::HearsReply => self.reply = (fact.term, fact.leader.clone()),
             Kind::NamesLeader if (fact.term, &fact.leader) == (self.reply.0, &self.reply.1) => fact.leader = None,
             Kind::Role(role) => return Ok(self.change_role(role, fact, reading)),

@@ -24,7 +24,7 @@ use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
 use sim_engine::base::{SCREEN_WIDTH, visible, wrapped_within};
 use sim_engine::model::findings::{Class, Code};
 use sim_engine::simulator::trace::fact_counts::{FactCounts, Lines};
-use sim_histories::raft_facts::logs::{Cluster, Logs, Order, Statement, first_fall_of_any};
+use sim_histories::raft_facts::logs::{Ambiguities, Cluster, Logs, Order, Wins, first_fall_of_any};
 use sim_histories::raft_facts::{Checker, Patterns, RULES, missing_facts};
 
 const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
@@ -54,6 +54,9 @@ struct Report {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     without: Vec<&'static str>,
     raft_facts: FactCounts,
+    /// The first contradiction of each checker that an unknown form of lines may explain, with what decides it.
+    #[serde(skip)]
+    undecided: Vec<(&'static str, String)>,
     #[serde(flatten)]
     conclusion: Conclusion,
 }
@@ -121,6 +124,12 @@ fn falling_term(cluster: &Cluster) -> Option<String> {
     ))
 }
 
+fn add_first(all: &mut Vec<(&'static str, String)>, checker: &'static str, text: String) {
+    if all.iter().all(|(known, _)| *known != checker) {
+        all.push((checker, text));
+    }
+}
+
 fn fitted(words: &str) -> String {
     wrapped_within(words, 0, SCREEN_WIDTH)
 }
@@ -128,12 +137,13 @@ fn fitted(words: &str) -> String {
 impl Report {
     fn of(request: &Request<'_>, copy: &mut dyn Write) -> Result<Self, String> {
         let (patterns, without) = (request.compiled_patterns()?, request.disabled_rules()?);
-        let Logs { clusters, files, silent, skipped, shared_prefix } = Logs::read(request.paths, &patterns, copy)?;
+        let Logs { clusters, files, silent, skipped, shared_prefix, alike, ambiguities } =
+            Logs::read(request.paths, &patterns, copy)?;
         let (mut report, mut order) = (Self { files, without, ..Self::default() }, Order::default());
         let (mut servers, mut has_several, mut lonely) = (BTreeSet::new(), false, Vec::new());
         let (lines, mut fall) = (if request.has_all_lines { Lines::All } else { Lines::Any }, None);
         for mut cluster in clusters {
-            report.check(&mut cluster, &patterns, lines);
+            report.check(&mut cluster, &patterns, lines, &ambiguities);
             fall = fall.or_else(|| falling_term(&cluster).filter(|_| lines == Lines::Any));
             order.add(&cluster);
             let (own, are_several) = cluster.servers();
@@ -144,7 +154,7 @@ impl Report {
             servers.extend(own);
         }
         report.servers = servers.len();
-        report.conclude(&patterns, has_several, &order, &skipped);
+        report.conclude(&patterns, has_several, &order, &skipped, alike);
         let Self { conclusion: Conclusion { warnings, .. }, raft_facts, .. } = &mut report;
         warnings.extend(fall);
         if !silent.is_empty() && raft_facts.facts > 0 {
@@ -159,30 +169,44 @@ impl Report {
         Ok(report)
     }
 
-    fn check(&mut self, cluster: &mut Cluster, patterns: &Patterns, lines: Lines) {
+    fn check(&mut self, cluster: &mut Cluster, patterns: &Patterns, lines: Lines, ambiguities: &Ambiguities) {
         let (mut checker, mut seen) = (Checker::new(patterns, lines), BTreeSet::new());
-        let mut firsts = Vec::new();
+        let (mut firsts, mut undecided, mut wins, mut repeated_win) = (Vec::new(), Vec::new(), Wins::default(), None);
+        let title = cluster.title.clone();
         let mut take_contradictions = |checker: &mut Checker| {
             for contradiction in checker.results.contradictions.drain(..) {
                 let (code, focus) = (contradiction.finding.code(), table::Focus::of(&contradiction.finding));
                 // Many lines may repeat one mistake.
-                if !self.without.contains(&code.checker()) && seen.insert((code as usize, focus)) {
-                    match firsts.iter_mut().find(|(known, ..): &&mut (Code, _, _)| *known == code) {
-                        Some((.., count)) => *count += 1,
-                        None => firsts.push((code, contradiction, 1)),
-                    }
+                if self.without.contains(&code.checker()) || seen.contains(&(code as usize, focus)) {
+                    continue;
                 }
+                match firsts.iter_mut().find(|(known, ..): &&mut (Code, _, _)| *known == code) {
+                    Some((.., count)) => *count += 1,
+                    None => match ambiguities.of(&contradiction, title.is_some()) {
+                        Some(text) => {
+                            add_first(&mut undecided, code.checker(), text);
+                            continue;
+                        }
+                        None => firsts.push((code, contradiction, 1)),
+                    },
+                }
+                seen.insert((code as usize, focus));
             }
         };
-        for Statement { fact, quote, .. } in &mut cluster.statements {
-            match fact {
-                Ok(fact) => _ = checker.take(quote, fact),
-                Err(problem) => checker.take_unreadable(quote, problem),
+        for statement in &mut cluster.statements {
+            match &mut statement.fact {
+                Ok(fact) => _ = checker.take(&statement.quote, fact),
+                Err(problem) => checker.take_unreadable(&statement.quote, problem),
             }
+            repeated_win = repeated_win.or_else(|| ambiguities.of_win(statement, &mut wins));
             take_contradictions(&mut checker);
         }
         checker.finish();
         take_contradictions(&mut checker);
+        let repeated_win = repeated_win.map(|text| ("election_safety", text));
+        for (checker, text) in undecided.into_iter().chain(repeated_win).filter(|(it, _)| !self.without.contains(it)) {
+            add_first(&mut self.undecided, checker, text);
+        }
         for (code, contradiction, count) in firsts {
             match self.violations.iter_mut().find(|known| known.code == code) {
                 Some(known) => known.add(count, cluster),
@@ -194,12 +218,27 @@ impl Report {
         self.raft_facts.add(&checker.results.counts);
     }
 
-    fn conclude(&mut self, patterns: &Patterns, has_several_servers: bool, order: &Order, skipped: &[String]) {
-        let Self { raft_facts: counts, conclusion, violations, without, .. } = self;
+    fn conclude(
+        &mut self,
+        patterns: &Patterns,
+        has_several_servers: bool,
+        order: &Order,
+        skipped: &[String],
+        alike: Option<[String; 2]>,
+    ) {
+        let Self { raft_facts: counts, conclusion, violations, without, undecided, .. } = self;
         let is_tested = RULES.iter().any(|rule| !without.contains(&rule.checker) && (rule.evidence)(counts) > 0);
         let why = patterns.why_untested(counts).or((!has_several_servers).then_some(ONE_SERVER));
         let why = why.or((!is_tested).then_some("only the rules that are switched off have facts"));
         let mut gaps = Vec::from_iter(why.map(|why| (Cause::NothingTested, why.to_owned())));
+        gaps.extend(undecided.iter().map(|(_, text)| (Cause::NoVerdict, text.clone())));
+        if let Some([one, other]) = alike {
+            let text = format!(
+                "{one} and {other} may be parts of one server's log. If so, join them, the older one first. Or name \
+                 the server of each, with server=ID in a fact or with --pattern 'server=REGEX'"
+            );
+            gaps.push((Cause::NoVerdict, text));
+        }
         gaps.extend(patterns.gaps(counts).into_iter().map(|text| (Cause::NoVerdict, text)));
         if let Some(source) = order.reversed(patterns.depend_on_order() || counts.has_second_votes()) {
             let text = format!("the lines of {source} seem to be in reverse order. Put the oldest line first");
@@ -235,6 +274,7 @@ impl Report {
             let result = match (rule.evidence)(counts) {
                 _ if self.without.contains(&rule.checker) => "switched off".to_owned(),
                 _ if self.violations.iter().any(|violation| violation.checker == rule.checker) => "VIOLATED".to_owned(),
+                _ if self.undecided.iter().any(|(checker, _)| *checker == rule.checker) => "UNDECIDED".to_owned(),
                 _ if !rule.is_active(counts) => "NOT CHECKED".to_owned(),
                 0 => format!("NOT TESTED: no {}", rule.unit),
                 count => {

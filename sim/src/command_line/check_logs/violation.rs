@@ -10,7 +10,7 @@ use crate::command_line::numbers::grouped;
 use sim_engine::base::Names;
 use sim_engine::model::findings::Code;
 use sim_histories::raft_facts::Contradiction;
-use sim_histories::raft_facts::logs::Cluster;
+use sim_histories::raft_facts::logs::{Cluster, Statement};
 
 #[derive(Serialize)]
 pub(super) struct Violation {
@@ -35,9 +35,13 @@ impl Violation {
     pub(super) fn new(contradiction: &Contradiction, count: u64, cluster: &Cluster) -> Self {
         let Contradiction { finding, quotes, doubt } = contradiction;
         let statements = quotes.each_ref().map(|quote| {
-            let found = cluster.statements.iter().find(|statement| Arc::ptr_eq(&statement.quote, quote));
-            found.expect("the lines of a contradiction are in its cluster")
+            let found = cluster.statements.iter().find(|statement| statement.is_quoted_by(quote));
+            Statement {
+                quote: Arc::clone(quote),
+                ..found.expect("the lines of a contradiction are in its cluster").clone()
+            }
         });
+        let statements = statements.each_ref();
         let [one, other] = quotes.each_ref().map(|quote| &quote.speaker);
         let is_ambiguous = one.shown() == other.shown() && one.server != other.server;
         let name = |quote: &Arc<sim_engine::simulator::trace::quotes::Quote>| match is_ambiguous {

@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::lines::{Content, Line};
+use super::lines::Line;
 use super::marks::TestMark;
+use super::scanner::Content;
 use super::speakers::Sources;
 use super::{Cluster, Statement};
 use crate::raft_facts::{Fact, Kind};
@@ -61,7 +62,7 @@ impl Streams {
         let (kind, name, begins) = match &line.content {
             Content::Test(TestMark::Begins(name)) => (MarkKind::Test, name.as_str(), true),
             Content::Test(TestMark::GoesOn(name)) => (MarkKind::Test, name.as_str(), false),
-            Content::Test(TestMark::NextProgram) => (MarkKind::Program, "", true),
+            Content::Test(TestMark::NextProgram) | Content::Job => (MarkKind::Program, "", true),
             Content::Fact(fact, _) => match fact.as_deref().ok()? {
                 Fact { kind: Kind::NewCluster, .. } => (MarkKind::Stated, "", true),
                 Fact { kind: Kind::Cluster, cluster: Some(id), has_library_id: true, .. } => {
@@ -74,7 +75,8 @@ impl Streams {
         let count = self.of(line).occurrences.entry((kind, name.to_owned())).or_default();
         let is_new = begins || *count == 0;
         *count += usize::from(is_new);
-        let log = (kind != MarkKind::Id && sources.are_several_servers_marked_by(line)).then_some(line.log);
+        let log =
+            (kind != MarkKind::Id && sources.are_several_servers_marked_by(line.log, &line.prefix)).then_some(line.log);
         Some((Mark { kind, name: name.to_owned(), occurrence: *count, log }, is_new))
     }
 
@@ -122,7 +124,7 @@ pub(super) fn split(lines: Vec<Line>, mut sources: Sources) -> Vec<Cluster> {
     let (mut streams, mut spread) = (Streams::default(), BTreeMap::new());
     for line in &lines {
         if let Some((mark, true)) = streams.mark_in(line, &sources) {
-            *spread.entry(mark).or_insert(0) += sources.marked_by(line);
+            *spread.entry(mark).or_insert(0) += sources.marked_by(line.log, &line.prefix);
         }
     }
     let all = sources.count();

@@ -1,16 +1,13 @@
-//! Lists the files in folders, and finds those that are rotated parts of one log.
+//! Lists the files in folders.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use regex_lite::Regex;
 use walkdir::{DirEntry, WalkDir};
 
-use sim_engine::base::{sorting, visible};
-
-/// A date, perhaps with a time, as logrotate, lumberjack and the kubelet add it.
-const DATE: &str = r"[-._]20\d\d-?[01]\d-?[0-3]\d(?:[-T_]?\d\d(?:[-:.]?\d\d){0,2}(?:\.\d{3})?)?";
+use super::rotation::joined;
+use sim_engine::base::visible;
 
 pub(super) struct File {
     pub(super) path: PathBuf,
@@ -32,7 +29,7 @@ impl Log {
 }
 
 impl File {
-    fn new(path: PathBuf, is_found: bool) -> Self {
+    pub(super) fn new(path: PathBuf, is_found: bool) -> Self {
         let name =
             if path == Path::new("-") { "standard input".into() } else { visible(&path.to_string_lossy()).into() };
         Self { path, name, is_found }
@@ -80,51 +77,4 @@ fn add_files_in(folder: &Path, all: &mut Vec<File>, links: &mut Vec<File>) -> Re
         }
     }
     Ok(())
-}
-
-/// A file is a rotated part of another if its name has a further date or number. `.gz` does not count.
-fn joined(files: Vec<File>) -> Vec<Log> {
-    let date = Regex::new(DATE).expect("the pattern is valid");
-    let unpacked = |file: &File| file.name.strip_suffix(".gz").unwrap_or(&file.name).to_owned();
-    let mut names = BTreeSet::new();
-    names.extend(files.iter().map(unpacked));
-    let (mut places, mut logs) = (BTreeMap::new(), Vec::new());
-    for file in files {
-        let name = unpacked(&file);
-        let last_part = name.rfind(['/', '\\']).unwrap_or(0);
-        let dated = date.find_at(&name, last_part).map(|it| ([&name[..it.start()], &name[it.end()..]].concat(), 0));
-        let numbered = name.rsplit_once('.').and_then(|(stem, end)| Some((stem.to_owned(), !end.parse::<u32>().ok()?)));
-        let rotated = dated.into_iter().chain(numbered).find(|(newest, _)| names.contains(newest));
-        // Dates rise and numbers fall towards the newest part.
-        let (newest, rank) = rotated.map_or((name, u64::MAX), |(newest, rank)| (newest, rank.into()));
-        let place = *places.entry(newest).or_insert(logs.len());
-        logs.resize_with(logs.len().max(place + 1), Vec::new);
-        logs[place].push((rank, file));
-    }
-    let sorted = |mut parts: Vec<(u64, File)>| {
-        sorting::sort_by_key(&mut parts, |(rank, file)| (*rank, !file.name.ends_with(".gz"), Arc::clone(&file.name)));
-        Log { parts: parts.into_iter().map(|(_, file)| file).collect() }
-    };
-    logs.into_iter().map(sorted).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rotated_parts_are_one_log_from_the_oldest_on() {
-        for (names, logs) in [
-            ("a.log a.log.1 a.log.10.gz a.log.2.gz b.log", "a.log.10.gz a.log.2.gz a.log.1 a.log; b.log"),
-            ("a.log a.log.gz a.log-20270104 a.log-20261231.gz", "a.log-20261231.gz a.log-20270104 a.log.gz a.log"),
-            ("a.log a-2027-01-04T10-00-00.000.log", "a-2027-01-04T10-00-00.000.log a.log"),
-            ("0.log 0.log.20270104-120000.gz", "0.log.20270104-120000.gz 0.log"),
-            ("node.1 node.2 a-20270104.log a-20270105.log", "node.1; node.2; a-20270104.log; a-20270105.log"),
-            ("x-20270104/a.log x/a.log", "x-20270104/a.log; x/a.log"),
-        ] {
-            let all = joined(names.split(' ').map(|name| File::new(name.into(), false)).collect());
-            let shown = |log: &Log| log.parts.iter().map(|file| &*file.name).collect::<Vec<_>>().join(" ");
-            assert_eq!(all.iter().map(shown).collect::<Vec<_>>().join("; "), logs);
-        }
-    }
 }

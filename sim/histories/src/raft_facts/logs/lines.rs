@@ -1,15 +1,14 @@
 //! Reads all files, and keeps the lines that have a fact or mark a test.
 
-use std::borrow::Cow;
 use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::Arc;
 
 use super::files::{File, Log};
-use super::marks::{self, TestMark};
 use super::records::{self, Record};
-use crate::raft_facts::reader::without_colours;
-use crate::raft_facts::{Fact, Patterns, Reader};
+use super::scanner::{Content, Scanned, Scanner};
+use super::signs::Sign;
+use crate::raft_facts::Patterns;
 use crate::workload::TextStream;
 use sim_engine::simulator::trace::quotes::Place;
 
@@ -19,13 +18,6 @@ pub(super) const MAX_FACTS: usize = 10_000_000;
 /// A log is not text if it has this many single bytes in a row with zeros between them. That is how a line of UTF-16
 /// looks in a file of UTF-8, and its facts would be missed.
 const WIDE_CHARACTERS: usize = 16;
-
-#[derive(PartialEq)]
-pub(super) enum Content {
-    /// With the part of the line that reports quote.
-    Fact(Result<Box<Fact>, String>, String),
-    Test(TestMark),
-}
 
 pub(super) struct Line {
     /// The number of its [`Log`].
@@ -40,8 +32,15 @@ pub(super) struct Lines {
     pub(super) all: Vec<Line>,
     pub(super) silent: Vec<String>,
     pub(super) skipped: Vec<String>,
-    /// True once the current log has had a line by which `cargo test` begins.
-    is_cargo: bool,
+    pub(super) signs: Vec<SignLine>,
+}
+
+pub(super) struct SignLine {
+    pub(super) log: usize,
+    pub(super) prefix: Option<Arc<str>>,
+    pub(super) file: Arc<str>,
+    pub(super) number: u64,
+    pub(super) sign: Sign,
 }
 
 /// The standard input, which it copies. It goes on if nobody reads the copy.
@@ -58,15 +57,14 @@ impl Read for Copied<'_> {
 pub(super) fn read(logs: &[Log], patterns: &Patterns, copy: &mut dyn Write, most: usize) -> Result<Lines, String> {
     let mut lines = Lines::default();
     for (number, log) in logs.iter().enumerate() {
-        let (mut reader, before, skipped) = (Reader::new(patterns), lines.all.len(), lines.skipped.len());
-        lines.is_cargo = false;
+        let (mut scanner, before, skipped) = (Scanner::new(patterns), lines.all.len(), lines.skipped.len());
         for file in &log.parts {
             let earlier = lines.all.len();
             let input = match file.path == Path::new("-") {
                 true => Ok(Box::new(Copied(copy)) as Box<dyn Read>),
                 false => std::fs::File::open(&file.path).map(|file| Box::new(file) as _),
             };
-            match input.and_then(|input| lines.read_file(input, (number, file), &mut reader, most)) {
+            match input.and_then(|input| lines.read_file(input, (number, file), &mut scanner, most)) {
                 Err(error) if file.is_found && error.kind() == io::ErrorKind::Unsupported => {
                     lines.skipped.push(format!("{} ({error})", file.name));
                 }
@@ -88,7 +86,7 @@ fn overlap(older: &[Line], newer: &[Line]) -> usize {
     // The older part may end in the middle of a line.
     let is_cut = older.last().is_some_and(|line| match &line.content {
         Content::Fact(fact, _) => !fact.as_ref().is_ok_and(|fact| fact.kind.cut().is_none()),
-        Content::Test(_) => false,
+        Content::Test(_) | Content::Job => false,
     });
     let older = &older[..older.len() - usize::from(is_cut)];
     let length = older.len().min(newer.len());
@@ -111,7 +109,7 @@ impl Lines {
         &mut self,
         input: Box<dyn Read + '_>,
         (log, file): (usize, &File),
-        reader: &mut Reader,
+        scanner: &mut Scanner,
         most: usize,
     ) -> io::Result<()> {
         let TextStream { start, mut all } = TextStream::of(input)?;
@@ -126,7 +124,7 @@ impl Lines {
                 let problem = "a part of it is compressed; name the rotated files, or join them with `zcat -f`";
                 return Err(io::Error::new(io::ErrorKind::Unsupported, problem));
             }
-            self.add(&record, (log, file), reader);
+            self.add(&record, (log, file), scanner);
             match self.all.len() <= most {
                 true => Ok(()),
                 false => Err(io::Error::other(format!(
@@ -138,24 +136,21 @@ impl Lines {
         })
     }
 
-    fn add(&mut self, record: &Record<'_>, (log, file): (usize, &File), reader: &mut Reader) {
-        let text = str::from_utf8(record.text).map_or_else(|_| String::from_utf8_lossy(record.text), Cow::from);
-        let text = without_colours(&text);
-        let facts = reader.read(&text, record.is_cut);
-        if facts.is_empty() && !marks::may_mark_test(&text) {
-            return;
-        }
-        let (prefix, rest) = marks::split_prefix(&text);
-        // `go test -json` names the test in each line.
-        let is_needless =
-            |mark: &TestMark| matches!(mark, TestMark::GoesOn(_)) && facts.is_empty() && rest.starts_with('{');
-        let mark = marks::test_mark(rest, &mut self.is_cargo).filter(|mark| !is_needless(mark));
-        let facts = facts.into_iter().map(|(fact, quoted)| Content::Fact(fact.map(Box::new), quoted));
-        let prefix = prefix.map(Arc::from);
-        self.all.extend(mark.map(Content::Test).into_iter().chain(facts).map(|content| Line {
+    fn add(&mut self, record: &Record<'_>, (log, file): (usize, &File), scanner: &mut Scanner) {
+        let Some(Scanned { prefix, contents, sign }) = scanner.scan(record) else { return };
+        let (file, number) = (&file.name, record.number);
+        self.signs.extend(sign.map(|sign| SignLine {
             log,
             prefix: prefix.clone(),
-            place: Place::Line(Arc::clone(&file.name), record.number),
+            file: Arc::clone(file),
+            number,
+            sign,
+        }));
+        self.all.extend(contents.into_iter().map(|content| Line {
+            log,
+            // A job of CI has all servers.
+            prefix: prefix.clone().filter(|_| !matches!(content, Content::Job)),
+            place: Place::Line(Arc::clone(file), number),
             content,
         }));
     }
@@ -170,7 +165,7 @@ mod tests {
         let file = File { path: "a".into(), name: "a".into(), is_found: false };
         let read = |most| {
             let input = Box::new(&b"raft-fact: leader term=1 :end\nother\nraft-fact: leader term=2 :end\n"[..]);
-            Lines::default().read_file(input, (0, &file), &mut Reader::new(&Patterns::default()), most)
+            Lines::default().read_file(input, (0, &file), &mut Scanner::new(&Patterns::default()), most)
         };
         assert!(read(2).is_ok());
         assert!(read(1).unwrap_err().to_string().starts_with("there are too many facts at line 3; the limit is 1 "));

@@ -1,36 +1,59 @@
 //! Reads log files for `check`, and finds the server and the cluster of each fact.
 //!
 //! ```text
-//! paths ─▶ files ─▶ records ─▶ lines ─▶ speakers, clusters ─▶ a Checker for each cluster
+//! paths ─▶ files, rotation ─▶ records ─▶ scanner ─▶ lines ─▶ speakers, clusters ─▶ a Checker for each cluster
 //! ```
 //!
 //! Who has printed a line may show only later in the input. So the facts are kept until all is read, and nothing else
-//! is. `marks.rs` knows the prefixes of merged streams and the lines of test runners, and `order.rs` notices terms that
-//! fall.
+//! is. `order.rs` notices terms that fall.
+//!
+//! | Forms of lines | Files |
+//! |---|---|
+//! | known ones, which decide the server and the test | `prefixes.rs`, `marks.rs`, `headings.rs` |
+//! | unknown ones, which leave a contradiction undecided | `ambiguities.rs`, with `signs.rs` and `words.rs` |
 
+mod ambiguities;
 mod clusters;
 mod files;
+mod headings;
 mod lines;
 mod marks;
 mod order;
+mod prefixes;
 mod records;
+mod rotation;
+mod scanner;
+mod signs;
 mod speakers;
+mod words;
 
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub use self::ambiguities::{Ambiguities, Wins};
 pub use self::order::{Order, first_fall, first_fall_of_any};
 use super::{Fact, Patterns};
-use sim_engine::simulator::trace::quotes::Quote;
+use sim_engine::simulator::trace::quotes::{Place, Quote};
 
 /// A fact or why it is malformed, and its line.
+#[derive(Clone)]
 pub struct Statement {
     pub fact: Result<Box<Fact>, String>,
     pub quote: Arc<Quote>,
     /// The id of the cluster that a library has last printed in this source.
     pub cluster_id: Option<Arc<str>>,
+}
+
+impl Statement {
+    /// True if `quote` is its line. A rule may have found the server of a line that names none.
+    pub fn is_quoted_by(&self, quote: &Quote) -> bool {
+        let (own, speaker) = (&self.quote, &self.quote.speaker);
+        let is_same_place =
+            matches!((&own.place, &quote.place), (Place::Line(a, b), Place::Line(c, d)) if (b, a) == (d, c));
+        is_same_place && own.text == quote.text && (speaker.server.is_none() || Arc::ptr_eq(speaker, &quote.speaker))
+    }
 }
 
 /// The facts that are compared with each other, in the order of their sources.
@@ -66,6 +89,9 @@ pub struct Logs {
     pub skipped: Vec<String>,
     /// A prefix that was taken for one server, although two logs have it.
     pub shared_prefix: Option<String>,
+    /// Two files that were taken for two servers, although they may be parts of one log.
+    pub alike: Option<[String; 2]>,
+    pub ambiguities: Ambiguities,
 }
 
 impl Logs {
@@ -75,10 +101,17 @@ impl Logs {
     /// One line that names the file.
     pub fn read(paths: &[PathBuf], patterns: &Patterns, copy: &mut dyn Write) -> Result<Self, String> {
         let (logs, links) = files::list(paths)?;
-        let lines::Lines { mut all, silent, skipped, .. } = lines::read(&logs, patterns, copy, lines::MAX_FACTS)?;
+        let lines::Lines { mut all, silent, skipped, signs } = lines::read(&logs, patterns, copy, lines::MAX_FACTS)?;
         let sources = speakers::Sources::of(&logs, &mut all);
         let files = logs.iter().map(|log| log.parts.len()).sum::<usize>() - skipped.len();
+        let mut ambiguities = Ambiguities::new(patterns);
+        for line in signs.into_iter().filter(|line| sources.may_be_of_runner(line.log, &line.prefix)) {
+            ambiguities.add_sign(line.file, line.number, line.sign);
+        }
+        let unnamed: Vec<_> = sources.unnamed_logs().map(|log| logs[log].name()).collect();
         Ok(Self {
+            alike: rotation::perhaps_one_log(&unnamed).map(|names| names.map(str::to_owned)),
+            ambiguities,
             shared_prefix: sources.shared_prefix(),
             clusters: clusters::split(all, sources),
             files,

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::files::Log;
-use super::lines::{Content, Line};
+use super::lines::Line;
+use super::scanner::Content;
 use crate::raft_facts::Fact;
 use sim_engine::base::visible;
 use sim_engine::simulator::trace::quotes::Speaker;
@@ -86,14 +87,32 @@ impl Sources {
         self.numbers.get(&(line.log, line.prefix.clone())).copied()
     }
 
-    /// The number of sources that a mark in `line` is for: all those of its log, unless it has a prefix.
-    pub(super) fn marked_by(&self, line: &Line) -> usize {
-        if line.prefix.is_some() { self.of_line(line).into_iter().count() } else { self.in_logs[line.log] }
+    /// The number of sources that a mark with `prefix` is for: all those of its log, if it has no prefix.
+    pub(super) fn marked_by(&self, log: usize, prefix: &Option<Arc<str>>) -> usize {
+        if prefix.is_some() { self.numbers.contains_key(&(log, prefix.clone())).into() } else { self.in_logs[log] }
     }
 
-    /// True if the lines that follow a mark in `line` are of several servers.
-    pub(super) fn are_several_servers_marked_by(&self, line: &Line) -> bool {
-        self.marked_by(line) > 1 || self.of_line(line).is_some_and(|source| self.all[source].has_several_servers)
+    /// True if the lines that follow a mark with `prefix` are of several servers.
+    pub(super) fn are_several_servers_marked_by(&self, log: usize, prefix: &Option<Arc<str>>) -> bool {
+        let source = self.numbers.get(&(log, prefix.clone()));
+        self.marked_by(log, prefix) > 1 || source.is_some_and(|source| self.all[*source].has_several_servers)
+    }
+
+    /// True if a line with `prefix` could begin a test of all servers. One server prints banners too.
+    pub(super) fn may_be_of_runner(&self, log: usize, prefix: &Option<Arc<str>>) -> bool {
+        let of_log = || self.numbers.range((log, None)..(log + 1, None)).map(|((_, prefix), _)| prefix);
+        match self.in_logs[log] {
+            1 => self.count() == 1 || of_log().any(|only| self.are_several_servers_marked_by(log, only)),
+            // A runner in a container has a prefix, and no facts.
+            _ => self.marked_by(log, prefix) == 0 || self.are_several_servers_marked_by(log, prefix),
+        }
+    }
+
+    /// The logs that are taken for one server, although no line names it.
+    pub(super) fn unnamed_logs(&self) -> impl Iterator<Item = usize> {
+        let unnamed =
+            self.numbers.iter().filter(|((_, prefix), source)| prefix.is_none() && self.all[**source].names.is_empty());
+        unnamed.map(|((log, _), _)| *log).filter(|log| self.in_logs[*log] == 1)
     }
 
     /// A prefix that two logs have. It may be no prefix at all, but a column of their logger.

@@ -1,0 +1,227 @@
+//! Contradictions that a form of lines which we do not know would explain.
+//!
+//! Two lines may have words around their facts that tell servers, groups or tests apart, and a line between them may
+//! begin another test. We do not guess what such words mean. The check is then incomplete, and names the pattern that
+//! decides it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use regex_lite::{Regex, escape};
+
+use super::Statement;
+use super::signs::Sign;
+use super::words::{Word, is_level, is_location, is_of_thread, is_time, letters, names_a_test, words};
+use crate::raft_facts::reader::stated_parts;
+use crate::raft_facts::{Contradiction, Fact, Kind, Patterns, Reader};
+use sim_engine::base::{Role, visible};
+use sim_engine::simulator::trace::quotes::{Place, Quote};
+
+/// These rules hold whichever servers have printed the lines.
+const OF_ANY_SERVERS: [&str; 3] = ["log_matching", "leader_completeness", "state_machine_safety"];
+/// What systems with several Raft groups call them.
+const GROUPS: [&str; 8] = ["group", "shard", "partition", "range", "regionid", "channel", "tablet", "gid"];
+/// Numbered things of which one server has many.
+const WITHIN_SERVERS: [&str; 12] =
+    ["worker", "pool", "task", "pid", "req", "conn", "client", "peer", "from", "candidate", "term", "index"];
+
+/// The signs of tests in one file.
+#[derive(Default)]
+struct Signs {
+    /// The first line that says that there are several tests.
+    several: Option<u64>,
+    /// The pattern of each, by its line.
+    boundaries: BTreeMap<u64, Arc<str>>,
+}
+
+/// Its methods return what is ambiguous and what decides it, without a final full stop.
+pub struct Ambiguities {
+    patterns: Patterns,
+    /// By the name of the file.
+    signs: BTreeMap<Arc<str>, Signs>,
+}
+
+/// The first win in each term of the sources that name no server, by source and group. One cluster needs one.
+#[derive(Default)]
+pub struct Wins(BTreeMap<(usize, Option<String>, u64), Arc<Quote>>);
+
+/// A line with a fact, and the words in it that are no part of that fact.
+struct Labelled<'a> {
+    quote: &'a Quote,
+    fact: Fact,
+    labels: Vec<Word<'a>>,
+}
+
+/// Says whether the two words may tell two things apart.
+type Differ<'a> = &'a dyn Fn(Word<'_>, Word<'_>) -> bool;
+
+impl Ambiguities {
+    pub(super) fn new(patterns: &Patterns) -> Self {
+        Self { patterns: patterns.clone(), signs: BTreeMap::new() }
+    }
+
+    pub(super) fn add_sign(&mut self, file: Arc<str>, line: u64, sign: Sign) {
+        let signs = self.signs.entry(file).or_default();
+        match sign {
+            Sign::Several => _ = signs.several.get_or_insert(line),
+            Sign::Boundary(pattern) => _ = signs.boundaries.insert(line, pattern),
+        }
+    }
+
+    /// `None` if the contradiction is certain, as far as the forms of lines go. `has_title` says that a test or
+    /// the user has marked its cluster.
+    pub fn of(&self, contradiction: &Contradiction, has_title: bool) -> Option<String> {
+        let ([one, other], checker) = (&contradiction.quotes, contradiction.finding.checker());
+        let lines = [&self.labelled(one)?, &self.labelled(other)?];
+        let are_tests_known =
+            has_title || self.patterns.has_own(Kind::Cluster) || self.patterns.has_own(Kind::NewCluster);
+        let of_tests = || other_tests(lines).or_else(|| self.boundary(one, other));
+        let why = (!OF_ANY_SERVERS.contains(&checker)).then(|| other_servers(lines, false)).flatten();
+        let why = why.or_else(|| other_groups(lines)).or_else(|| (!are_tests_known).then(of_tests).flatten())?;
+        Some(format!("{} and {} break {checker}, unless they are of two {why}", one.shown_place(), other.shown_place()))
+    }
+
+    /// Called for each statement of a cluster. One server may repeat its win, so no rule notices if it is two servers.
+    pub fn of_win(&self, Statement { fact, quote, .. }: &Statement, wins: &mut Wins) -> Option<String> {
+        let fact = fact.as_ref().ok().filter(|fact| fact.kind == Kind::Role(Role::Leader) && is_unnamed(quote))?;
+        let term = fact.term?;
+        let first = wins.0.entry((quote.speaker.source, fact.group.clone(), term)).or_insert_with(|| Arc::clone(quote));
+        let first = Some(first).filter(|first| first.text != quote.text)?;
+        let why = other_servers([&self.labelled(first)?, &self.labelled(quote)?], true)?;
+        let (first, second) = (first.shown_place(), quote.shown_place());
+        Some(format!("{first} and {second} both win term {term}, and may be of two {why}"))
+    }
+
+    fn labelled<'a>(&self, quote: &'a Quote) -> Option<Labelled<'a>> {
+        let (text, mut reader) = (&quote.text, Reader::new(&self.patterns));
+        let fact =
+            reader.read(text, false).into_iter().filter_map(|(fact, _)| fact.ok()).find(|fact| fact.kind.is_fact())?;
+        let (stated, source) = (stated_parts(text), quote.speaker.source_name());
+        let is_label = |word: &Word<'_>| {
+            let is_fraction = is_time(word.key) && text[..word.start].ends_with([',', '+']);
+            let is_usual = is_fraction || is_time(word.text) || is_level(word.text) || is_location(word.text);
+            !is_usual && word.text != source && !stated.iter().any(|part| part.contains(&word.start))
+        };
+        let mut labels: Vec<_> = words(text).filter(is_label).collect();
+        let numbers = [fact.index, fact.term, fact.previous_term, fact.in_term, fact.last_index, fact.last_term];
+        let names = [&fact.server, &fact.candidate, &fact.leader].into_iter().flatten().cloned();
+        for value in names.chain(numbers.iter().flatten().map(u64::to_string)).filter(|_| fact.is_matched) {
+            labels.iter().rposition(|word| word.text == value).map(|place| labels.remove(place));
+        }
+        Some(Labelled { quote, fact, labels })
+    }
+
+    fn boundary(&self, one: &Quote, other: &Quote) -> Option<String> {
+        const OTHERWISE: &str = "If there is only one cluster, give such a pattern that matches no line";
+        let (Place::Line(file, one), Place::Line(other_file, other)) = (&one.place, &other.place) else { return None };
+        let signs = self.signs.get(file).filter(|_| file == other_file && one != other)?;
+        Some(match signs.boundaries.range(one.min(other)..one.max(other)).next_back() {
+            Some((line, pattern)) => format!(
+                "tests: {file}:{line} may begin one. If so, add --pattern 'new-cluster={pattern}', or another pattern \
+                 for such lines. {OTHERWISE}"
+            ),
+            None => format!(
+                "tests: {file}:{} tells of several, and no line names the test of a fact. Let the runner print the \
+                 names, as with -v, or find the first line of each test with --pattern 'new-cluster=REGEX'. \
+                 {OTHERWISE}",
+                signs.several?
+            ),
+        })
+    }
+}
+
+/// True if only its source says which server has printed the line.
+fn is_unnamed(quote: &Quote) -> bool {
+    quote.speaker.server.is_some() && quote.speaker.names.is_empty()
+}
+
+/// `is_any_word` says that a word need not look like the id of a server.
+fn other_servers(lines @ [one, other]: [&Labelled<'_>; 2], is_any_word: bool) -> Option<String> {
+    let speaker = &one.quote.speaker;
+    if !is_unnamed(one.quote) || speaker.server != other.quote.speaker.server {
+        return None;
+    }
+    let is_within_server =
+        |word: &str| is_of_thread(word) || WITHIN_SERVERS.iter().any(|it| letters(word).contains(it));
+    // The messages for two kinds of facts differ anyway.
+    let are_alike = !one.fact.is_matched || one.fact.kind == other.fact.kind;
+    let are_ids = |own: Word<'_>, others: Word<'_>| {
+        let is_number = own.text.bytes().all(|byte| byte.is_ascii_digit());
+        let are_numbered = letters(own.text) == letters(others.text) && (!is_number || is_name_of_server(own.key));
+        let are_prefixes = are_alike && own.key.is_empty() && others.key.is_empty();
+        let is_candidate = |line: &Labelled<'_>, word: Word<'_>| line.fact.candidate.as_deref() == Some(word.text);
+        let are_candidates = is_candidate(one, own) && is_candidate(other, others);
+        (are_numbered || are_prefixes || are_candidates)
+            && ![own.text, others.text, own.key].into_iter().any(is_within_server)
+    };
+    // A cluster has several servers. If there is no other source, they are all in this one.
+    let is_only_source = speaker.sources.as_ref().is_some_and(|all| all.len() == 1);
+    let is_any_word = is_any_word || is_only_source && are_alike;
+    let advice = advice("server", lines, &are_ids).or_else(|| advice("server", lines, &|_, _| is_any_word))?;
+    Some(format!("servers: {advice}. If not, name the server with server=ID in a fact, or with such a pattern"))
+}
+
+fn is_name_of_server(key: &str) -> bool {
+    ["node", "server", "host", "member", "replica"].contains(&letters(key).trim_end_matches("id")) || key == "id"
+}
+
+fn other_groups(lines: [&Labelled<'_>; 2]) -> Option<String> {
+    let is_group = |word: &str| {
+        let name = letters(word);
+        let name = name.strip_prefix("raft").unwrap_or(&name);
+        GROUPS.iter().any(|group| name.strip_prefix(group).is_some_and(|rest| matches!(rest, "" | "id" | "name")))
+    };
+    let differ = |own: Word<'_>, others: Word<'_>| {
+        own.key == others.key && is_group(own.key) || is_group(own.text) && is_group(others.text)
+    };
+    // The pattern `group` is only for lines that other patterns match.
+    let kind = if lines[0].fact.is_matched { "group" } else { "cluster" };
+    let advice = advice(kind, lines, &differ).filter(|_| lines[0].fact.group.is_none())?;
+    Some(format!("Raft groups: {advice}. If not, give such a pattern that finds the same text in all lines"))
+}
+
+fn other_tests(lines: [&Labelled<'_>; 2]) -> Option<String> {
+    let is_test = |word: Word<'_>| names_a_test(word.text) || letters(word.key) == "test";
+    let advice = advice("cluster", lines, &|own, others| is_test(own) && is_test(others))?;
+    Some(format!("tests: {advice}. If not, give such a pattern that finds the same text in all lines"))
+}
+
+/// Names the first two words that `differ` accepts and that only one of the lines has, and a pattern that finds them.
+fn advice(kind: &str, [one, other]: [&Labelled<'_>; 2], differ: Differ<'_>) -> Option<String> {
+    fn only_in<'a>(line: &Labelled<'a>, other: &Labelled<'_>) -> Vec<Word<'a>> {
+        // A small number may stand in both lines, for different things.
+        let is_same = |own: &Word<'_>, it: &Word<'_>| {
+            it.text == own.text && (it.key == own.key || own.text.parse::<u64>().is_err())
+        };
+        line.labels.iter().filter(|own| !other.labels.iter().any(|it| is_same(own, it))).copied().collect()
+    }
+    let others = only_in(other, one);
+    let partner = |own: Word<'_>| others.iter().copied().find(|it| it.text != own.text && differ(own, *it));
+    let (own, others) = only_in(one, other).into_iter().find_map(|own| Some((own, partner(own)?)))?;
+    let pattern = pattern(kind, [(&one.quote.text, own), (&other.quote.text, others)]);
+    let text = format!(
+        "one has `{:.80}` and the other `{:.80}`. If so, add --pattern '{kind}={pattern}'",
+        own.text, others.text
+    );
+    Some(visible(&text))
+}
+
+/// A pattern that finds each word in its line: by the word before it, by its column, or else by its text.
+fn pattern(kind: &str, lines: [(&str, Word<'_>); 2]) -> String {
+    let [(line, word), (_, other)] = lines;
+    let column = line[..word.start].rsplit_once(' ').map_or(0, |(before, _)| before.split_whitespace().count());
+    let keyed = (word.key == other.key && word.key.starts_with(char::is_alphabetic))
+        .then(|| format!(r"\b{}\W+", escape(word.key)));
+    let placed = if column == 0 { r"^\W*".to_owned() } else { format!(r"^\s*(?:\S+\s+){{{column}}}\W*") };
+    // A value at the end of a match counts as cut, unless a space or a usual mark follows it.
+    let next = line[word.start + word.text.len()..].chars().next().filter(|next| !" \"'\\,;:.!)]}".contains(*next));
+    let end = next.map_or_else(String::new, |next| escape(&next.to_string()));
+    // A quote has only the middle of a long line.
+    let starts = keyed.into_iter().chain((!line.starts_with("...")).then_some(placed));
+    let mut all = starts
+        .flat_map(|start| [r"\w+", r"[\w.-]+", r"[\w.:/@-]*\w"].map(|value| format!("{start}(?<{kind}>{value}){end}")));
+    let finds_both =
+        |regex: Regex| lines.iter().all(|(line, word)| regex.captures(line).is_some_and(|it| &it[kind] == word.text));
+    let by_text = || format!(r"\b(?<{kind}>{}|{})\b", escape(word.text), escape(other.text));
+    all.find(|pattern| Regex::new(pattern).is_ok_and(finds_both)).unwrap_or_else(by_text)
+}
