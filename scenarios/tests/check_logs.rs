@@ -267,6 +267,18 @@ fn a_whole_fact_must_be_readable_but_a_line_may_be_cut() {
 }
 
 #[test]
+fn facts_wait_in_a_temporary_file_unless_they_are_few() {
+    let here = folder("check-spool");
+    let facts = |count: u32| {
+        let lines = format!("seq -f 'raft-fact: applied server=a index=%g digest=x :end' {count}");
+        format!("({lines}; echo raft-fact: applied server=b index=7 digest=y :end) >all")
+    };
+    expect(&here, &format!("{} && TMPDIR=gone raft-sim check --raft facts all", facts(100)), 1, "| all:7: ");
+    expect(&here, &format!("{} && raft-sim check --raft facts - <all", facts(20_000)), 1, "| standard input:7: ");
+    expect(&here, "TMPDIR=gone raft-sim check --raft facts all", 2, "the temporary file for the facts, in gone: ");
+}
+
+#[test]
 fn the_order_of_lines_hides_no_second_vote() {
     let (votes, wins) = ("<voted term=2 for=a server=c>; <voted term=2 for=b server=c>", "<leader term=2 server=b>");
     let rows: &[(&[&str], _, _)] = &[

@@ -19,7 +19,7 @@ use sim_histories::workload::{Options, Pairs, check_file, read_text};
 /// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON), or Raft's rules in log files
 ///
 /// The exit code is 0 if the input is valid, 1 if it is not, 6 if that is unknown, and 2 for bad input. A history may
-/// have 1 GiB once it is unpacked, and values may be nested 127 deep. Logs may have any size, with up to 10 million
+/// have 1 GiB once it is unpacked, and values may be nested 127 deep. Logs may have any size, with up to 100 million
 /// facts and 32 MiB in a line. docs/workloads.md has the guarantees and the format of histories, and
 /// docs/raft-facts.md that of log lines.
 #[derive(Parser, Debug)]

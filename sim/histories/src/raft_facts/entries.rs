@@ -14,7 +14,7 @@ use sim_engine::simulator::trace::quotes::Quote;
 #[derive(Clone, Debug, Default)]
 struct Values(BTreeMap<(u64, u64), (u64, Arc<Quote>)>);
 
-/// Gets a value and the first one, and the hosts that have stated them.
+/// Gets a value and the first one, which differ, and the hosts that have stated them.
 type Rule<'a> = &'a dyn Fn((u64, u64), NodeId, NodeId) -> Checked;
 
 impl Values {
@@ -28,8 +28,14 @@ impl Values {
         rule: Rule<'_>,
     ) -> bool {
         let Some(value) = value else { return false };
-        let (known, first) = self.0.entry(at).or_insert_with(|| (value, Arc::clone(quote)));
-        results.check([first, quote], &|other, node| rule((value, *known), node, other));
+        // In a merged log, most lines are about the last entry, which a search would find last.
+        let (known, first) = match self.0.last_entry().filter(|last| *last.key() == at) {
+            Some(last) => last.into_mut(),
+            None => self.0.entry(at).or_insert_with(|| (value, Arc::clone(quote))),
+        };
+        if value != *known {
+            results.check([first, quote], &|other, node| rule((value, *known), node, other));
+        }
         let (own, other) = (&quote.speaker, &first.speaker);
         !Arc::ptr_eq(first, quote) && (own.server.is_none() || own.server != other.server)
     }
@@ -60,10 +66,7 @@ impl Entries {
         let same_term = |(term, known), node, other| {
             rules::same_commit(node, index, (term, 0), (known, 0), || Finding::CommittedBy { other, known })
         };
-        let same_digest = |(digest, known), node, other| match digest == known {
-            true => Ok(()),
-            false => Err(Finding::AppliesOtherEntry { node, index, other }.boxed()),
-        };
+        let same_digest = |_, node, other| Err(Finding::AppliesOtherEntry { node, index, other }.boxed());
         let known_indexes = self.committed_terms.0.len();
         let is_compared = self.committed_terms.compare((index, 0), fact.term, quote, results, &same_term)
             | self.applied_digests.compare((index, 0), fact.digest, quote, results, &same_digest);

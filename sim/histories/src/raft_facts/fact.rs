@@ -1,5 +1,10 @@
 //! What a server can say, and the format in which it does: `raft-fact: leader term=3 :end`.
 
+use super::field::Field::{
+    self, Cluster, Digest, For, Group, InTerm, Index, LastIndex, LastTerm, Leader, Outgoing, PreviousTerm, Server,
+    Term, Vote, Voters,
+};
+use super::search::{end_of_word, first_of};
 use sim_engine::base::{Fingerprint, Role, visible};
 
 pub(super) const BEGIN: &str = sim_engine::base::logs::FACT_BEGINS;
@@ -58,59 +63,58 @@ pub enum Kind {
 pub(super) struct Form {
     pub(super) name: &'static str,
     pub(super) kind: Kind,
-    pub(super) needed: &'static [&'static str],
-    optional: &'static [&'static str],
+    pub(super) needed: &'static [Field],
+    optional: &'static [Field],
 }
 
 /// What stands for no server.
 const NOBODY: [&str; 6] = ["", "-1", "none", "null", "nil", "<nil>"];
-const LAST: &[&str] = &["last_index", "last_term"];
+/// All kinds have these.
+const COMMON: [Field; 3] = [Server, Group, Cluster];
+const LAST: &[Field] = &[LastIndex, LastTerm];
 const fn role(name: &'static str, role: Role) -> Form {
-    Form { name, kind: Kind::Role(role), needed: &["term"], optional: LAST }
+    Form { name, kind: Kind::Role(role), needed: &[Term], optional: LAST }
 }
 
 pub(super) const FORMS: &[Form] = &[
     role("leader", Role::Leader),
     role("candidate", Role::Candidate),
     role("pre-candidate", Role::PreCandidate),
-    Form { optional: &["leader", "last_index", "last_term"], ..role("follower", Role::Follower) },
-    Form { name: "voted", kind: Kind::Voted, needed: &["term", "for"], optional: LAST },
-    Form { name: "appended", kind: Kind::Appended, needed: &["index", "term"], optional: &["previous_term", "digest"] },
-    Form {
-        name: "acknowledged",
-        kind: Kind::Acknowledged,
-        needed: &["index", "in_term"],
-        optional: &["term", "last_index"],
-    },
-    Form { name: "committed", kind: Kind::Committed, needed: &["index"], optional: &["term", "in_term"] },
-    Form { name: "applied", kind: Kind::Applied, needed: &["index"], optional: &["term", "in_term", "digest"] },
-    Form { name: "snapshot", kind: Kind::Snapshot, needed: &["index"], optional: &["term", "in_term"] },
-    Form { name: "started", kind: Kind::Started, needed: &["term"], optional: &["vote", "last_index", "last_term"] },
+    Form { optional: &[Leader, LastIndex, LastTerm], ..role("follower", Role::Follower) },
+    Form { name: "voted", kind: Kind::Voted, needed: &[Term, For], optional: LAST },
+    Form { name: "appended", kind: Kind::Appended, needed: &[Index, Term], optional: &[PreviousTerm, Digest] },
+    Form { name: "acknowledged", kind: Kind::Acknowledged, needed: &[Index, InTerm], optional: &[Term, LastIndex] },
+    Form { name: "committed", kind: Kind::Committed, needed: &[Index], optional: &[Term, InTerm] },
+    Form { name: "applied", kind: Kind::Applied, needed: &[Index], optional: &[Term, InTerm, Digest] },
+    Form { name: "snapshot", kind: Kind::Snapshot, needed: &[Index], optional: &[Term, InTerm] },
+    Form { name: "started", kind: Kind::Started, needed: &[Term], optional: &[Vote, LastIndex, LastTerm] },
     Form { name: "wiped", kind: Kind::Wiped, needed: &[], optional: &[] },
-    Form { name: "members", kind: Kind::Members, needed: &["voters"], optional: &["outgoing", "index"] },
-    Form { name: "handover", kind: Kind::Handover, needed: &["term"], optional: &[] },
+    Form { name: "members", kind: Kind::Members, needed: &[Voters], optional: &[Outgoing, Index] },
+    Form { name: "handover", kind: Kind::Handover, needed: &[Term], optional: &[] },
     Form { name: "new-cluster", kind: Kind::NewCluster, needed: &[], optional: &[] },
 ];
 /// The further kinds that users' patterns may have.
 pub(super) const CONTEXTS: &[Form] = &[
-    Form { name: "term", kind: Kind::Term, needed: &["term"], optional: &[] },
-    Form { name: "group", kind: Kind::Group, needed: &["group"], optional: &[] },
-    Form { name: "server", kind: Kind::Server, needed: &["server"], optional: &[] },
-    Form { name: "cluster", kind: Kind::Cluster, needed: &["cluster"], optional: &[] },
+    Form { name: "term", kind: Kind::Term, needed: &[Term], optional: &[] },
+    Form { name: "group", kind: Kind::Group, needed: &[Group], optional: &[] },
+    Form { name: "server", kind: Kind::Server, needed: &[Server], optional: &[] },
+    Form { name: "cluster", kind: Kind::Cluster, needed: &[Cluster], optional: &[] },
 ];
 /// The further kinds that the patterns of libraries may have.
 pub(super) const OF_LIBRARIES: &[Form] = &[
-    Form { name: "asks", kind: Kind::Asks, needed: &[], optional: &["term", "last_index", "last_term"] },
-    Form { name: "names", kind: Kind::NamesLeader, needed: &["term", "leader"], optional: &[] },
+    Form { name: "asks", kind: Kind::Asks, needed: &[], optional: &[Term, LastIndex, LastTerm] },
+    Form { name: "names", kind: Kind::NamesLeader, needed: &[Term, Leader], optional: &[] },
     Form { name: "leads", kind: Kind::Leads, needed: &[], optional: &[] },
-    Form { name: "follows", kind: Kind::Follows, needed: &["leader"], optional: &[] },
-    Form { name: "hears", kind: Kind::HearsReply, needed: &["term", "leader"], optional: &[] },
+    Form { name: "follows", kind: Kind::Follows, needed: &[Leader], optional: &[] },
+    Form { name: "hears", kind: Kind::HearsReply, needed: &[Term, Leader], optional: &[] },
 ];
 
 impl Kind {
     /// True if a line of this kind counts as a fact.
     pub(crate) fn is_fact(self) -> bool {
-        self == Self::NamesLeader || self != Self::NewCluster && FORMS.iter().any(|form| form.kind == self)
+        let completes = matches!(self, Self::Term | Self::Group | Self::Server | Self::Cluster | Self::NewCluster);
+        let is_hint = matches!(self, Self::Asks | Self::Leads | Self::Follows | Self::HearsReply);
+        !completes && !is_hint && self.cut().is_none()
     }
 
     /// Why the line cannot be read, if it may be cut.
@@ -134,17 +138,24 @@ fn is_same_name(one: &str, other: &str) -> bool {
 impl Form {
     pub(super) fn named(name: &str, lists: &[&'static [Self]]) -> Result<&'static Self, String> {
         let all = || lists.iter().copied().flatten();
-        all().find(|form| is_same_name(form.name, name)).ok_or_else(|| {
+        let found = all().find(|form| form.name == name).or_else(|| all().find(|form| is_same_name(form.name, name)));
+        found.ok_or_else(|| {
             format!("`{name:.40}` is none of {}", all().map(|form| form.name).collect::<Vec<_>>().join(", "))
         })
     }
 
-    /// The usual spelling of one of its fields.
-    pub(super) fn field(&self, name: &str) -> Result<&'static str, String> {
-        let common = ["server", "group", "cluster"].iter().filter(|field| !self.needed.contains(field));
+    pub(super) fn field(&self, name: &str) -> Result<Field, String> {
+        let is_own = |field: &Field| COMMON.iter().chain(self.needed).chain(self.optional).any(|own| own == field);
+        Field::named(name).filter(is_own).map_or_else(|| self.field_like(name), Ok)
+    }
+
+    #[cold]
+    fn field_like(&self, name: &str) -> Result<Field, String> {
+        let common = COMMON.iter().filter(|field| !self.needed.contains(field));
         let all = || self.needed.iter().chain(self.optional).chain(common.clone()).copied();
-        all().find(|field| is_same_name(field, name)).ok_or_else(|| {
-            format!("`{}` has no field `{name:.40}`, only {}", self.name, all().collect::<Vec<_>>().join(", "))
+        all().find(|field| is_same_name(field.name(), name)).ok_or_else(|| {
+            let names: Vec<_> = all().map(Field::name).collect();
+            format!("`{}` has no field `{name:.40}`, only {}", self.name, names.join(", "))
         })
     }
 }
@@ -159,7 +170,7 @@ pub(super) struct Members {
 /// The name of a server, without what `{:?}` puts around it.
 fn plain_name(text: &str) -> &str {
     let inner = text.strip_prefix("Some(").and_then(|rest| rest.strip_suffix(')')).unwrap_or(text);
-    inner.trim_matches(['"', '\'', '\\'])
+    inner.trim_matches(|c| matches!(c, '"' | '\'' | '\\'))
 }
 
 /// Reads `a,b`, and lists as languages print them, such as `["a", "b"]` or `[a b]`.
@@ -171,16 +182,22 @@ fn names_in(list: &str) -> Vec<String> {
 
 const BRACKETS: [(char, char); 2] = [('[', ']'), ('{', '}')];
 
-/// The length of the first field of `text`. It ends at a space, except within the brackets of a list.
-fn field_length(text: &str) -> usize {
-    let word_end =
-        |from: usize| text[from..].find(|c: char| c.is_ascii_whitespace()).map_or(text.len(), |it| from + it);
-    let (name, value) = text[..word_end(0)].split_once('=').unwrap_or_default();
+/// The name and the value of the first field of `text`, and the rest. It ends at a space, except within the brackets of
+/// a list.
+fn first_field(text: &str) -> Result<(&str, &str, &str), String> {
+    let (word, rest) = text.split_at(end_of_word(text.as_bytes(), 0));
+    let equals = first_of(b'=', text.as_bytes()).filter(|equals| *equals < word.len());
+    let equals = equals.ok_or_else(|| format!("`{word:.40}` is no name=value"))?;
+    let (name, value) = (&word[..equals], &word[equals + 1..]);
+    if !matches!(value.as_bytes(), [b'[' | b'{', ..]) {
+        return Ok((name, value, rest));
+    }
     let is_list = ["voters", "outgoing"].iter().any(|list| list.eq_ignore_ascii_case(name));
     let close = BRACKETS.into_iter().find(|(open, _)| is_list && value.starts_with(*open)).map(|(_, close)| close);
     // An IPv6 address has brackets too, but no space follows them.
-    let ends = close.into_iter().flat_map(|close| text.match_indices(close)).map(|(place, _)| place + 1);
-    ends.into_iter().find(|end| word_end(*end) == *end).unwrap_or_else(|| word_end(0))
+    let mut ends = close.into_iter().flat_map(|close| text.match_indices(close)).map(|(place, _)| place + 1);
+    let end = ends.find(|end| end_of_word(text.as_bytes(), *end) == *end).unwrap_or(word.len());
+    Ok((name, &text[equals + 1..end], &text[end..]))
 }
 
 /// A field is `None` if the server has not stated it.
@@ -252,62 +269,56 @@ impl Fact {
 
     /// Reads the `text` between the two markers.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let mut rest = text.trim_ascii_start();
-        let mut words = std::iter::from_fn(|| {
-            let (word, after) = rest.split_at(field_length(rest));
-            rest = after.trim_ascii_start();
-            Some(word).filter(|word| !word.is_empty())
-        });
-        let form = Form::named(words.next().unwrap_or_default(), &[FORMS])?;
+        let text = text.trim_ascii();
+        let (kind, mut rest) = text.split_at(end_of_word(text.as_bytes(), 0));
+        let form = Form::named(kind, &[FORMS])?;
         let mut fact = Self::new(form.kind);
-        for word in words {
-            let (name, value) = word.split_once('=').ok_or_else(|| format!("`{word:.40}` is no name=value"))?;
+        while !rest.is_empty() {
+            let (name, value, after) = first_field(rest.trim_ascii_start())?;
             fact.set(form.field(name)?, value)?;
+            rest = after;
         }
-        fact.check_needed().map(|()| fact)
+        fact.check_fields_of(form)?;
+        Ok(fact)
     }
 
-    /// `field` is in its [usual spelling](Form::field).
-    pub(super) fn set(&mut self, field: &str, value: &str) -> Result<(), String> {
-        let number = || match value {
-            // Logs that count from 0 say so for "no entry".
-            "-1" if matches!(field, "previous_term" | "last_index" | "last_term")
-                || self.kind == Kind::Acknowledged =>
-            {
-                Ok(0)
-            }
-            _ => value.parse().map_err(|_| format!("`{field}={value:.40}` is no number from 0 to 2^64 - 1")),
+    pub(super) fn set(&mut self, field: Field, value: &str) -> Result<(), String> {
+        // Logs that count from 0 say -1 for "no entry".
+        let may_be_negative = matches!(field, PreviousTerm | LastIndex | LastTerm) || self.kind == Kind::Acknowledged;
+        let set_number = |number: &mut Option<u64>| match value.parse() {
+            Ok(value) => Ok(number.replace(value).is_some()),
+            Err(_) if value == "-1" && may_be_negative => Ok(number.replace(0).is_some()),
+            Err(_) => Err(format!("`{}={value:.40}` is no number from 0 to 2^64 - 1", field.name())),
         };
         let name = || plain_name(value).to_owned();
         let is_nobody = || NOBODY.iter().any(|word| word.eq_ignore_ascii_case(plain_name(value)));
         let was_set = match field {
-            "leader" if is_nobody() => false,
-            "vote" => {
+            Leader if is_nobody() => false,
+            Vote => {
                 self.candidate = (!is_nobody()).then(name);
                 std::mem::replace(&mut self.states_vote, true)
             }
-            "voters" => self.members.get_or_insert_default().voters.replace(names_in(value)).is_some(),
-            "outgoing" => {
+            Voters => self.members.get_or_insert_default().voters.replace(names_in(value)).is_some(),
+            Outgoing => {
                 let names = if is_nobody() { Vec::new() } else { names_in(value) };
                 self.members.get_or_insert_default().outgoing.replace(names).is_some()
             }
-            _ if value.is_empty() => return Err(format!("`{field}` has no value")),
-            "for" if is_nobody() => return Err(format!("`for={value}` is no vote")),
-            "server" => self.server.replace(name()).is_some(),
-            "cluster" => self.cluster.replace(value.to_owned()).is_some(),
-            "leader" => self.leader.replace(name()).is_some(),
-            "group" => self.group.replace(value.to_owned()).is_some(),
-            "for" => self.candidate.replace(name()).is_some(),
-            "digest" => self.digest.replace(Fingerprint::of(value)).is_some(),
-            "index" => self.index.replace(number()?).is_some(),
-            "term" => self.term.replace(number()?).is_some(),
-            "previous_term" => self.previous_term.replace(number()?).is_some(),
-            "in_term" => self.in_term.replace(number()?).is_some(),
-            "last_index" => self.last_index.replace(number()?).is_some(),
-            "last_term" => self.last_term.replace(number()?).is_some(),
-            _ => unreachable!("no form has the field {field}"),
+            _ if value.is_empty() => return Err(format!("`{}` has no value", field.name())),
+            For if is_nobody() => return Err(format!("`for={value}` is no vote")),
+            Server => self.server.replace(name()).is_some(),
+            Cluster => self.cluster.replace(value.to_owned()).is_some(),
+            Leader => self.leader.replace(name()).is_some(),
+            Group => self.group.replace(value.to_owned()).is_some(),
+            For => self.candidate.replace(name()).is_some(),
+            Digest => self.digest.replace(Fingerprint::of(value)).is_some(),
+            Index => set_number(&mut self.index)?,
+            Term => set_number(&mut self.term)?,
+            PreviousTerm => set_number(&mut self.previous_term)?,
+            InTerm => set_number(&mut self.in_term)?,
+            LastIndex => set_number(&mut self.last_index)?,
+            LastTerm => set_number(&mut self.last_term)?,
         };
-        if was_set { Err(format!("it has `{field}` twice")) } else { Ok(()) }
+        if was_set { Err(format!("it has `{}` twice", field.name())) } else { Ok(()) }
     }
 
     pub(super) fn form(&self) -> &'static Form {
@@ -348,16 +359,20 @@ impl Fact {
     }
 
     pub(super) fn check_needed(&self) -> Result<(), String> {
-        let form = self.form();
-        let lacks = [
-            ("term", self.term.is_none()),
-            ("index", self.index.is_none()),
-            ("in_term", self.in_term.is_none()),
-            ("for", self.candidate.is_none()),
-            ("voters", self.members.as_ref().is_none_or(|members| members.voters.is_none())),
-        ];
-        match lacks.iter().find(|(field, lacks)| *lacks && form.needed.contains(field)) {
-            Some((field, _)) => Err(format!("`{}` needs the field `{field}`", form.name)),
+        self.check_fields_of(self.form())
+    }
+
+    fn check_fields_of(&self, form: &Form) -> Result<(), String> {
+        let lacks = |field: &&Field| match field {
+            Term => self.term.is_none(),
+            Index => self.index.is_none(),
+            InTerm => self.in_term.is_none(),
+            For => self.candidate.is_none(),
+            Voters => self.members.as_ref().is_none_or(|members| members.voters.is_none()),
+            _ => false,
+        };
+        match form.needed.iter().find(lacks) {
+            Some(field) => Err(format!("`{}` needs the field `{}`", form.name, field.name())),
             None => Ok(()),
         }
     }

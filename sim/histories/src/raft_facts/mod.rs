@@ -24,6 +24,7 @@ mod counts;
 mod elections;
 mod entries;
 mod fact;
+mod field;
 mod following;
 #[cfg(feature = "patterns")]
 mod libraries;
@@ -38,6 +39,7 @@ mod quorums;
 mod reader;
 mod restriction;
 mod results;
+mod search;
 mod sequence;
 #[cfg(all(test, feature = "check"))]
 mod tests;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use regex_lite::{Captures, Regex};
 
 use super::fact::{CONTEXTS, FORMS, Fact, Form, Kind};
+use super::field::Field;
 use super::reader::{Compiled, Found, Own, Patterns};
 
 /// Separates the parts of a pattern, which may match in any order.
@@ -23,7 +24,9 @@ impl Patterns {
     pub(super) fn push(&mut self, form: &'static Form, text: &str, own: Option<u64>) -> Result<(), String> {
         let pattern = Pattern::new(form, text, own);
         let pattern = pattern.map_err(|problem| format!("the pattern `{text:.200}`: {problem}"))?;
-        self.all.push(Compiled { form, search: Arc::new(move |line, is_cut| pattern.search(line, is_cut)) });
+        let literals = pattern.parts.iter().map(|part| &part.literal);
+        let literal = literals.max_by_key(|literal| literal.len()).cloned().unwrap_or_default();
+        self.all.push(Compiled { form, literal, search: Arc::new(move |line, is_cut| pattern.search(line, is_cut)) });
         Ok(())
     }
 }
@@ -38,7 +41,7 @@ struct Pattern {
 struct Part {
     regex: Regex,
     /// Each field, with the number of its group.
-    fields: Vec<(&'static str, usize)>,
+    fields: Vec<(Field, usize)>,
     /// Every match has this text. `regex-lite` has no such shortcut, and most lines have no fact.
     literal: String,
     /// True if every match begins with it.
@@ -51,9 +54,10 @@ impl Pattern {
         // A group may have these characters as text.
         let parts = parts.or_else(|problem| Part::new(form, text).map(|whole| vec![whole]).map_err(|_| problem))?;
         let may_inherit_term = matches!(form.kind, Kind::Role(_) | Kind::Voted | Kind::Handover);
-        let is_found = |needed: &str| parts.iter().flat_map(|part| &part.fields).any(|(field, _)| *field == needed);
-        if let Some(field) = form.needed.iter().find(|it| !(**it == "term" && may_inherit_term || is_found(it))) {
-            return Err(format!("`{}` needs a group (?<{field}>...)", form.name));
+        let is_found = |needed: Field| parts.iter().flat_map(|part| &part.fields).any(|(field, _)| *field == needed);
+        if let Some(field) = form.needed.iter().find(|it| !(**it == Field::Term && may_inherit_term || is_found(**it)))
+        {
+            return Err(format!("`{}` needs a group (?<{}>...)", form.name, field.name()));
         }
         if parts.iter().all(|part| part.regex.is_match("")) {
             return Err("it matches even an empty line".to_owned());
@@ -147,7 +151,7 @@ impl Part {
     fn read(&self, captures: &Captures<'_>, line: &str, fact: &mut Fact) -> Result<(), String> {
         self.fields.iter().try_for_each(|&(field, number)| match captures.get(number) {
             Some(value) => {
-                fact.ends_with_term |= field == "term" && value.end() == line.len();
+                fact.ends_with_term |= field == Field::Term && value.end() == line.len();
                 fact.set(field, value.as_str())
             }
             None => Ok(()),

@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, RefUnwindSafe};
 use std::sync::Arc;
 
 use super::fact::{BEGIN, END, FORMS, Fact, Form, Kind, NO_END};
+use super::search::first_of;
 use sim_engine::base::{sorting, visible};
 use sim_engine::simulator::subject::AnyPatterns;
 
@@ -19,6 +20,8 @@ pub(super) type Search = dyn Fn(&str, bool) -> Vec<Found> + Send + Sync + RefUnw
 pub(super) struct Compiled {
     pub(super) form: &'static Form,
     pub(super) search: Arc<Search>,
+    /// Each line that it matches has this text. It may be empty.
+    pub(super) literal: String,
 }
 
 /// A pattern that the user has written.
@@ -95,26 +98,29 @@ impl Reader {
     /// Each fact of `line`, or why it is malformed, with the part of the line that reports quote. A line `is_cut`
     /// unless its line break was seen.
     pub(crate) fn read(&mut self, line: &str, is_cut: bool) -> Vec<(Result<Fact, String>, String)> {
-        self.read_below("", line, is_cut)
+        let (line, mut found) = (without_colours(line), Vec::new());
+        self.find("", &line, is_cut, &mut found);
+        found.into_iter().map(|(start, fact)| (fact, excerpt(&line, start).into_owned())).collect()
     }
 
-    /// The same for a line whose server or group may be in `headings`.
-    pub(super) fn read_below(
-        &mut self,
-        headings: &str,
-        line: &str,
-        is_cut: bool,
-    ) -> Vec<(Result<Fact, String>, String)> {
-        let line = without_colours(line);
-        let stated = stated_in(&line, is_cut);
+    /// Puts the facts of a `line` without colours into the empty list `found`. Their server or group may be in
+    /// `headings`.
+    pub(super) fn find(&mut self, headings: &str, line: &str, is_cut: bool, found: &mut Vec<Found>) {
+        add_stated(line, is_cut, found);
+        if !self.patterns.all.is_empty() {
+            *found = self.apply_patterns(headings, line, is_cut, std::mem::take(found));
+        }
+    }
+
+    fn apply_patterns(&mut self, headings: &str, line: &str, is_cut: bool, stated: Vec<Found>) -> Vec<Found> {
         let is_wanted = |kind| match kind {
             Kind::Group | Kind::Server => false,
             _ => stated.is_empty() || matches!(kind, Kind::Cluster | Kind::NewCluster),
         };
         let (mut found, mut kinds) = (Vec::new(), Vec::new());
-        for Compiled { form, search } in &self.patterns.all {
+        for Compiled { form, search, .. } in &self.patterns.all {
             if is_wanted(form.kind) && !kinds.contains(&form.kind) {
-                let matches = search(&line, is_cut);
+                let matches = search(line, is_cut);
                 kinds.extend(matches.first().map(|_| form.kind));
                 // A line may say the same twice, and its cluster comes before its other facts.
                 let place = if matches!(form.kind, Kind::Cluster | Kind::NewCluster) { 0 } else { found.len() };
@@ -131,12 +137,12 @@ impl Reader {
             return Vec::new();
         }
         let [server, group] =
-            [Kind::Server, Kind::Group].map(|kind| match self.patterns.context(kind, &line, is_cut, has_several) {
+            [Kind::Server, Kind::Group].map(|kind| match self.patterns.context(kind, line, is_cut, has_several) {
                 Ok(None) if !headings.is_empty() => self.patterns.context(kind, headings, false, false),
                 own => own,
             });
         let mut read = |fact: Result<Fact, String>| self.add_context(fact?, [&server, &group], is_cut);
-        found.into_iter().map(|(start, fact)| (read(fact), excerpt(&line, start))).collect()
+        found.into_iter().map(|(start, fact)| (start, read(fact))).collect()
     }
 
     fn add_context(
@@ -181,58 +187,99 @@ fn unreadable(why: &'static str, may_be_cut: bool) -> Result<Fact, String> {
 
 /// The facts in our own format. Lines may be joined, so there can be several. None is trusted after a damaged one,
 /// since two threads may have mixed their words.
-fn stated_in(line: &str, is_cut: bool) -> Vec<Found> {
-    let (mut all, mut from) = (Vec::new(), 0);
-    while let Some(start) = find_marker(line, from, BEGIN) {
-        let end = find_marker(line, start, END);
-        let text = &line[start + BEGIN.len()..end.unwrap_or(line.len())];
-        let fact = match end {
-            _ if find_marker(text, 0, BEGIN).is_some() => Ok(Fact::cut(NO_END)),
-            Some(_) => Fact::parse(text),
+fn add_stated(line: &str, is_cut: bool, all: &mut Vec<Found>) {
+    let mut markers = Markers { line: line.as_bytes(), from: 0 };
+    while let Some((start, _)) = markers.find(|(_, marker)| *marker == Marker::Begin) {
+        let text = &line[start + BEGIN.len()..];
+        let fact = match markers.next() {
+            Some((_, Marker::Begin)) => Ok(Fact::cut(NO_END)),
+            Some((end, Marker::End)) => Fact::parse(&line[start + BEGIN.len()..end]),
             None => match Form::named(text.split_ascii_whitespace().next().unwrap_or_default(), &[FORMS]) {
                 Ok(form) if !is_cut => Ok(Fact::new(Kind::Unended(form.name))),
                 _ => Ok(Fact::cut(NO_END)),
             },
         };
-        from = end.filter(|_| fact.as_ref().is_ok_and(|fact| fact.kind.cut().is_none())).unwrap_or(line.len());
+        let is_whole = fact.as_ref().is_ok_and(|fact| fact.kind.cut().is_none());
         all.push((start, fact));
+        if !is_whole {
+            return;
+        }
     }
-    all
 }
 
 /// Where the facts in our own format stand in `line`.
 #[cfg(feature = "check")]
 pub(super) fn stated_parts(line: &str) -> Vec<std::ops::Range<usize>> {
-    let end = |start| find_marker(line, start, END).map_or(line.len(), |end| end + END.len());
-    stated_in(line, false).into_iter().map(|(start, _)| start..end(start)).collect()
+    let markers = |from| Markers { line: line.as_bytes(), from };
+    let end = |start| markers(start).find(|(_, it)| *it == Marker::End).map_or(line.len(), |(end, _)| end + END.len());
+    markers(0).filter(|(_, marker)| *marker == Marker::Begin).map(|(start, _)| start..end(start)).collect()
 }
 
-/// Where `marker` next begins, in any letter case. Both markers have a colon, which is quick to search for.
-fn find_marker(text: &str, from: usize, marker: &str) -> Option<usize> {
-    let colon = marker.find(':')?;
-    let mut starts = text[from..].match_indices(':').filter_map(|(place, _)| Some(from + place.checked_sub(colon)?));
-    starts.find(|start| text.get(*start..start + marker.len()).is_some_and(|it| it.eq_ignore_ascii_case(marker)))
+#[derive(PartialEq)]
+enum Marker {
+    Begin,
+    End,
 }
 
-/// Removes the escape sequences and control sequences of terminals (ECMA-48).
-pub(super) fn without_colours(line: &str) -> Cow<'_, str> {
+/// The markers of a line in any letter case, each with its offset. Both have a colon, which is quick to search for.
+struct Markers<'a> {
+    line: &'a [u8],
+    from: usize,
+}
+
+impl Iterator for Markers<'_> {
+    type Item = (usize, Marker);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            let colon = self.from + first_of(b':', &self.line[self.from..])?;
+            self.from = colon + 1;
+            let (marker, text, bytes_before) = match self.line[..colon].last() {
+                Some(b't' | b'T') => (Marker::Begin, BEGIN.as_bytes(), BEGIN.len() - 1),
+                Some(b' ') => (Marker::End, END.as_bytes(), 1),
+                _ => continue,
+            };
+            let Some(start) = colon.checked_sub(bytes_before) else { continue };
+            if self.line.get(start..start + text.len()).is_some_and(|it| it == text || it.eq_ignore_ascii_case(text)) {
+                return Some((start, marker));
+            }
+        }
+    }
+}
+
+fn without_colours(line: &str) -> Cow<'_, str> {
     if !line.contains('\x1b') {
         return line.into();
     }
-    let mut parts = line.split('\x1b');
-    let mut text = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let (sequence, last) = part.strip_prefix('[').map_or((part, '0'..='~'), |rest| (rest, '@'..='~'));
-        text += sequence.split_once(|c| last.contains(&c)).map_or("", |(_, rest)| rest);
+    let mut plain = Vec::new();
+    add_without_colours(line.as_bytes(), &mut plain);
+    String::from_utf8_lossy(&plain).into_owned().into()
+}
+
+/// Leaves out the escape sequences and control sequences of terminals (ECMA-48).
+pub(super) fn add_without_colours(mut line: &[u8], plain: &mut Vec<u8>) {
+    while let Some(start) = first_of(0x1b, line) {
+        plain.extend_from_slice(&line[..start]);
+        let (sequence, least) = match &line[start + 1..] {
+            [b'[', rest @ ..] => (rest, b'@'),
+            rest => (rest, b'0'),
+        };
+        // The next sequence also ends one that is cut.
+        let last = sequence.iter().position(|byte| (least..=b'~').contains(byte) || *byte == 0x1b);
+        line = last.map_or(&[], |last| &sequence[last + usize::from(sequence[last] != 0x1b)..]);
     }
-    text.into()
+    plain.extend_from_slice(line);
 }
 
 /// The part of `line` around the fact at `start`.
-fn excerpt(line: &str, start: usize) -> String {
+pub(super) fn excerpt(line: &str, start: usize) -> Cow<'_, str> {
     const BYTES_AROUND: usize = 160;
     let from = line.floor_char_boundary(start.saturating_sub(BYTES_AROUND));
     let to = line.floor_char_boundary(start + BYTES_AROUND);
+    let part = line[from..to].trim_ascii();
+    // Without a branch for each byte, this is much faster than escaping.
+    let is_printable = part.bytes().fold(true, |all, byte| all & (b' '..=b'~').contains(&byte));
+    let shown = if is_printable { Cow::from(part) } else { visible(part).into() };
     let dots = |is_cut| if is_cut { "..." } else { "" };
-    [dots(from > 0), &visible(line[from..to].trim()), dots(to < line.len())].concat()
+    if to - from == line.len() { shown } else { [dots(from > 0), &shown, dots(to < line.len())].concat().into() }
 }

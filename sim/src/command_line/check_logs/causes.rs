@@ -1,5 +1,7 @@
 //! The possible causes of a contradiction other than a bug in the Raft, and what the user can do about each.
 
+use std::sync::Arc;
+
 use sim_engine::base::visible;
 use sim_engine::simulator::trace::quotes::Place;
 use sim_histories::raft_facts::Doubt;
@@ -10,7 +12,7 @@ pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft grou
     was restored from a backup, tell them apart with the fields or patterns `cluster`, `group` and `server`.";
 
 /// Without final full stops.
-pub(super) fn of(doubt: Option<Doubt>, lines: [&Statement; 2], cluster: &Cluster) -> Vec<String> {
+pub(super) fn of(doubt: Option<Doubt>, lines: [&Statement; 2], cluster: Cluster<'_>) -> Vec<String> {
     let other_clusters =
         other_ids(lines).or_else(|| other_runs(lines, cluster)).or_else(|| falling_term(lines, cluster));
     doubt.map(|doubt| explained(doubt).to_owned()).into_iter().chain(other_clusters).collect()
@@ -53,10 +55,10 @@ fn other_ids([one, other]: [&Statement; 2]) -> Option<String> {
 }
 
 /// Each of two files names several servers.
-fn other_runs(lines: [&Statement; 2], cluster: &Cluster) -> Option<String> {
+fn other_runs(lines: [&Statement; 2], cluster: Cluster<'_>) -> Option<String> {
     let has_several = |line: &Statement| {
         let own = &line.quote.speaker;
-        let speakers = cluster.statements.iter().map(|statement| &statement.quote.speaker);
+        let speakers = cluster.statements().map(|statement| Arc::clone(&statement.quote.speaker));
         speakers.filter(|speaker| speaker.source == own.source).any(|speaker| speaker.server != own.server)
     };
     let [Place::Line(one, _), Place::Line(other, _)] = lines.map(|line| &line.quote.place) else { return None };
@@ -64,7 +66,7 @@ fn other_runs(lines: [&Statement; 2], cluster: &Cluster) -> Option<String> {
         .then(|| format!("{one} and {other} each have several servers. If they are of two runs, check each file alone"))
 }
 
-fn falling_term(lines: [&Statement; 2], cluster: &Cluster) -> Option<String> {
+fn falling_term(lines: [&Statement; 2], cluster: Cluster<'_>) -> Option<String> {
     let (quote, before, after) = lines.into_iter().find_map(|line| first_fall(cluster, line))?;
     Some(format!(
         "the term of {} falls from {before} to {after} at {}. If another test or a restored cluster begins there, \

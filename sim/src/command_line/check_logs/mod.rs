@@ -1,9 +1,10 @@
 //! `check --raft`: checks Raft's rules in log files, or in the output of tests.
 //!
-//! `violation.rs` describes a contradiction, `table.rs` shows the facts around it, and `causes.rs` lists its possible
-//! causes other than a bug.
+//! `findings.rs` runs the rules. `violation.rs` describes a contradiction, `table.rs` shows the facts around it, and
+//! `causes.rs` lists its possible causes other than a bug.
 
 mod causes;
+mod findings;
 mod table;
 mod violation;
 
@@ -15,6 +16,7 @@ use std::process::ExitCode;
 
 use serde::Serialize;
 
+use self::findings::{Findings, Undecided};
 use self::violation::Violation;
 use super::exit;
 use super::numbers::{counted, grouped};
@@ -22,10 +24,10 @@ use super::output::{print, print_json};
 use crate::analysis::report::active_checkers::needed_lines;
 use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
 use sim_engine::base::{SCREEN_WIDTH, visible, wrapped_within};
-use sim_engine::model::findings::{Class, Code};
+use sim_engine::model::findings::Class;
 use sim_engine::simulator::trace::fact_counts::{FactCounts, Lines};
-use sim_histories::raft_facts::logs::{Ambiguities, Cluster, Logs, Order, Wins, first_fall_of_any};
-use sim_histories::raft_facts::{Checker, Patterns, RULES, missing_facts};
+use sim_histories::raft_facts::logs::{Cluster, Fall, Logs, Order};
+use sim_histories::raft_facts::{Patterns, RULES, missing_facts};
 
 const WITHOUT_CLOCKS: &str = "No clock is trusted, and the rules above need none. Whether servers catch up after \
     faults is checked only in the simulator.";
@@ -54,9 +56,8 @@ struct Report {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     without: Vec<&'static str>,
     raft_facts: FactCounts,
-    /// The first contradiction of each checker that an unknown form of lines may explain, with what decides it.
     #[serde(skip)]
-    undecided: Vec<(&'static str, String)>,
+    undecided: Undecided,
     #[serde(flatten)]
     conclusion: Conclusion,
 }
@@ -113,21 +114,13 @@ fn listed(names: &[String]) -> String {
     }
 }
 
-/// The warning about the first term that falls in `cluster`.
-fn falling_term(cluster: &Cluster) -> Option<String> {
-    let (quote, before, after) = first_fall_of_any(cluster)?;
-    Some(format!(
+fn warning_about((quote, before, after): Fall) -> String {
+    format!(
         "the term of {} falls from {before} to {after} at {}. A late line can explain that, and so can a restart \
          before the term was durable. To check it, print the fact `started`, and add --all-lines",
         quote.speaker.shown(),
         quote.shown_place()
-    ))
-}
-
-fn add_first(all: &mut Vec<(&'static str, String)>, checker: &'static str, text: String) {
-    if all.iter().all(|(known, _)| *known != checker) {
-        all.push((checker, text));
-    }
+    )
 }
 
 fn fitted(words: &str) -> String {
@@ -137,26 +130,24 @@ fn fitted(words: &str) -> String {
 impl Report {
     fn of(request: &Request<'_>, copy: &mut dyn Write) -> Result<Self, String> {
         let (patterns, without) = (request.compiled_patterns()?, request.disabled_rules()?);
-        let Logs { clusters, files, silent, skipped, shared_prefix, alike, ambiguities } =
-            Logs::read(request.paths, &patterns, copy)?;
-        let (mut report, mut order) = (Self { files, without, ..Self::default() }, Order::default());
+        let lines = if request.has_all_lines { Lines::All } else { Lines::Any };
+        let logs = Logs::read(request.paths, &patterns, lines, copy)?;
+        let (mut report, mut order) = (Self { files: logs.files, without, ..Self::default() }, Order::default());
         let (mut servers, mut has_several, mut lonely) = (BTreeSet::new(), false, Vec::new());
-        let (lines, mut fall) = (if request.has_all_lines { Lines::All } else { Lines::Any }, None);
-        for mut cluster in clusters {
-            report.check(&mut cluster, &patterns, lines, &ambiguities);
-            fall = fall.or_else(|| falling_term(&cluster).filter(|_| lines == Lines::Any));
-            order.add(&cluster);
-            let (own, are_several) = cluster.servers();
+        for cluster in logs.clusters() {
+            let findings = Findings::of(cluster, &report.without, &logs.ambiguities, &mut order);
+            report.add(&findings, cluster);
+            let are_several = findings.servers.are_several;
             has_several |= are_several;
-            let is_in_one_of_several =
-                cluster.statements[0].quote.speaker.sources.as_ref().is_some_and(|it| it.len() > 1);
-            lonely.extend(cluster.title.filter(|_| !are_several && is_in_one_of_several));
-            servers.extend(own);
+            lonely.extend(cluster.title().filter(|_| !are_several && logs.has_several_sources()).map(str::to_owned));
+            servers.extend(findings.servers.names);
         }
+        logs.outcome()?;
         report.servers = servers.len();
-        report.conclude(&patterns, has_several, &order, &skipped, alike);
+        report.conclude(&patterns, has_several, &order, &logs);
+        let Logs { silent, shared_prefix, .. } = logs;
         let Self { conclusion: Conclusion { warnings, .. }, raft_facts, .. } = &mut report;
-        warnings.extend(fall);
+        warnings.extend(order.fall.filter(|_| lines == Lines::Any).map(warning_about));
         if !silent.is_empty() && raft_facts.facts > 0 {
             warnings.push(format!("no fact was found in {}", listed(&silent)));
         }
@@ -169,69 +160,27 @@ impl Report {
         Ok(report)
     }
 
-    fn check(&mut self, cluster: &mut Cluster, patterns: &Patterns, lines: Lines, ambiguities: &Ambiguities) {
-        let (mut checker, mut seen) = (Checker::new(patterns, lines), BTreeSet::new());
-        let (mut firsts, mut undecided, mut wins, mut repeated_win) = (Vec::new(), Vec::new(), Wins::default(), None);
-        let title = cluster.title.clone();
-        let mut take_contradictions = |checker: &mut Checker| {
-            for contradiction in checker.results.contradictions.drain(..) {
-                let (code, focus) = (contradiction.finding.code(), table::Focus::of(&contradiction.finding));
-                // Many lines may repeat one mistake.
-                if self.without.contains(&code.checker()) || seen.contains(&(code as usize, focus)) {
-                    continue;
-                }
-                match firsts.iter_mut().find(|(known, ..): &&mut (Code, _, _)| *known == code) {
-                    Some((.., count)) => *count += 1,
-                    None => match ambiguities.of(&contradiction, title.is_some()) {
-                        Some(text) => {
-                            add_first(&mut undecided, code.checker(), text);
-                            continue;
-                        }
-                        None => firsts.push((code, contradiction, 1)),
-                    },
-                }
-                seen.insert((code as usize, focus));
-            }
-        };
-        for statement in &mut cluster.statements {
-            match &mut statement.fact {
-                Ok(fact) => _ = checker.take(&statement.quote, fact),
-                Err(problem) => checker.take_unreadable(&statement.quote, problem),
-            }
-            repeated_win = repeated_win.or_else(|| ambiguities.of_win(statement, &mut wins));
-            take_contradictions(&mut checker);
-        }
-        checker.finish();
-        take_contradictions(&mut checker);
-        let repeated_win = repeated_win.map(|text| ("election_safety", text));
-        for (checker, text) in undecided.into_iter().chain(repeated_win).filter(|(it, _)| !self.without.contains(it)) {
-            add_first(&mut self.undecided, checker, text);
-        }
-        for (code, contradiction, count) in firsts {
-            match self.violations.iter_mut().find(|known| known.code == code) {
-                Some(known) => known.add(count, cluster),
-                None => self.violations.push(Violation::new(&contradiction, count, cluster)),
+    fn add(&mut self, findings: &Findings, cluster: Cluster<'_>) {
+        for (contradiction, count) in &findings.firsts {
+            match self.violations.iter_mut().find(|known| known.code == contradiction.finding.code()) {
+                Some(known) => known.add(*count, cluster),
+                None => self.violations.extend(Violation::new(contradiction, *count, cluster)),
             }
             self.conclusion.gravest = Some(Class::Safety);
         }
-        self.clusters += usize::from(checker.results.counts.facts > 0);
-        self.raft_facts.add(&checker.results.counts);
+        findings.undecided.0.iter().for_each(|(checker, text)| self.undecided.add(checker, text.clone()));
+        self.clusters += usize::from(findings.counts.facts > 0);
+        self.raft_facts.add(&findings.counts);
     }
 
-    fn conclude(
-        &mut self,
-        patterns: &Patterns,
-        has_several_servers: bool,
-        order: &Order,
-        skipped: &[String],
-        alike: Option<[String; 2]>,
-    ) {
+    fn conclude(&mut self, patterns: &Patterns, has_several_servers: bool, order: &Order, logs: &Logs) {
+        let Logs { skipped, alike, .. } = logs;
         let Self { raft_facts: counts, conclusion, violations, without, undecided, .. } = self;
         let is_tested = RULES.iter().any(|rule| !without.contains(&rule.checker) && (rule.evidence)(counts) > 0);
         let why = patterns.why_untested(counts).or((!has_several_servers).then_some(ONE_SERVER));
         let why = why.or((!is_tested).then_some("only the rules that are switched off have facts"));
         let mut gaps = Vec::from_iter(why.map(|why| (Cause::NothingTested, why.to_owned())));
-        gaps.extend(undecided.iter().map(|(_, text)| (Cause::NoVerdict, text.clone())));
+        gaps.extend(undecided.0.iter().map(|(_, text)| (Cause::NoVerdict, text.clone())));
         if let Some([one, other]) = alike {
             let text = format!(
                 "{one} and {other} may be parts of one server's log. If so, join them, the older one first. Or name \
@@ -274,7 +223,7 @@ impl Report {
             let result = match (rule.evidence)(counts) {
                 _ if self.without.contains(&rule.checker) => "switched off".to_owned(),
                 _ if self.violations.iter().any(|violation| violation.checker == rule.checker) => "VIOLATED".to_owned(),
-                _ if self.undecided.iter().any(|(checker, _)| *checker == rule.checker) => "UNDECIDED".to_owned(),
+                _ if self.undecided.has(rule.checker) => "UNDECIDED".to_owned(),
                 _ if !rule.is_active(counts) => "NOT CHECKED".to_owned(),
                 0 => format!("NOT TESTED: no {}", rule.unit),
                 count => {

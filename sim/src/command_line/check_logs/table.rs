@@ -79,20 +79,20 @@ pub(super) struct Table {
 
 impl Table {
     /// A fact that a server repeats has one row.
-    pub(super) fn new(focus: Focus, lines: [&Statement; 2], cluster: &Cluster) -> Self {
+    pub(super) fn new(focus: Focus, lines: [&Statement; 2], cluster: Cluster<'_>) -> Self {
         let key = |line: &Statement| (line.quote.speaker.server, line.quote.speaker.shown());
         let mut servers: Vec<_> = lines.map(key).into();
         servers.dedup();
         let group = lines[0].fact.as_ref().map_or(&None, |fact| &fact.group);
         let (mut rows, mut seen, mut digests, mut left_out) = (Vec::new(), BTreeSet::new(), Vec::new(), 0);
-        for line in &cluster.statements {
+        for line in cluster.completed() {
             let marked = lines.into_iter().find(|it| line.is_quoted_by(&it.quote));
             let is_marked = marked.is_some();
             let Some(fact) = line.fact.as_ref().ok().filter(|it| is_marked || it.group == *group && focus.has(it))
             else {
                 continue;
             };
-            let (server, mut cell) = (key(marked.unwrap_or(line)), focus.cell(fact));
+            let (server, mut cell) = (key(marked.unwrap_or(&line)), focus.cell(fact));
             if !seen.insert((server.clone(), cell.clone(), fact.digest)) && !is_marked {
                 continue;
             }

@@ -9,6 +9,7 @@ use super::{causes, fitted, listed};
 use crate::command_line::numbers::grouped;
 use sim_engine::base::Names;
 use sim_engine::model::findings::Code;
+use sim_engine::simulator::trace::quotes::Quote;
 use sim_histories::raft_facts::Contradiction;
 use sim_histories::raft_facts::logs::{Cluster, Statement};
 
@@ -32,40 +33,38 @@ pub(super) struct Violation {
 }
 
 impl Violation {
-    pub(super) fn new(contradiction: &Contradiction, count: u64, cluster: &Cluster) -> Self {
+    /// `None` if the lines of the cluster can no longer be read.
+    pub(super) fn new(contradiction: &Contradiction, count: u64, cluster: Cluster<'_>) -> Option<Self> {
         let Contradiction { finding, quotes, doubt } = contradiction;
-        let statements = quotes.each_ref().map(|quote| {
-            let found = cluster.statements.iter().find(|statement| statement.is_quoted_by(quote));
-            Statement {
-                quote: Arc::clone(quote),
-                ..found.expect("the lines of a contradiction are in its cluster").clone()
-            }
-        });
-        let statements = statements.each_ref();
+        let statement = |quote: &Arc<Quote>| {
+            let found = cluster.completed().find(|statement| statement.is_quoted_by(quote))?;
+            Some(Statement { quote: Arc::clone(quote), ..found })
+        };
+        let statements = [&statement(&quotes[0])?, &statement(&quotes[1])?];
         let [one, other] = quotes.each_ref().map(|quote| &quote.speaker);
         let is_ambiguous = one.shown() == other.shown() && one.server != other.server;
-        let name = |quote: &Arc<sim_engine::simulator::trace::quotes::Quote>| match is_ambiguous {
+        let name = |quote: &Arc<Quote>| match is_ambiguous {
             true => format!("{} of {}", quote.speaker.shown(), quote.shown_place()),
             false => quote.speaker.shown(),
         };
         let _names = Names::new(quotes.iter().map(name).collect()).enter();
-        Self {
+        Some(Self {
             code: finding.code(),
             checker: finding.checker(),
             detail: finding.text().replace('\n', ": "),
             lines: quotes.each_ref().map(|quote| quote.shown()),
-            cluster: cluster.title.clone(),
+            cluster: cluster.title().map(str::to_owned),
             causes: causes::of(*doubt, statements, cluster),
             count,
             other_clusters: Vec::new(),
             table: Table::new(Focus::of(finding), statements, cluster).text(),
-        }
+        })
     }
 
     /// Counts the contradictions of this kind in a further `cluster`.
-    pub(super) fn add(&mut self, count: u64, cluster: &Cluster) {
+    pub(super) fn add(&mut self, count: u64, cluster: Cluster<'_>) {
         self.count += count;
-        self.other_clusters.extend(cluster.title.clone());
+        self.other_clusters.extend(cluster.title().map(str::to_owned));
     }
 
     pub(super) fn text(&self) -> String {

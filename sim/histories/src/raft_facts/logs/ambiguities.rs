@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use regex_lite::{Regex, escape};
 
-use super::Statement;
 use super::signs::Sign;
 use super::words::{Word, is_level, is_location, is_of_thread, is_time, letters, names_a_test, words};
+use super::{Cluster, Statement};
 use crate::raft_facts::reader::stated_parts;
 use crate::raft_facts::{Contradiction, Fact, Kind, Patterns, Reader};
 use sim_engine::base::{Role, visible};
@@ -68,13 +68,13 @@ impl Ambiguities {
         }
     }
 
-    /// `None` if the contradiction is certain, as far as the forms of lines go. `has_title` says that a test or
-    /// the user has marked its cluster.
-    pub fn of(&self, contradiction: &Contradiction, has_title: bool) -> Option<String> {
+    /// `None` if the contradiction is certain, as far as the forms of lines go.
+    pub fn of(&self, contradiction: &Contradiction, cluster: Cluster<'_>) -> Option<String> {
         let ([one, other], checker) = (&contradiction.quotes, contradiction.finding.checker());
         let lines = [&self.labelled(one)?, &self.labelled(other)?];
-        let are_tests_known =
-            has_title || self.patterns.has_own(Kind::Cluster) || self.patterns.has_own(Kind::NewCluster);
+        let are_tests_known = cluster.title().is_some()
+            || self.patterns.has_own(Kind::Cluster)
+            || self.patterns.has_own(Kind::NewCluster);
         let of_tests = || other_tests(lines).or_else(|| self.boundary(one, other));
         let why = (!OF_ANY_SERVERS.contains(&checker)).then(|| other_servers(lines, false)).flatten();
         let why = why.or_else(|| other_groups(lines)).or_else(|| (!are_tests_known).then(of_tests).flatten())?;

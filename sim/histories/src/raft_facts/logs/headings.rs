@@ -19,12 +19,13 @@ pub(super) fn file_of_tail(line: &str) -> Option<&str> {
 ///   Jan 04 12:00:00.123 INFO became leader at term 2, term: 2
 /// ```
 #[derive(Default)]
-pub(super) struct Fields(BTreeMap<Option<String>, Vec<(usize, String)>>);
+pub(super) struct Fields(BTreeMap<String, Vec<(usize, String)>>);
 
-/// A quick look at the end of a line. No line with a field fails it.
+/// A quick look at the end of a line. No line with a field fails it. No prefix ends as a message does.
 pub(super) fn may_be_field(line: &[u8]) -> bool {
-    let mut words = line.rsplit(|byte| *byte == b' ').skip(1);
-    words.next().is_some_and(|key| key.ends_with(b":")) && words.next().is_none_or(|before| !before.ends_with(b","))
+    let before_last_word = |bytes| Some(&line[..memchr::memrchr(b' ', bytes)?]);
+    let Some(start @ [.., b':']) = before_last_word(line) else { return false };
+    !matches!(before_last_word(start), Some([.., b',' | b'a'..=b'z']))
 }
 
 fn indentation(line: &str) -> usize {
@@ -32,20 +33,20 @@ fn indentation(line: &str) -> usize {
 }
 
 impl Fields {
-    /// `line` is what follows `prefix`.
-    pub(super) fn add(&mut self, prefix: &Option<String>, line: &str) {
+    /// `line` is what follows `prefix`, which may be empty.
+    pub(super) fn add(&mut self, prefix: &str, line: &str) {
         let (depth, field) = (indentation(line), line.trim_start_matches(' '));
         let is_key = |key: &str| key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
         let is_field = field.split_once(": ").is_some_and(|(key, value)| is_key(key) && !value.contains(' '));
         if is_field && line.len() <= 200 {
-            let fields = self.0.entry(prefix.clone()).or_default();
+            let fields = self.0.entry(prefix.to_owned()).or_default();
             fields.retain(|(outer, _)| *outer < depth);
             fields.push((depth, field.to_owned()));
         }
     }
 
     /// The fields that `line` stands below, as slog's full format prints them after a message.
-    pub(super) fn above(&self, prefix: &Option<String>, line: &str) -> String {
+    pub(super) fn above(&self, prefix: &str, line: &str) -> String {
         let (depth, fields) = (indentation(line), self.0.get(prefix).map_or(&[][..], Vec::as_slice));
         let count = fields.iter().position(|(outer, _)| outer + 1 == depth).map_or(0, |last| last + 1);
         fields[..count].iter().flat_map(|(_, field)| [", ", field]).collect()

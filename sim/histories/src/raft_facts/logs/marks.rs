@@ -11,7 +11,7 @@ pub(super) enum TestMark {
 }
 
 /// Each line with a [`test_mark`] has one of these texts, unless the mark matters only for a fact in the same line.
-pub(super) const LITERALS: &[&str] = &["test", "Test", "=== ", " stdout ----", "ok  \t", "FAIL\t"];
+pub(super) const LITERALS: &[&str] = &["test", "Test", ".py::", " ... ", "=== ", " stdout ----", "ok  \t", "FAIL\t"];
 
 /// `line` has no prefix and no stamp. `is_cargo` says that its file has had a line by which `cargo test` begins.
 pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
@@ -36,6 +36,12 @@ fn short(name: &str) -> String {
 /// True for a line of `go test -json`. Each names its test.
 pub(super) fn is_event_of_go(line: &str) -> bool {
     line.starts_with("{\"Time\"") || line.starts_with("{\"Action\"")
+}
+
+/// A quick look for the most frequent event. It marks a test only for a fact in it.
+pub(super) fn is_output_of_go(line: &[u8]) -> bool {
+    line.starts_with(b"{\"Time\"")
+        && memchr::memchr(b',', line).is_some_and(|comma| line[comma..].starts_with(br#","Action":"output""#))
 }
 
 /// Packages run at once, and may have tests with the same name.

@@ -1,11 +1,12 @@
 //! Reads log files for `check`, and finds the server and the cluster of each fact.
 //!
 //! ```text
-//! paths ─▶ files, rotation ─▶ records ─▶ scanner ─▶ lines ─▶ speakers, clusters ─▶ a Checker for each cluster
+//! paths ─▶ files, rotation ─▶ records ─▶ sieve ─▶ scanner ─▶ lines ─▶ spool
+//! spool ─▶ speakers, clusters ─▶ statements ─▶ a Checker for each cluster
 //! ```
 //!
-//! Who has printed a line may show only later in the input. So the facts are kept until all is read, and nothing else
-//! is. `order.rs` notices terms that fall.
+//! Who has printed a line may show only later in the input. So the facts wait in a temporary file until all is read,
+//! in the form of `encoding.rs`. Only the rules keep any in memory. `order.rs` notices terms that fall.
 //!
 //! | Forms of lines | Files |
 //! |---|---|
@@ -14,6 +15,7 @@
 
 mod ambiguities;
 mod clusters;
+mod encoding;
 mod files;
 mod headings;
 mod lines;
@@ -23,65 +25,33 @@ mod prefixes;
 mod records;
 mod rotation;
 mod scanner;
+mod sieve;
 mod signs;
 mod speakers;
+mod spool;
+mod statements;
 mod words;
 
-use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use self::ambiguities::{Ambiguities, Wins};
-pub use self::order::{Order, first_fall, first_fall_of_any};
-use super::{Fact, Patterns};
-use sim_engine::simulator::trace::quotes::{Place, Quote};
-
-/// A fact or why it is malformed, and its line.
-#[derive(Clone)]
-pub struct Statement {
-    pub fact: Result<Box<Fact>, String>,
-    pub quote: Arc<Quote>,
-    /// The id of the cluster that a library has last printed in this source.
-    pub cluster_id: Option<Arc<str>>,
-}
-
-impl Statement {
-    /// True if `quote` is its line. A rule may have found the server of a line that names none.
-    pub fn is_quoted_by(&self, quote: &Quote) -> bool {
-        let (own, speaker) = (&self.quote, &self.quote.speaker);
-        let is_same_place =
-            matches!((&own.place, &quote.place), (Place::Line(a, b), Place::Line(c, d)) if (b, a) == (d, c));
-        is_same_place && own.text == quote.text && (speaker.server.is_none() || Arc::ptr_eq(speaker, &quote.speaker))
-    }
-}
-
-/// The facts that are compared with each other, in the order of their sources.
-pub struct Cluster {
-    /// What tells it from the others, such as its test. `None` for the lines before any such mark.
-    pub title: Option<String>,
-    pub statements: Vec<Statement>,
-}
-
-impl Cluster {
-    /// The names of its servers, and true if those are certainly several. One server may have an id in each group.
-    pub fn servers(&self) -> (BTreeSet<String>, bool) {
-        let (mut names, mut seen, mut first, mut are_several) = (BTreeSet::new(), BTreeSet::new(), None, false);
-        for Statement { fact, quote, .. } in &self.statements {
-            let (Ok(fact), speaker) = (fact, &quote.speaker) else { continue };
-            let is_of_server = speaker.server.is_some() && fact.kind.cut().is_none();
-            if is_of_server && seen.insert((speaker.source, speaker.server, &fact.group)) {
-                let (source, group, name) = first.get_or_insert_with(|| (speaker.source, &fact.group, speaker.shown()));
-                are_several |= *name != speaker.shown() && (*source != speaker.source || **group == fact.group);
-                names.insert(speaker.shown());
-            }
-        }
-        (names, are_several)
-    }
-}
+use self::clusters::{Ids, Span};
+pub use self::order::{Fall, Order, first_fall};
+use self::speakers::Sources;
+use self::spool::Spool;
+pub use self::statements::{Cluster, Servers, Statement};
+use super::{Checker, Patterns};
+use sim_engine::simulator::trace::fact_counts::Lines;
 
 pub struct Logs {
-    pub clusters: Vec<Cluster>,
+    spool: Spool,
+    sources: Sources,
+    spans: Vec<Span>,
+    ids: Ids,
+    /// Each cluster begins with a copy of it.
+    checker: Checker,
     pub files: usize,
     /// The names of the files in which no line has a fact, and neither in their rotated parts.
     pub silent: Vec<String>,
@@ -95,28 +65,48 @@ pub struct Logs {
 }
 
 impl Logs {
-    /// `-` is the standard input. All its bytes also go to `copy`.
+    /// `-` is the standard input. All its bytes also go to `copy`. `known` says what is known of the lines.
     ///
     /// # Errors
     /// One line that names the file.
-    pub fn read(paths: &[PathBuf], patterns: &Patterns, copy: &mut dyn Write) -> Result<Self, String> {
+    pub fn read(paths: &[PathBuf], patterns: &Patterns, known: Lines, copy: &mut dyn Write) -> Result<Self, String> {
         let (logs, links) = files::list(paths)?;
-        let lines::Lines { mut all, silent, skipped, signs } = lines::read(&logs, patterns, copy, lines::MAX_FACTS)?;
-        let sources = speakers::Sources::of(&logs, &mut all);
-        let files = logs.iter().map(|log| log.parts.len()).sum::<usize>() - skipped.len();
+        let lines::Lines { spool, kept, survey, signs, silent, skipped, .. } = lines::read(&logs, patterns, copy)?;
+        let sources = Sources::of(&logs, &spool.streams, survey);
+        let (spans, ids) = clusters::split(&spool, &kept, &sources);
         let mut ambiguities = Ambiguities::new(patterns);
-        for line in signs.into_iter().filter(|line| sources.may_be_of_runner(line.log, &line.prefix)) {
-            ambiguities.add_sign(line.file, line.number, line.sign);
+        for (line, sign) in signs.into_iter().filter(|(line, _)| sources.may_be_of_runner(line.stream)) {
+            ambiguities.add_sign(Arc::clone(&spool.files[line.file]), line.number, sign);
         }
         let unnamed: Vec<_> = sources.unnamed_logs().map(|log| logs[log].name()).collect();
         Ok(Self {
-            alike: rotation::perhaps_one_log(&unnamed).map(|names| names.map(str::to_owned)),
-            ambiguities,
-            shared_prefix: sources.shared_prefix(),
-            clusters: clusters::split(all, sources),
-            files,
+            checker: Checker::new(patterns, known),
+            files: spool.files.len() - skipped.len(),
             silent,
             skipped: [skipped, links].concat(),
+            shared_prefix: sources.shared_prefix(),
+            alike: rotation::perhaps_one_log(&unnamed).map(|names| names.map(str::to_owned)),
+            ambiguities,
+            spool,
+            sources,
+            spans,
+            ids,
         })
+    }
+
+    pub fn clusters(&self) -> impl Iterator<Item = Cluster<'_>> {
+        self.spans.iter().map(|span| Cluster { logs: self, span })
+    }
+
+    pub fn has_several_sources(&self) -> bool {
+        self.sources.count() > 1
+    }
+
+    /// Called after the last use of the clusters.
+    ///
+    /// # Errors
+    /// If their statements have ended early, because the temporary file could not be read.
+    pub fn outcome(&self) -> Result<(), String> {
+        self.spool.outcome()
     }
 }

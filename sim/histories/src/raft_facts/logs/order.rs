@@ -2,15 +2,26 @@
 //! the lines are in reverse order.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::{Cluster, Statement};
 use crate::raft_facts::{Fact, Kind};
 use sim_engine::base::Role;
 use sim_engine::simulator::trace::quotes::Quote;
 
-/// By the number of the source.
+/// A line at which a term falls, with the terms before and after.
+pub type Fall = (Arc<Quote>, u64, u64);
+
+/// Gets the statements of one cluster after the other.
 #[derive(Default)]
-pub struct Order(BTreeMap<usize, Steps>);
+pub struct Order {
+    /// By the number of the source.
+    steps: BTreeMap<usize, Steps>,
+    /// The counters of the current cluster, by source, server and group.
+    latest: BTreeMap<(usize, Option<usize>, Counter, Option<String>), u64>,
+    /// The first of any server. Libraries log terms that are not durable, so their lines do not count.
+    pub fall: Option<Fall>,
+}
 
 /// Each pair has the steps forwards and backwards.
 #[derive(Default)]
@@ -31,6 +42,8 @@ enum Counter {
     Appended,
     Committed,
     Applied,
+    /// The term of a role that the user has stated. It is only for [`Order::fall`].
+    StatedTerm,
 }
 
 /// The counters that `fact` moves, each with its new value.
@@ -49,19 +62,27 @@ fn counters(fact: &Fact) -> [Option<(Counter, u64)>; 2] {
 }
 
 impl Order {
-    pub fn add(&mut self, cluster: &Cluster) {
-        let mut latest = BTreeMap::new();
-        for Statement { fact, quote, .. } in &cluster.statements {
-            let (Ok(fact), speaker) = (fact, &quote.speaker) else { continue };
-            for (counter, value) in counters(fact).into_iter().flatten() {
-                let key = (speaker.source, speaker.server.filter(|_| counter != Counter::Wins), counter, &fact.group);
-                if let Some(before) = latest.insert(key, value).filter(|before| *before != value) {
-                    let new = || Steps { source: speaker.source_name(), ..Steps::default() };
-                    let Steps { of_one_server, between_winners, .. } = self.0.entry(speaker.source).or_insert_with(new);
-                    let steps = if counter == Counter::Wins { between_winners } else { of_one_server };
-                    steps[usize::from(value < before)] += 1;
-                }
+    pub fn begin_cluster(&mut self) {
+        self.latest.clear();
+    }
+
+    pub fn add(&mut self, Statement { fact, quote, .. }: &Statement) {
+        let (Ok(fact), speaker) = (fact, &quote.speaker) else { return };
+        let key = |counter| {
+            (speaker.source, speaker.server.filter(|_| counter != Counter::Wins), counter, fact.group.clone())
+        };
+        for &(counter, value) in counters(fact).iter().flatten() {
+            if let Some(before) = self.latest.insert(key(counter), value).filter(|before| *before != value) {
+                let new = || Steps { source: speaker.source_name(), ..Steps::default() };
+                let Steps { of_one_server, between_winners, .. } = self.steps.entry(speaker.source).or_insert_with(new);
+                let steps = if counter == Counter::Wins { between_winners } else { of_one_server };
+                steps[usize::from(value < before)] += 1;
             }
+        }
+        let is_stated_role = !fact.is_of_library && matches!(fact.kind, Kind::Role(_)) && speaker.server.is_some();
+        if let Some(term) = fact.own_term().filter(|_| is_stated_role && self.fall.is_none()) {
+            let before = self.latest.insert(key(Counter::StatedTerm), term).filter(|before| term < *before);
+            self.fall = before.map(|before| (Arc::clone(quote), before, term));
         }
     }
 
@@ -74,30 +95,18 @@ impl Order {
             let count = |way: usize| steps.of_one_server[way] + u64::from(order_matters) * steps.between_winners[way];
             count(1) > count(0)
         };
-        self.0.values().find(is_reversed).map(|steps| steps.source.as_str())
+        self.steps.values().find(is_reversed).map(|steps| steps.source.as_str())
     }
 }
 
-/// The first line at which the term of any server falls, with the terms before and after. Libraries log terms that are
-/// not durable, so their lines do not count.
-pub fn first_fall_of_any(cluster: &Cluster) -> Option<(&Quote, u64, u64)> {
-    let mut terms = BTreeMap::new();
-    cluster.statements.iter().find_map(|Statement { fact, quote, .. }| {
-        let fact = fact.as_ref().ok().filter(|fact| !fact.is_of_library && matches!(fact.kind, Kind::Role(_)))?;
-        let term = fact.own_term()?;
-        let before = terms.insert((quote.speaker.source, quote.speaker.server?, &fact.group), term)?;
-        (term < before).then_some((&**quote, before, term))
-    })
-}
-
-/// The first line at which the term of the server of `line` falls, with the terms before and after.
-pub fn first_fall<'a>(cluster: &'a Cluster, line: &Statement) -> Option<(&'a Quote, u64, u64)> {
+/// The first one of the server of `line`.
+pub fn first_fall(cluster: Cluster<'_>, line: &Statement) -> Option<Fall> {
     let (own, group, mut before) = (&line.quote.speaker, &line.fact.as_ref().ok()?.group, 0);
-    let is_own = |it: &&Statement| (it.quote.speaker.source, it.quote.speaker.server) == (own.source, own.server);
-    cluster.statements.iter().filter(is_own).find_map(|Statement { fact, quote, .. }| {
-        let fact = fact.as_ref().ok().filter(|fact| fact.group == *group && own.server.is_some())?;
+    let is_own = |it: &Statement| (it.quote.speaker.source, it.quote.speaker.server) == (own.source, own.server);
+    cluster.completed().filter(is_own).find_map(|Statement { fact, quote, .. }| {
+        let fact = fact.ok().filter(|fact| fact.group == *group && own.server.is_some())?;
         let term = fact.term.filter(|_| fact.index.is_none())?;
         let before = std::mem::replace(&mut before, term);
-        (term < before).then_some((&**quote, before, term))
+        (term < before).then_some((quote, before, term))
     })
 }

@@ -1,43 +1,53 @@
 //! What other programs put before a line: the stamps of CI services, and the prefixes of merged streams.
 
+use std::borrow::Cow;
 use std::net::IpAddr;
 
 use super::words::{is_level, is_of_thread};
+use crate::raft_facts::fact::BEGIN;
+use crate::raft_facts::search::first_of;
 
 /// A line in its parts.
 pub(super) struct Parts<'a> {
     /// The job of CI that has printed it.
     pub(super) job: Option<&'a str>,
     /// Says which server it is from.
-    pub(super) prefix: Option<String>,
+    pub(super) prefix: Option<Cow<'a, str>>,
     /// With its indentation.
     pub(super) rest: &'a str,
 }
 
 pub(super) fn split(line: &str) -> Parts<'_> {
     let (job, line) = of_gh(line).map_or((None, line), |(job, rest)| (Some(job), rest));
-    let (path, line) = of_grep(without_stamps(line)).map_or((None, line), |(path, rest)| (Some(path), rest));
     let bare = without_stamps(line);
+    let (path, line, bare) =
+        of_grep(bare).map_or((None, line, bare), |(path, rest)| (Some(path), rest, without_stamps(rest)));
     let (prefix, rest) = match (path, of_kubectl(bare).or_else(|| of_compose(bare)).or_else(|| of_syslog(line))) {
-        (Some(path), Some((name, rest))) => (Some(format!("{path}:{name}")), without_stamps(rest)),
+        (Some(path), Some((name, rest))) => (Some(format!("{path}:{name}").into()), without_stamps(rest)),
         (None, Some((name, rest))) => (Some(name), without_stamps(rest)),
-        (path, None) => (path.map(str::to_owned), bare),
+        (path, None) => (path.map(Cow::from), bare),
     };
     Parts { job, prefix, rest }
 }
 
+/// A quick look for a line that has at most a time and a level before a fact. Any prefix and any mark of a test has a
+/// small letter or a bar.
+pub(super) fn is_bare_fact(line: &[u8]) -> bool {
+    line.iter().position(|byte| *byte >= b'a').is_some_and(|start| line[start..].starts_with(BEGIN.as_bytes()))
+}
+
 /// The job and the step that `gh run view --log` adds, each with a tab. GitHub's stamp follows them.
 fn of_gh(line: &str) -> Option<(&str, &str)> {
-    let (job, after) = line.split_once('\t')?;
-    let rest = after.split_once('\t')?.1.trim_start_matches('\u{feff}');
+    let (job, after) = split_at(line, b'\t')?;
+    let rest = split_at(after, b'\t')?.1.trim_start_matches('\u{feff}');
     begins_with_shape(rest, "0000-00-00T00:00:00.0000000Z ").then_some((job, rest))
 }
 
 /// Removes the times that CI services, container runtimes and foreman add, and the names of streams after them.
 fn without_stamps(mut line: &str) -> &str {
     while line.starts_with(|first: char| first.is_ascii_digit() || first == '[')
-        && let Some((word, rest)) = line.split_once(' ')
-        && is_stamp(word.trim_matches(['[', ']']))
+        && let Some((word, rest)) = split_at(line, b' ')
+        && is_stamp(word.strip_prefix('[').and_then(|word| word.strip_suffix(']')).unwrap_or(word))
     {
         line = after_stream_of_gitlab(rest).or_else(|| after_stream_of_container(rest)).unwrap_or(rest);
     }
@@ -80,24 +90,29 @@ fn of_grep(line: &str) -> Option<(&str, &str)> {
 }
 
 /// `[pod/db-0/etcd] `, from `kubectl logs --prefix`.
-fn of_kubectl(line: &str) -> Option<(String, &str)> {
+fn of_kubectl(line: &str) -> Option<(Cow<'_, str>, &str)> {
     let (name, rest) = line.strip_prefix("[pod/")?.split_once("] ")?;
-    is_name(name).then(|| (name.to_owned(), rest))
+    is_name(name).then(|| (name.into(), rest))
 }
 
 /// `db-1  | `, from `docker compose logs`, `docker service logs` and foreman. Loggers have such columns too, but for
 /// levels, modules and threads.
-fn of_compose(line: &str) -> Option<(String, &str)> {
-    let (name, after) = line.trim_ascii_start().split_once(' ')?;
+fn of_compose(line: &str) -> Option<(Cow<'_, str>, &str)> {
+    let (name, after) = split_at(line.trim_ascii_start(), b' ')?;
     let rest = after.trim_ascii_start().strip_prefix("| ")?;
     let is_server = is_name(name) && name.contains(char::is_numeric) && !is_of_thread(name);
-    is_server.then(|| (name.to_owned(), rest))
+    is_server.then(|| (name.into(), rest))
 }
 
 /// `Jan 04 12:00:00 host etcd[12]: `, from syslog and `journalctl`, with the time in any form and language.
-fn of_syslog(line: &str) -> Option<(String, &str)> {
-    let (head, rest) = line.split_once(": ")?;
-    let (before, tag) = head.rsplit_once(' ')?;
+fn of_syslog(line: &str) -> Option<(Cow<'_, str>, &str)> {
+    let colon =
+        memchr::memchr_iter(b':', line.as_bytes()).find(|colon| line.as_bytes().get(colon + 1) == Some(&b' '))?;
+    let space = memchr::memrchr(b' ', &line.as_bytes()[..colon])?;
+    let (before, tag, rest) = (&line[..space], &line[space + 1..colon], &line[colon + 2..]);
+    if tag.eq_ignore_ascii_case("raft-fact") {
+        return None;
+    }
     let (time, host) = before.rsplit_once(' ')?;
     let words = || time.split_ascii_whitespace().map(|word| word.trim_matches(['[', ']']));
     let (program, has_time) = match tag.strip_suffix(']').and_then(|tag| tag.split_once('[')) {
@@ -115,12 +130,10 @@ fn of_syslog(line: &str) -> Option<(String, &str)> {
         ),
     };
     let is_server = || {
-        let are_names = (is_name(host) || host.parse::<IpAddr>().is_ok())
-            && is_name(program)
-            && !program.eq_ignore_ascii_case("raft-fact");
+        let are_names = (is_name(host) || host.parse::<IpAddr>().is_ok()) && is_name(program);
         are_names && !is_of_thread(host) && words().count() <= 6 && !words().chain([host, program]).any(is_level)
     };
-    (has_time && is_server()).then(|| (format!("{host}/{program}"), rest))
+    (has_time && is_server()).then(|| (format!("{host}/{program}").into(), rest))
 }
 
 /// `Jan  4 12:00:00`, `Mon 2027-01-04 12:00:00 UTC` or `2027-01-04T12:00:00+01:00`.
@@ -131,6 +144,11 @@ fn ends_with_time_of_syslog(text: &str) -> bool {
         [time, ..] if is_stamp(time) => time.get(TIMESTAMP.len()..).is_some_and(|zone| zone.contains(['+', '-'])),
         [_zone, clock, date, weekday] => is_stamp(clock) && begins_with_shape(date, "0000-") && !weekday.is_empty(),
     }
+}
+
+/// The parts before and after the first `byte`, which is ASCII.
+fn split_at(text: &str, byte: u8) -> Option<(&str, &str)> {
+    first_of(byte, text.as_bytes()).map(|place| (&text[..place], &text[place + 1..]))
 }
 
 const CLOCK: &str = "00:00:00";

@@ -32,7 +32,7 @@ pub(super) fn read(start: &[u8], input: &mut dyn BufRead, take: Take<'_>) -> io:
         lines.add(bytes, take)?;
         input.consume(length);
         if length == 0 {
-            return lines.end_line(true, take);
+            return lines.end_line(&[], true, take);
         }
     }
 }
@@ -69,9 +69,8 @@ impl Lines {
 
     /// Zero bytes end a line too, since a crash or a truncation leaves runs of them.
     fn add(&mut self, mut bytes: &[u8], take: Take<'_>) -> io::Result<()> {
-        while let Some(end) = bytes.iter().position(|byte| *byte <= b'\r' && matches!(byte, b'\n' | b'\r' | 0)) {
-            self.text.extend_from_slice(&bytes[..end]);
-            self.end_line(bytes[end] == 0, take)?;
+        while let Some(end) = memchr::memchr3(b'\n', b'\r', 0, bytes) {
+            self.end_line(&bytes[..end], bytes[end] == 0, take)?;
             self.feeds += u64::from(bytes[end] == b'\n');
             self.returns += u64::from(bytes[end] == b'\r');
             bytes = &bytes[end + 1..];
@@ -80,10 +79,15 @@ impl Lines {
         check_length(&self.text, self.number())
     }
 
-    fn end_line(&mut self, is_cut: bool, take: Take<'_>) -> io::Result<()> {
+    /// `end` is what follows the earlier parts of the line.
+    fn end_line(&mut self, end: &[u8], is_cut: bool, take: Take<'_>) -> io::Result<()> {
         if !self.text.is_empty() {
-            check_length(&self.text, self.number())?;
-            take(Record { number: self.number(), text: &self.text, is_cut })?;
+            self.text.extend_from_slice(end);
+        }
+        let text = if self.text.is_empty() { end } else { &self.text };
+        if !text.is_empty() {
+            check_length(text, self.number())?;
+            take(Record { number: self.number(), text, is_cut })?;
             self.text.clear();
         }
         Ok(())

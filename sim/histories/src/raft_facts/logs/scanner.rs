@@ -1,34 +1,37 @@
 //! Finds what one line of a log says: its prefix, its facts, and what it tells about tests.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::io;
 
 use super::headings::{self, Fields};
 use super::marks::{self, TestMark};
 use super::prefixes::{self, Parts};
 use super::records::Record;
+use super::sieve::{Chances, Sieve};
 use super::signs::{self, Sign};
-use crate::raft_facts::reader::without_colours;
-use crate::raft_facts::{Fact, Kind, Patterns, Reader};
+use crate::raft_facts::reader::{Found, add_without_colours};
+use crate::raft_facts::{Kind, Patterns, Reader};
 
-#[derive(PartialEq)]
-pub(super) enum Content {
-    /// With the part of the line that reports quote.
-    Fact(Result<Box<Fact>, String>, String),
-    Test(TestMark),
-    /// Another job of CI begins.
-    Job,
-}
-
-pub(super) struct Scanned {
-    pub(super) prefix: Option<Arc<str>>,
-    pub(super) contents: Vec<Content>,
+pub(super) struct Scanned<'a> {
+    /// Without colours.
+    pub(super) line: &'a str,
+    /// Empty if it has none.
+    pub(super) prefix: &'a str,
+    /// True if another job of CI has begun.
+    pub(super) is_of_next_job: bool,
+    pub(super) mark: Option<TestMark>,
     pub(super) sign: Option<Sign>,
+    pub(super) facts: &'a [Found],
 }
+
+type Take<'a> = &'a mut dyn FnMut(Scanned<'_>) -> io::Result<()>;
 
 /// Gets the lines of one log, in their order.
-pub(super) struct Scanner {
+pub(super) struct Scanner<'a> {
+    sieve: &'a Sieve,
     reader: Reader,
+    /// Those of the last line. The list is kept for its memory.
+    facts: Vec<Found>,
     /// `None` if no pattern could find anything in them.
     fields: Option<Fields>,
     /// True once there was a line by which `cargo test` begins.
@@ -41,13 +44,15 @@ pub(super) struct Scanner {
     /// The last line with a fact, without its prefix.
     last_fact: String,
     /// The prefix of the last line with a sign, unless a fact has followed. One sign between two facts is enough.
-    signed: Option<Option<String>>,
+    signed: Option<String>,
 }
 
-impl Scanner {
-    pub(super) fn new(patterns: &Patterns) -> Self {
+impl<'a> Scanner<'a> {
+    pub(super) fn new(patterns: &Patterns, sieve: &'a Sieve) -> Self {
         Self {
+            sieve,
             reader: Reader::new(patterns),
+            facts: Vec::new(),
             fields: (patterns.has(Kind::Server) || patterns.has(Kind::Group)).then(Fields::default),
             is_cargo: false,
             has_test: false,
@@ -58,42 +63,58 @@ impl Scanner {
         }
     }
 
-    pub(super) fn scan(&mut self, record: &Record<'_>) -> Option<Scanned> {
-        let line = str::from_utf8(record.text).map_or_else(|_| String::from_utf8_lossy(record.text), Cow::from);
-        let line = without_colours(&line);
-        let Parts { job, prefix, rest } = prefixes::split(&line);
+    /// Calls `take` if the line says anything.
+    pub(super) fn scan(&mut self, record: &Record<'_>, take: Take<'_>) -> io::Result<()> {
+        if memchr::memchr(0x1b, record.text).is_none() {
+            return self.sift(record.text, record.is_cut, take);
+        }
+        let mut plain = Vec::with_capacity(record.text.len());
+        add_without_colours(record.text, &mut plain);
+        self.sift(&plain, record.is_cut, take)
+    }
+
+    fn sift(&mut self, bytes: &[u8], is_cut: bool, take: Take<'_>) -> io::Result<()> {
+        let chances = self.sieve.look(bytes);
+        match chances.may_have_fact
+            || chances.may_tell_of_tests
+            || self.fields.is_some() && headings::may_be_field(bytes)
+        {
+            true => self.read(&as_text(bytes), is_cut, chances, take),
+            false => Ok(()),
+        }
+    }
+
+    fn read(&mut self, line: &str, is_cut: bool, chances: Chances, take: Take<'_>) -> io::Result<()> {
+        let Parts { job, prefix, rest } =
+            if chances.is_bare_fact { Parts { job: None, prefix: None, rest: line } } else { prefixes::split(line) };
         if let Some(file) = headings::file_of_tail(rest) {
             self.file = Some(file.to_owned());
-            return None;
+            return Ok(());
         }
-        let prefix = prefix.or_else(|| self.file.clone());
-        let above = self.fields.as_ref().map_or_else(String::new, |fields| fields.above(&prefix, rest));
-        let facts = self.reader.read_below(&above, &line, record.is_cut);
-        if let Some(fields) =
-            self.fields.as_mut().filter(|_| facts.is_empty() && headings::may_be_field(line.as_bytes()))
-        {
-            fields.add(&prefix, rest);
+        let prefix = &*prefix.or_else(|| self.file.clone().map(Cow::from)).unwrap_or_default();
+        let mut above = String::new();
+        self.facts.clear();
+        if chances.may_have_fact {
+            above = self.fields.as_ref().map_or(above, |fields| fields.above(prefix, rest));
+            self.reader.find(&above, line, is_cut, &mut self.facts);
         }
-        let may_tell_of_tests = signs::begins_with_sign(line.as_bytes()).is_some()
-            || marks::LITERALS.iter().chain(signs::LITERALS).any(|literal| line.contains(literal));
-        if facts.is_empty() && !may_tell_of_tests {
-            return None;
-        }
-        let mut contents = Vec::new();
-        if let Some(job) = job.filter(|job| self.job.as_deref() != Some(job)) {
-            self.job = Some(job.to_owned());
-            contents.push(Content::Job);
-        }
-        let mark = if may_tell_of_tests { self.mark(rest, !facts.is_empty()) } else { None };
-        let case = headings::test_in(&above).filter(|_| !self.has_test && !facts.is_empty());
-        contents.extend(mark.or_else(|| Some(TestMark::GoesOn(case?.to_owned()))).map(Content::Test));
-        let sign = if facts.is_empty() { self.sign(&prefix, rest) } else { None };
-        if !facts.is_empty() {
+        let has_facts = !self.facts.is_empty();
+        let mut mark = if chances.may_tell_of_tests { self.mark(rest, has_facts) } else { None };
+        let sign = if chances.may_tell_of_tests && !has_facts { self.sign(prefix, rest) } else { None };
+        if has_facts {
+            let case = headings::test_in(&above).filter(|_| !self.has_test);
+            mark = mark.or_else(|| Some(TestMark::GoesOn(case?.to_owned())));
             rest[..rest.floor_char_boundary(1000)].clone_into(&mut self.last_fact);
             self.signed = None;
+        } else if let Some(fields) = self.fields.as_mut().filter(|_| headings::may_be_field(line.as_bytes())) {
+            fields.add(prefix, rest);
         }
-        contents.extend(facts.into_iter().map(|(fact, quoted)| Content::Fact(fact.map(Box::new), quoted)));
-        Some(Scanned { prefix: prefix.map(Arc::from), contents, sign })
+        if !has_facts && mark.is_none() && sign.is_none() {
+            return Ok(());
+        }
+        let job = job.filter(|job| self.job.as_deref() != Some(job));
+        let is_of_next_job = job.inspect(|job| self.job = Some((*job).to_owned())).is_some();
+        take(Scanned { line, prefix, is_of_next_job, mark, sign, facts: &self.facts })
     }
 
     fn mark(&mut self, line: &str, has_facts: bool) -> Option<TestMark> {
@@ -103,9 +124,14 @@ impl Scanner {
         (!is_needless).then_some(mark)
     }
 
-    fn sign(&mut self, prefix: &Option<String>, line: &str) -> Option<Sign> {
+    fn sign(&mut self, prefix: &str, line: &str) -> Option<Sign> {
         let sign = if self.has_test { None } else { signs::sign(line, &self.last_fact) }?;
-        let is_new = sign == Sign::Several || self.signed.replace(prefix.clone()).as_ref() != Some(prefix);
+        let is_new = sign == Sign::Several || self.signed.replace(prefix.to_owned()).as_deref() != Some(prefix);
         is_new.then_some(sign)
     }
+}
+
+/// The check of valid text is faster than its conversion.
+fn as_text(bytes: &[u8]) -> Cow<'_, str> {
+    simdutf8::basic::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::from)
 }

@@ -59,6 +59,9 @@ pub(super) fn is_time(word: &str) -> bool {
 /// True for `test`, and for names such as `test_a`, `TestA`, `RaftTest.elects` and `tests::elects`. Hosts and paths
 /// often have these letters too, as in `test-db` and `/tmp/TestA`.
 pub(super) fn names_a_test(word: &str) -> bool {
+    if !word.as_bytes().windows(4).any(|letters| letters.eq_ignore_ascii_case(b"test")) {
+        return false;
+    }
     let is_test = |name: &str| match name.strip_prefix("test") {
         Some(rest) => {
             matches!(rest, "" | "s" | "case")

@@ -1,0 +1,82 @@
+//! Runs the rules over the facts of one cluster, and keeps the first contradiction of each kind.
+
+use std::collections::BTreeSet;
+
+use super::table::Focus;
+use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_histories::raft_facts::logs::{Ambiguities, Cluster, Order, Servers, Wins};
+use sim_histories::raft_facts::{Checker, Contradiction};
+
+const ELECTION_SAFETY: &str = "election_safety";
+
+/// The first contradiction of each checker that an unknown form of lines may explain, with what decides it.
+#[derive(Default)]
+pub(super) struct Undecided(pub(super) Vec<(&'static str, String)>);
+
+impl Undecided {
+    pub(super) fn has(&self, checker: &str) -> bool {
+        self.0.iter().any(|(known, _)| *known == checker)
+    }
+
+    pub(super) fn add(&mut self, checker: &'static str, text: String) {
+        if !self.has(checker) {
+            self.0.push((checker, text));
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Findings {
+    /// Each with the number of terms or indexes that have one of its kind.
+    pub(super) firsts: Vec<(Contradiction, u64)>,
+    pub(super) undecided: Undecided,
+    pub(super) servers: Servers,
+    pub(super) counts: FactCounts,
+    /// Many lines may repeat one mistake.
+    seen: BTreeSet<(usize, Focus)>,
+}
+
+impl Findings {
+    /// `without` has the checkers that are switched off. `order` gets all statements too.
+    pub(super) fn of(cluster: Cluster<'_>, without: &[&str], ambiguities: &Ambiguities, order: &mut Order) -> Self {
+        let (mut findings, mut checker, mut wins) = (Self::default(), cluster.checker(), Wins::default());
+        let is_ambiguous = |contradiction: &Contradiction| ambiguities.of(contradiction, cluster);
+        let checks_wins = !without.contains(&ELECTION_SAFETY);
+        order.begin_cluster();
+        for mut statement in cluster.statements() {
+            statement.give_to(&mut checker);
+            findings.take(&mut checker, without, &is_ambiguous);
+            findings.servers.add(&statement);
+            order.add(&statement);
+            if let Some(text) = ambiguities.of_win(&statement, &mut wins).filter(|_| checks_wins) {
+                findings.undecided.add(ELECTION_SAFETY, text);
+            }
+        }
+        checker.finish();
+        findings.take(&mut checker, without, &is_ambiguous);
+        Self { counts: checker.results.counts, ..findings }
+    }
+
+    fn take(
+        &mut self,
+        checker: &mut Checker,
+        without: &[&str],
+        is_ambiguous: &dyn Fn(&Contradiction) -> Option<String>,
+    ) {
+        for contradiction in checker.results.contradictions.drain(..) {
+            let (code, focus) = (contradiction.finding.code(), Focus::of(&contradiction.finding));
+            if without.contains(&code.checker()) || self.seen.contains(&(code as usize, focus)) {
+                continue;
+            }
+            if let Some((_, count)) = self.firsts.iter_mut().find(|(first, _)| first.finding.code() == code) {
+                *count += 1;
+            } else if let Some(text) = is_ambiguous(&contradiction) {
+                self.undecided.add(code.checker(), text);
+                continue;
+            } else {
+                self.firsts.push((contradiction, 1));
+            }
+            self.seen.insert((code as usize, focus));
+        }
+    }
+}
