@@ -145,6 +145,14 @@ fn a_candidate_of_hashicorp_that_leads_has_the_win_of_its_term() {
     let rows: &[(&[&str], _, _)] = &[
         (&[&file(3)], 1, "two leaders in term 3: 10.0.0.1:1 and 10.0.0.2:1"),
         (&[&file(4)], 0, "2 terms with a leader"),
+        (
+            &[
+                "x: 10:01 election won: term=3 tally=2; 10:02 election won: term=3 tally=2",
+                "y: election won: term=4 tally=2",
+            ],
+            6,
+            "both win term 3",
+        ),
         (&[&unclaimed], 6, "may be of any server"),
     ];
     expect_of_folders("forms-claims", "hashicorp", rows);
@@ -208,11 +216,18 @@ fn an_unknown_runner_gets_the_pattern_for_its_tests() {
         expect_advice_to_decide("forms-unknown-runner", "facts", &apart, 0);
         expect_advice_to_decide("forms-unknown-runner", "facts", &format!("{apart}; {one}"), 1);
     }
-    let labelled = format!("{}; {}", behind("[test_a] ", &one), behind("[test_b] ", &other));
-    expect_advice_to_decide("forms-unknown-runner", "facts", &labelled, 0);
+    for (first, second) in [("INFO [test_a] ", "INFO [test_b] "), ("1: ", "2: "), ("[elects] ", "[restarts] ")] {
+        let labelled = format!("{}; {}", behind(first, &one), behind(second, &other));
+        expect_advice_to_decide("forms-unknown-runner", "facts", &labelled, 0);
+    }
     let rows: &[(&[&str], _, _)] = &[
         (&[&format!("x: running 2 tests; {one}; {other}")], 6, "--pattern 'new-cluster="),
         (&[&format!("x: {one}; {other}; ok  \traft\t1.5s")], 6, "--pattern 'new-cluster="),
+        (
+            &["x: [a] <leader server=1 term=1>; [a] <follower server=1 term=2>; [b] <leader server=2 term=1>"],
+            1,
+            "two leaders",
+        ),
         (&[&format!("x: running 1 test; {one}; {other}")], 1, "two leaders"),
         (&[&format!("x: {one}; raft_test.go:12: the latest of test-db in /tmp/TestA; {other}")], 1, "two leaders"),
         (&[&format!("x: === RUN A; {one}; ### partition; {other}")], 1, "two leaders"),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::table::Focus;
 use sim_engine::simulator::trace::fact_counts::FactCounts;
-use sim_histories::raft_facts::logs::{Ambiguities, Cluster, Order, Servers, Wins};
+use sim_histories::raft_facts::logs::{Ambiguities, Cluster, InCluster, Order, Servers};
 use sim_histories::raft_facts::{Checker, Contradiction};
 
 const ELECTION_SAFETY: &str = "election_safety";
@@ -39,30 +39,25 @@ pub(super) struct Findings {
 impl Findings {
     /// `without` has the checkers that are switched off. `order` gets all statements too.
     pub(super) fn of(cluster: Cluster<'_>, without: &[&str], ambiguities: &Ambiguities, order: &mut Order) -> Self {
-        let (mut findings, mut checker, mut wins) = (Self::default(), cluster.checker(), Wins::default());
-        let is_ambiguous = |contradiction: &Contradiction| ambiguities.of(contradiction, cluster);
+        let (mut findings, mut checker, mut ambiguities) =
+            (Self::default(), cluster.checker(), ambiguities.in_cluster(cluster));
         let checks_wins = !without.contains(&ELECTION_SAFETY);
         order.begin_cluster();
         for mut statement in cluster.statements() {
             statement.give_to(&mut checker);
-            findings.take(&mut checker, without, &is_ambiguous);
+            findings.take(&mut checker, without, &ambiguities);
             findings.servers.add(&statement);
             order.add(&statement);
-            if let Some(text) = ambiguities.of_win(&statement, &mut wins).filter(|_| checks_wins) {
+            if let Some(text) = ambiguities.of_win(&statement).filter(|_| checks_wins) {
                 findings.undecided.add(ELECTION_SAFETY, text);
             }
         }
         checker.finish();
-        findings.take(&mut checker, without, &is_ambiguous);
+        findings.take(&mut checker, without, &ambiguities);
         Self { counts: checker.results.counts, ..findings }
     }
 
-    fn take(
-        &mut self,
-        checker: &mut Checker,
-        without: &[&str],
-        is_ambiguous: &dyn Fn(&Contradiction) -> Option<String>,
-    ) {
+    fn take(&mut self, checker: &mut Checker, without: &[&str], ambiguities: &InCluster<'_>) {
         for contradiction in checker.results.contradictions.drain(..) {
             let (code, focus) = (contradiction.finding.code(), Focus::of(&contradiction.finding));
             if without.contains(&code.checker()) || self.seen.contains(&(code as usize, focus)) {
@@ -70,7 +65,7 @@ impl Findings {
             }
             if let Some((_, count)) = self.firsts.iter_mut().find(|(first, _)| first.finding.code() == code) {
                 *count += 1;
-            } else if let Some(text) = is_ambiguous(&contradiction) {
+            } else if let Some(text) = ambiguities.of(&contradiction) {
                 self.undecided.add(code.checker(), text);
                 continue;
             } else {

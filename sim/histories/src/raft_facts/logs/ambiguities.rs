@@ -4,7 +4,8 @@
 //! begin another test. We do not guess what such words mean. The check is then incomplete, and names the pattern that
 //! decides it.
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use regex_lite::{Regex, escape};
@@ -25,6 +26,10 @@ const GROUPS: [&str; 8] = ["group", "shard", "partition", "range", "regionid", "
 const WITHIN_SERVERS: [&str; 12] =
     ["worker", "pool", "task", "pid", "req", "conn", "client", "peer", "from", "candidate", "term", "index"];
 
+const OR_ONE_TEXT: &str = "If not, give such a pattern that finds the same text in all lines";
+const UNKNOWN_SERVERS: &str = "servers. Give each server a file of its own, or find the server of each line with \
+    --pattern 'server=REGEX'";
+
 /// The signs of tests in one file.
 #[derive(Default)]
 struct Signs {
@@ -34,16 +39,22 @@ struct Signs {
     boundaries: BTreeMap<u64, Arc<str>>,
 }
 
-/// Its methods return what is ambiguous and what decides it, without a final full stop.
+/// What the input as a whole has to say about them.
 pub struct Ambiguities {
     patterns: Patterns,
     /// By the name of the file.
     signs: BTreeMap<Arc<str>, Signs>,
 }
 
-/// The first win in each term of the sources that name no server, by source and group. One cluster needs one.
-#[derive(Default)]
-pub struct Wins(BTreeMap<(usize, Option<String>, u64), Arc<Quote>>);
+/// Finds what is ambiguous in one cluster. Its methods also say what decides that, without a final full stop.
+pub struct InCluster<'a> {
+    all: &'a Ambiguities,
+    cluster: Cluster<'a>,
+    /// The first win in each term of the sources that name no server, by source and group.
+    wins: BTreeMap<(usize, Option<String>, u64), Arc<Quote>>,
+    /// The first words of lines that several servers print with several kinds of facts, as they would a test's name.
+    shared_words: OnceCell<BTreeSet<String>>,
+}
 
 /// A line with a fact, and the words in it that are no part of that fact.
 struct Labelled<'a> {
@@ -68,32 +79,41 @@ impl Ambiguities {
         }
     }
 
+    pub fn in_cluster<'a>(&'a self, cluster: Cluster<'a>) -> InCluster<'a> {
+        InCluster { all: self, cluster, wins: BTreeMap::new(), shared_words: OnceCell::new() }
+    }
+}
+
+impl InCluster<'_> {
     /// `None` if the contradiction is certain, as far as the forms of lines go.
-    pub fn of(&self, contradiction: &Contradiction, cluster: Cluster<'_>) -> Option<String> {
+    pub fn of(&self, contradiction: &Contradiction) -> Option<String> {
         let ([one, other], checker) = (&contradiction.quotes, contradiction.finding.checker());
         let lines = [&self.labelled(one)?, &self.labelled(other)?];
-        let are_tests_known = cluster.title().is_some()
-            || self.patterns.has_own(Kind::Cluster)
-            || self.patterns.has_own(Kind::NewCluster);
-        let of_tests = || other_tests(lines).or_else(|| self.boundary(one, other));
+        let are_tests_known = self.cluster.title().is_some()
+            || self.all.patterns.has_own(Kind::Cluster)
+            || self.all.patterns.has_own(Kind::NewCluster);
+        let of_tests = || other_tests(lines).or_else(|| self.boundary(one, other)).or_else(|| self.other_runs(lines));
         let why = (!OF_ANY_SERVERS.contains(&checker)).then(|| other_servers(lines, false)).flatten();
         let why = why.or_else(|| other_groups(lines)).or_else(|| (!are_tests_known).then(of_tests).flatten())?;
         Some(format!("{} and {} break {checker}, unless they are of two {why}", one.shown_place(), other.shown_place()))
     }
 
     /// Called for each statement of a cluster. One server may repeat its win, so no rule notices if it is two servers.
-    pub fn of_win(&self, Statement { fact, quote, .. }: &Statement, wins: &mut Wins) -> Option<String> {
+    pub fn of_win(&mut self, Statement { fact, quote, .. }: &Statement) -> Option<String> {
         let fact = fact.as_ref().ok().filter(|fact| fact.kind == Kind::Role(Role::Leader) && is_unnamed(quote))?;
         let term = fact.term?;
-        let first = wins.0.entry((quote.speaker.source, fact.group.clone(), term)).or_insert_with(|| Arc::clone(quote));
-        let first = Some(first).filter(|first| first.text != quote.text)?;
-        let why = other_servers([&self.labelled(first)?, &self.labelled(quote)?], true)?;
+        let first =
+            self.wins.entry((quote.speaker.source, fact.group.clone(), term)).or_insert_with(|| Arc::clone(quote));
+        let first = Some(Arc::clone(first)).filter(|first| first.text != quote.text)?;
+        // A library logs each win once, so even another time is a sign.
+        let why = other_servers([&self.labelled(&first)?, &self.labelled(quote)?], true);
+        let why = why.or_else(|| fact.is_of_library.then(|| UNKNOWN_SERVERS.to_owned()))?;
         let (first, second) = (first.shown_place(), quote.shown_place());
         Some(format!("{first} and {second} both win term {term}, and may be of two {why}"))
     }
 
     fn labelled<'a>(&self, quote: &'a Quote) -> Option<Labelled<'a>> {
-        let (text, mut reader) = (&quote.text, Reader::new(&self.patterns));
+        let (text, mut reader) = (&quote.text, Reader::new(&self.all.patterns));
         let fact =
             reader.read(text, false).into_iter().filter_map(|(fact, _)| fact.ok()).find(|fact| fact.kind.is_fact())?;
         let (stated, source) = (stated_parts(text), quote.speaker.source_name());
@@ -111,10 +131,19 @@ impl Ambiguities {
         Some(Labelled { quote, fact, labels })
     }
 
+    /// Runners that run tests at once put a name or a number before each line.
+    fn other_runs(&self, lines: [&Labelled<'_>; 2]) -> Option<String> {
+        let shared = || self.shared_words.get_or_init(|| shared_first_words(self.cluster));
+        let is_shared =
+            |word: Word<'_>| word.key.is_empty() && !is_within_server(word.text) && shared().contains(word.text);
+        let advice = advice("cluster", lines, &|own, others| is_shared(own) && is_shared(others))?;
+        Some(format!("tests: {advice}. {OR_ONE_TEXT}"))
+    }
+
     fn boundary(&self, one: &Quote, other: &Quote) -> Option<String> {
         const OTHERWISE: &str = "If there is only one cluster, give such a pattern that matches no line";
         let (Place::Line(file, one), Place::Line(other_file, other)) = (&one.place, &other.place) else { return None };
-        let signs = self.signs.get(file).filter(|_| file == other_file && one != other)?;
+        let signs = self.all.signs.get(file).filter(|_| file == other_file && one != other)?;
         Some(match signs.boundaries.range(one.min(other)..one.max(other)).next_back() {
             Some((line, pattern)) => format!(
                 "tests: {file}:{line} may begin one. If so, add --pattern 'new-cluster={pattern}', or another pattern \
@@ -130,6 +159,24 @@ impl Ambiguities {
     }
 }
 
+fn shared_first_words(cluster: Cluster<'_>) -> BTreeSet<String> {
+    let mut all = BTreeMap::new();
+    for Statement { fact, quote, .. } in cluster.statements() {
+        let (Ok(fact), Some(server), Some(word)) = (fact, quote.speaker.server, words(&quote.text).next()) else {
+            continue;
+        };
+        if !is_time(word.text) {
+            let (first, differ) = all.entry(word.text.to_owned()).or_insert(((server, fact.kind), (false, false)));
+            *differ = (differ.0 || first.0 != server, differ.1 || first.1 != fact.kind);
+        }
+    }
+    all.into_iter().filter(|(_, (_, differ))| *differ == (true, true)).map(|(word, _)| word).collect()
+}
+
+fn is_within_server(word: &str) -> bool {
+    is_of_thread(word) || WITHIN_SERVERS.iter().any(|it| letters(word).contains(it))
+}
+
 /// True if only its source says which server has printed the line.
 fn is_unnamed(quote: &Quote) -> bool {
     quote.speaker.server.is_some() && quote.speaker.names.is_empty()
@@ -141,8 +188,6 @@ fn other_servers(lines @ [one, other]: [&Labelled<'_>; 2], is_any_word: bool) ->
     if !is_unnamed(one.quote) || speaker.server != other.quote.speaker.server {
         return None;
     }
-    let is_within_server =
-        |word: &str| is_of_thread(word) || WITHIN_SERVERS.iter().any(|it| letters(word).contains(it));
     // The messages for two kinds of facts differ anyway.
     let are_alike = !one.fact.is_matched || one.fact.kind == other.fact.kind;
     let are_ids = |own: Word<'_>, others: Word<'_>| {
@@ -177,13 +222,13 @@ fn other_groups(lines: [&Labelled<'_>; 2]) -> Option<String> {
     // The pattern `group` is only for lines that other patterns match.
     let kind = if lines[0].fact.is_matched { "group" } else { "cluster" };
     let advice = advice(kind, lines, &differ).filter(|_| lines[0].fact.group.is_none())?;
-    Some(format!("Raft groups: {advice}. If not, give such a pattern that finds the same text in all lines"))
+    Some(format!("Raft groups: {advice}. {OR_ONE_TEXT}"))
 }
 
 fn other_tests(lines: [&Labelled<'_>; 2]) -> Option<String> {
     let is_test = |word: Word<'_>| names_a_test(word.text) || letters(word.key) == "test";
     let advice = advice("cluster", lines, &|own, others| is_test(own) && is_test(others))?;
-    Some(format!("tests: {advice}. If not, give such a pattern that finds the same text in all lines"))
+    Some(format!("tests: {advice}. {OR_ONE_TEXT}"))
 }
 
 /// Names the first two words that `differ` accepts and that only one of the lines has, and a pattern that finds them.

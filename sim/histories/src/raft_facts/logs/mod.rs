@@ -36,7 +36,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub use self::ambiguities::{Ambiguities, Wins};
+pub use self::ambiguities::{Ambiguities, InCluster};
 use self::clusters::{Ids, Span};
 pub use self::order::{Fall, Order, first_fall};
 use self::speakers::Sources;
