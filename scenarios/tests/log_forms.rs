@@ -228,6 +228,8 @@ fn an_unknown_runner_gets_the_pattern_for_its_tests() {
             1,
             "two leaders",
         ),
+        (&[&format!("x: {one}; {other}; # tests 2")], 6, "x:5 tells of several"),
+        (&[&format!("x: {one}; {other}; Tests run: 2, Failures: 0")], 6, "x:5 tells of several"),
         (&[&format!("x: running 1 test; {one}; {other}")], 1, "two leaders"),
         (&[&format!("x: {one}; raft_test.go:12: the latest of test-db in /tmp/TestA; {other}")], 1, "two leaders"),
         (&[&format!("x: === RUN A; {one}; ### partition; {other}")], 1, "two leaders"),

@@ -61,8 +61,7 @@ pub(super) fn begins_with_sign(line: &[u8]) -> Option<&[u8]> {
 pub(super) fn sign(line: &str, last_fact: &str) -> Option<Sign> {
     let (mut pattern, mut is_several) = (None, ends_package_of_go(line));
     for word in words(line) {
-        let is_count = matches!(word.text, "tests" | "passed" | "passing" | "examples");
-        is_several |= is_count && word.key.parse::<u32>().is_ok_and(|count| count > 1);
+        is_several |= counts_tests(word, line);
         pattern = pattern.or_else(|| pattern_for(word, line).filter(|_| !last_fact.contains(word.text)));
     }
     if is_several {
@@ -74,6 +73,15 @@ pub(super) fn sign(line: &str, last_fact: &str) -> Option<Sign> {
         false => start.replace('*', r"\*").replace('+', r"\+"),
     });
     Some(Sign::Boundary(start.or(pattern)?.into()))
+}
+
+/// True for the second word of `2 tests` or `tests 2`, and of the like.
+fn counts_tests(word: Word<'_>, line: &str) -> bool {
+    let is_plural = |number: &str| number.parse::<u32>().is_ok_and(|count| count > 1);
+    let is_after_noun =
+        matches!(word.key, "tests" | "Tests" | "cases") || word.key == "run" && line.contains("Tests run");
+    matches!(word.text, "tests" | "passed" | "passing" | "examples") && is_plural(word.key)
+        || is_after_noun && is_plural(word.text)
 }
 
 /// If runners print such a `word`, a pattern that finds it in the lines of all tests.

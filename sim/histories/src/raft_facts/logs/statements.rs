@@ -74,7 +74,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// The same, with what a checker adds to each fact. It adds only to those of patterns, so it gets no other whole one.
+    /// The same, with what a checker adds to each fact. Whole facts in our own format need nothing added.
     pub fn completed(self) -> impl Iterator<Item = Statement> + 'a {
         let mut checker = self.checker();
         self.statements().map(move |mut statement| {
