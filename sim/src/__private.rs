@@ -82,6 +82,17 @@ pub fn may_skip_busy_wait() -> bool {
     RunContext::with(|context| context.busy_waits.may_skip())
 }
 
+/// Lets `is_void` decide, when the current run of real servers has ended, whether it must begin again.
+pub fn review_run_with(is_void: fn() -> bool) {
+    RunContext::with(|context| context.review = Some(is_void));
+}
+
+/// True if nobody waits for the result of the current run.
+#[must_use]
+pub fn is_abandoned() -> bool {
+    sim_engine::base::Interest::is_lost_here()
+}
+
 /// The server that leads in the current run, by the facts in its log lines.
 #[must_use]
 pub fn stated_leader() -> Option<NodeId> {

@@ -190,7 +190,59 @@ fn a_storm_ends_with_who_sends_what() {
     describe(&project, "storm", &format!("storm_after = 300\n{LIGHT}"));
     let text = fuzz(&project, "--count 1", 3);
     assert_has(&text, "runaway…a storm of messages…n1 to n2:7000: …Datagram, such as again?");
-    assert_has(&text, "n2:7000 to n1: …Datagram, such as no");
+    assert_has(&text, "n2:7000 to n1: …Datagram, such as no…raise storm_after");
+}
+
+#[test]
+fn a_storm_does_not_hide_lost_writes() {
+    let Some(project) = project() else { return };
+    // The last request before the final reads comes before the storm.
+    let faults = "storm_after = 100\nfaults = { runs = 'light', classes = [], duration = '10s' }";
+    for (habit, code, expected) in [
+        ("late-storm-forget", 1, "linearizability…had already failed runaway: …a storm of messages"),
+        ("late-storm-refuse", 3, "a storm of messages…The data was not read"),
+    ] {
+        describe_with_few_requests(&project, habit, faults);
+        let text = fuzz(&project, "--count 1", code).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_has(&text, expected);
+        assert!(!text.contains("raise storm_after") && !text.contains("thresholds"), "{text}");
+    }
+}
+
+#[test]
+fn tracebacks_are_counted_and_fail_a_run_on_request() {
+    let Some(project) = project() else { return };
+    describe(&project, "raise", LIGHT);
+    fuzz(&project, "--count 1 --shard 0/1 --out shards", 0);
+    assert_has(&project.run("./raft-sim merge shards", 0), "tracebacks … times: KeyError: #");
+    describe(&project, "raise", &format!("fail_on = ['KeyError']\n{LIGHT}"));
+    assert_has(&fuzz(&project, "--count 1", 4), "the server prints \"KeyError\"…fail_on…| KeyError: ");
+    describe(&project, "raise", &format!("fail_on = ['']\n{LIGHT}"));
+    assert_has(&fuzz(&project, "--count 1", 2), "fail_on: each element must be one line");
+}
+
+#[test]
+fn an_endless_loop_of_errors_is_a_stall_that_begins_with_its_line() {
+    let Some(project) = project() else { return };
+    describe(&project, "babble", LIGHT);
+    assert_has(&fuzz(&project, "--count 1", 3), "stalled…times like n1: KeyError…The last news…Their threads");
+}
+
+#[test]
+fn the_exit_code_of_a_panic_fails_a_shutdown_whatever_the_server_prints() {
+    let Some(project) = project() else { return };
+    for (habit, code) in [("quit-101", 4), ("quit-2", 4), ("quit-134", 4), ("quit-1", 0), ("quit-143", 0)] {
+        describe(&project, habit, &KILL.replace("process_crash", "rolling_upgrade"));
+        assert_eq!(fuzz(&project, "--count 1", code).contains("It was shutting down"), code == 4);
+    }
+}
+
+#[test]
+fn sigterm_ends_a_slow_run_with_the_summary() {
+    let Some(project) = project() else { return };
+    describe(&project, "crawl", LIGHT);
+    let command = "timeout --preserve-status 2 ./raft-sim fuzz --cluster chatty.toml --seeds 1..3 --jobs 1";
+    assert_has(&project.run(command, 6), "a signal has interrupted the campaign after 0 seeds");
 }
 
 #[test]
@@ -338,9 +390,9 @@ fn a_shard_notices_a_new_build_of_a_server_behind_a_shell() {
 #[test]
 fn a_campaign_is_incomplete_if_every_run_ends_at_a_known_limit_of_the_simulator() {
     let Some(project) = project() else { return };
-    let file = "nodes = 1\ncommand = 'sh -c \"while :; do :; done\"'\ntimeout = '1s'\nlongest_computation = '100ms'\n\
+    let file = "nodes = 1\ncommand = 'sh -c \"while :; do i=$((i+1)); done\"'\ntimeout = '100ms'\nlongest_computation = '100ms'\n\
         workload = { protocol = 'redis', port = 1 }";
     fs::write(project.folder.join("chatty.toml"), file).expect("the folder is writable");
-    fuzz(&project, "--count 2 --out known", 6);
-    assert_has(&fuzz(&project, "--count 2 --known known", 6), "every run has ended without a verdict");
+    fuzz(&project, "--count 1 --out known", 6);
+    assert_has(&fuzz(&project, "--count 1 --known known", 6), "every run has ended without a verdict");
 }

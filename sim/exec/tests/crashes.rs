@@ -39,7 +39,7 @@ fn an_uncaught_exception_during_a_shutdown_fails_the_run() {
 }
 
 #[test]
-fn a_server_that_only_logs_a_trace_passes_with_any_exit_code() {
+fn a_server_that_only_logs_a_trace_may_exit_with_an_error() {
     if !sim_exec::is_available() {
         return;
     }

@@ -38,13 +38,23 @@ fn a_server_that_spins_for_ever_is_seldom_woken() {
 }
 
 #[test]
-fn a_spin_that_counts_is_a_limit() {
+fn a_spin_that_counts_has_the_same_rounds_however_soon_it_is_noticed() {
     if !sim_exec::is_available() {
         return;
     }
-    let program = CProgram { keys: "longest_computation = '1s'", ..CProgram::compile("simulated/limits.c") };
-    let failure = program.simulate_once("counter", "", 0).failure;
-    assert!(failure.starts_with("simulator_limit: ") && failure.contains("raise longest_computation"), "{failure}");
+    // Each seed has other machines, so the second learns nothing from the first.
+    let [late, soon] = [("", 0), ("longest_computation = '50ms'", 1)].map(|(keys, seed)| {
+        CProgram { keys, ..CProgram::compile("simulated/limits.c") }.simulate("counts-to-flag", "", seed).output()
+    });
+    assert!(late == soon && late[0].starts_with("set after "), "{late:?} {soon:?}");
+}
+
+#[test]
+fn a_long_computation_takes_no_time_although_it_looks_like_a_spin() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(CProgram::compile("simulated/limits.c").simulate_once("long-computation", "", 0).output(), ["0 ms"]);
 }
 
 #[test]

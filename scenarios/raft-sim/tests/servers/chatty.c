@@ -27,7 +27,7 @@ static void ask(int peer, long length) {
     recv(peer, answer, sizeof answer, MSG_DONTWAIT);
 }
 
-static int is_busy;
+static int is_busy, is_forgetful;
 
 /* The first machine sends large messages for some rounds, which are no storm. It may say so, and refuse requests. */
 static void toil(int peer, long rounds) {
@@ -54,7 +54,8 @@ static void *chat(void *is_first) {
     int peer = socket(AF_INET, SOCK_DGRAM, 0);
     if (is_first) {
         usleep(has("late") ? 200000 : 20000);
-        while (has("storm")) ask(peer, 6), usleep(20);
+        if (has("forget")) is_forgetful = 1;
+        while (has("storm")) ask(peer, 6), usleep(20), is_busy = has("refuse");
         for (int i = 0; has("transfer") && i < 1000; i++) ask(peer, 2000), usleep(20);
         for (int i = 0; has("heartbeat") && i < 1000; i++) ask(peer, 6), usleep(300);
         if (has("toil")) toil(peer, has("endless") ? 1L << 60 : 9000);
@@ -72,10 +73,13 @@ static void *chat(void *is_first) {
     }
 }
 
+static void quit(int signal) { _exit(atoi(strchr(habit, '-') + 1)); }
+
 int main(int count, char **words) {
     habit = words[2];
     second = (struct sockaddr_in){AF_INET, htons(7000), {inet_addr("10.0.0.2")}};
     signal(SIGPIPE, SIG_IGN);
+    if (has("quit-")) signal(SIGTERM, quit);
     save("probe"), unlink("probe");
     if (access("values", F_OK)) dprintf(1, "the disk is empty\n");
     if (has("apply")) dprintf(2, "raft-fact: applied index=0 :end\nraft-fact: leader term=%s :end\n", words[1]);
@@ -104,6 +108,9 @@ int main(int count, char **words) {
         }
         for (int i = 0; has("replicate") && i < 12; i++) ask(peer, 6);
         if (has("lie")) values[key] = 990000099;
+        if (is_forgetful) memset(values, 0, sizeof values);
+        if (has("raise")) dprintf(2, "Traceback (most recent call last):\n  File \"a.py\", line 9\nKeyError: %ld\n", key);
+        while (has("babble")) dprintf(2, "KeyError: %ld\n", key);
         dprintf(client, "HTTP/1.1 %d X\r\nConnection: close\r\n\r\n%ld", values[key] ? 200 : 404, values[key]);
         close(client);
         /* Each step of the run now takes long. */

@@ -19,6 +19,11 @@ impl Interest {
         SERVED.with_borrow_mut(|served| served.push(self.clone()));
     }
 
+    /// Those that this thread serves.
+    pub(crate) fn served_here() -> Vec<Self> {
+        SERVED.with_borrow(Vec::clone)
+    }
+
     pub fn lose(&self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -90,6 +90,9 @@ impl Description {
         within("nodes", self.nodes, 1..=MAX_SERVERS)?;
         self.storm_after.map_or(Ok(()), |count| within("storm_after", count, 100..=1_000_000_000))?;
         super::goals::check(&self.goal)?;
+        if !self.fail_on.iter().all(|text| super::goals::is_line(text)) {
+            return Err("fail_on: each element must be one line of text".to_owned());
+        }
         if let Some(raft) = &self.raft {
             raft.add_to(&mut Deployment::default())?;
             raft.log_file.iter().try_for_each(|path| placeholders("raft.log_file", path, &Machine::NAMES, &[]))?;

@@ -26,7 +26,6 @@ impl Goal {
     }
 
     fn problem(&self) -> Option<&'static str> {
-        let is_line = |text: &str| !text.trim().is_empty() && !text.contains('\n');
         let is_relative = |path: &str| path.split('/').all(|name| !["", ".", "..", "{data}"].contains(&name));
         match (&self.log, &self.file) {
             _ if !is_line(&self.name) => Some("its name must be one line of text"),
@@ -37,6 +36,10 @@ impl Goal {
             _ => Some("it needs exactly one of log and file"),
         }
     }
+}
+
+pub(super) fn is_line(text: &str) -> bool {
+    !text.trim().is_empty() && !text.contains('\n')
 }
 
 pub(super) fn check(goals: &[Goal]) -> Result<(), String> {

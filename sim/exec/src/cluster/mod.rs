@@ -146,6 +146,9 @@ pub(crate) struct Description {
     pub(crate) check: Vec<OwnCheck>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) goal: Vec<Goal>,
+    /// A run fails if a server prints a line that has one of these texts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) fail_on: Vec<String>,
     #[serde(default)]
     pub(crate) faults: Faults,
     /// What the file [opts out of](sim::Scenario::without).

@@ -9,8 +9,6 @@ use super::{Limit, Registers, Stop, Tracee};
 const INT3: u8 = 0xcc;
 /// Set in `eflags` if a trap has come between two rounds of a string instruction.
 const RESUME_FLAG: u64 = 1 << 16;
-/// The debug register that enables the four watchpoints.
-const CONTROL: usize = 7;
 
 /// Something at which a thread stops.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -156,12 +154,9 @@ impl Debuggee<'_> {
         self.after_trap(mask)
     }
 
-    /// Linux unblocks `SIGTRAP` at a trap. `mask` is what the thread has blocked before.
+    /// `mask` is what the thread has blocked before.
     fn after_trap(&self, mask: u64) -> Result<Progress, Limit> {
-        const BIT: u64 = 1 << (libc::SIGTRAP - 1);
-        if mask & BIT != 0 && self.tracee.signal_mask()? == mask & !BIT {
-            self.tracee.set_signal_mask(mask)?;
-        }
+        self.tracee.block_trap_again(mask)?;
         let watched = self.tracee.fired_watches();
         if watched != 0 {
             self.tracee.set_debug_register(Tracee::DEBUG_STATUS, 0)?;
@@ -201,11 +196,7 @@ impl Tracee {
             let (access, size) = (if with_reads { 0b11 } else { 0b01 }, if length == 8 { 0b10 } else { length - 1 });
             control |= 1 << (2 * slot) | (size << 2 | access) << (16 + 4 * slot);
         }
-        self.set_debug_register(CONTROL, control)
-    }
-
-    fn set_debug_register(self, number: usize, value: u64) -> Result<(), Limit> {
-        ptrace::write_user(self.0, Self::debug_register(number), value as i64).map_err(Limit::of("set a watchpoint"))
+        self.set_debug_register(Self::DEBUG_CONTROL, control)
     }
 
     /// The registers of x87 and SSE, as the instruction `fxsave` stores them.

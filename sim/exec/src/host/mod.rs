@@ -23,8 +23,9 @@
 //! | Clocks, which programs read without a call | `shared.rs` replaces the code that does so |
 //! | The instructions `rdtsc` and `cpuid` | they are made to fault, and `instructions.rs` emulates them |
 //! | A seccomp filter around the tracer | `filters.rs` |
-//! | How long a thread spins without a call | `spin.rs` |
+//! | How long a thread spins without a call | `spin.rs`, and `breakpoints.rs` for loops that count |
 
+mod breakpoints;
 #[cfg(feature = "tools")]
 pub(crate) mod debugging;
 mod filters;
@@ -41,13 +42,14 @@ mod tracee;
 mod tracer;
 mod trapping;
 
+pub(crate) use self::breakpoints::Breakpoints;
 pub(crate) use self::instructions::emulate_instruction;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::regions::Region;
 pub(crate) use self::sandbox::{MAX_STACK_BYTES, STACK_BYTES, Sandbox};
 use self::shared::SHARED_FD;
 pub(crate) use self::shared::SharedPages;
-pub(crate) use self::spin::run;
+pub(crate) use self::spin::{Sighting, run};
 pub(crate) use self::tracee::{Caller, Registers, Stop, Tracee, arguments};
 
 /// Something that the simulator cannot do. It ends the run, and is no fault of the server.

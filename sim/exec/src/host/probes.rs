@@ -86,7 +86,8 @@ pub(crate) fn program() -> Probe {
 pub(crate) fn watchpoints() -> Probe {
     with_program(|tracee| {
         let watch = Trap::Watch { at: tracee.registers()?.rsp - 8, length: 8, with_reads: false };
-        match (Debuggee { tracee, run: &|| super::run(tracee, 0, (1_000_000_000, false), &|| {}) }).advance(&[watch])? {
+        let gives_up = |_| Err(Limit("a program does not reach its watchpoint".to_owned()));
+        match (Debuggee { tracee, run: &|| super::run(tracee, 0, (u64::MAX, false), &gives_up) }).advance(&[watch])? {
             Reached::Traps(_) => Ok(()),
             Reached::EndOfTurn(_) => Err(Limit("a watchpoint has not fired".to_owned())),
         }

@@ -2,8 +2,10 @@
 //!
 //! A thread that has run for long is stopped and stepped: the processor's trap flag stops it after each instruction. If its registers repeat, it is in a loop that changes nothing, so the
 //! number of rounds does not matter. It is then parked at the smallest state of the round, a place that does not depend on real
-//! time. Otherwise it goes on, and has noticed nothing.
+//! time. Otherwise the caller learns an address in its loop. The thread goes on, and has noticed nothing.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use nix::sys::ptrace::{self, regset::NT_PRFPREG};
@@ -20,22 +22,37 @@ const FEWEST_STEPS: u64 = 200;
 const MAX_STEPS: u64 = 100_000;
 const NS_PER_STEP: u64 = 32_000;
 
-/// A thread that has run for this long is worth a note.
-const LONG_NS: u64 = 5_000_000_000;
+/// The address of a loop is found in so many steps. That is as many as the first of these two further looks has.
+const STEPS_FOR_ADDRESS: usize = 12_000;
+const LOOKS_FOR_ADDRESS_NS: [u64; 2] = [384_000_000, 768_000_000];
 
 /// The registers, with `rip` first, and the word in memory that the last instruction has counted in.
 type State = [u64; 19];
+/// The place of `rsp` in a [`State`].
+const RSP: usize = 5;
 
-/// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked in a spin. It may use
-/// `longest_ns` of CPU time. `expects_spin` changes only how soon a spin is noticed. `is_slow` is called with the
-/// thread stopped, once that has run for seconds.
+/// What a look has shown of a thread whose registers do not repeat.
+#[derive(Clone, Copy)]
+pub(crate) struct Sighting {
+    /// The CPU time of its turn so far.
+    pub(crate) used_ns: u64,
+    /// An instruction that it executes in each round of a loop. It does not depend on where the look began.
+    pub(crate) address: Option<u64>,
+    /// True if the previous look has found the same address. The loop has then had several 100,000 rounds.
+    pub(crate) persists: bool,
+}
+
+/// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked in a spin.
+/// `expects_spin` changes only how soon a spin is noticed. `judge` is called with the thread stopped, after each look
+/// that finds no spin. One such look comes after `longest_ns` of CPU time.
 pub(crate) fn run(
     tracee: Tracee,
     signal: i32,
     (longest_ns, expects_spin): (u64, bool),
-    is_slow: &dyn Fn(),
+    judge: &dyn Fn(Sighting) -> Result<(), Limit>,
 ) -> Result<Option<Stop>, Limit> {
-    let (mut began_ns, mut look_ns) = (None, if expects_spin { FIRST_LOOK_NS } else { FIRST_LOOK_WITHOUT_SPINS_NS });
+    let mut look_ns = longest_ns.min(if expects_spin { FIRST_LOOK_NS } else { FIRST_LOOK_WITHOUT_SPINS_NS });
+    let (mut began_ns, mut last_address) = (None, None);
     trapping::begin();
     tracee.resume(libc::PTRACE_CONT, signal)?;
     loop {
@@ -49,25 +66,23 @@ pub(crate) fn run(
         if !is_first && is_zombie(tracee) {
             return Ok(Some(Stop::Ended(if signal == 0 { libc::SIGKILL } else { signal })));
         }
-        if used_ns > longest_ns {
-            // The report needs its registers.
+        if sim::__private::is_abandoned() {
             tracee.signal(libc::SIGSTOP);
-            tracee.wait()?;
-            return Err(Limit(format!(
-                "a thread has run for {} ms without a system call, in a computation or a spin that cannot be parked. If it \
-                 needs longer, raise longest_computation\nNo other thread runs meanwhile. So if it waits for one in a \
-                 loop that counts, or in an interpreter, give that loop a sleep or a yield.",
-                longest_ns / 1_000_000
-            )));
+            return tracee.wait().and(Err(Limit("nobody waits for this run".to_owned())));
         }
         if used_ns >= look_ns {
-            look_ns *= 4;
-            match look(tracee, (FEWEST_STEPS + used_ns / NS_PER_STEP).min(MAX_STEPS) as usize)? {
+            let steps = (FEWEST_STEPS + look_ns / NS_PER_STEP).min(MAX_STEPS) as usize;
+            let address = match look(tracee, if used_ns < longest_ns { steps } else { steps.max(STEPS_FOR_ADDRESS) })? {
                 Look::Spins => return Ok(None),
                 Look::Stopped(stop) => return Ok(Some(stop)),
-                Look::Works if used_ns >= LONG_NS => is_slow(),
-                Look::Works => {}
-            }
+                Look::Works(address) => address,
+            };
+            let persists = std::mem::replace(&mut last_address, address) == address;
+            judge(Sighting { used_ns, address, persists })?;
+            let further = LOOKS_FOR_ADDRESS_NS.into_iter().chain([longest_ns]).filter(|at_ns| *at_ns > look_ns);
+            look_ns = further.fold(4 * look_ns, u64::min);
+            // The steps have used CPU time too.
+            began_ns = Some(self::cpu_ns(tracee).saturating_sub(used_ns));
             tracee.resume(libc::PTRACE_CONT, 0)?;
         }
     }
@@ -85,7 +100,8 @@ fn is_zombie(tracee: Tracee) -> bool {
 
 enum Look {
     Spins,
-    Works,
+    /// With the address of its loop, if it has one.
+    Works(Option<u64>),
     Stopped(Stop),
 }
 
@@ -97,7 +113,7 @@ fn look(tracee: Tracee, most_steps: usize) -> Result<Look, Limit> {
         Stop::Trap => {
             let at = tracee.registers()?;
             tracee.set_registers(&Registers { orig_rax: u64::MAX, rax: at.orig_rax, rip: at.rip - 2, ..at })?;
-            tracee.run_until(Stop::Signal(libc::SIGSTOP)).map(|()| Look::Works)
+            tracee.run_until(Stop::Signal(libc::SIGSTOP)).map(|()| Look::Works(None))
         }
         // The signal is dropped when it arrives.
         stop => Ok(Look::Stopped(stop)),
@@ -112,7 +128,7 @@ fn park(tracee: Tracee, most_steps: usize) -> Result<Look, Limit> {
     while !repeats(&seen) {
         match step(tracee, &mut registers)? {
             ControlFlow::Break(look) => return Ok(look),
-            ControlFlow::Continue(_) if seen.len() > most_steps => return Ok(Look::Works),
+            ControlFlow::Continue(_) if seen.len() > most_steps => return Ok(Look::Works(address_of_loop(&seen))),
             ControlFlow::Continue(state) => seen.push(state),
         }
     }
@@ -122,6 +138,13 @@ fn park(tracee: Tracee, most_steps: usize) -> Result<Look, Limit> {
         }
     }
     Ok(Look::Spins)
+}
+
+/// Of the instructions that come in each quarter of the steps, the first one in the outermost function.
+fn address_of_loop(seen: &[State]) -> Option<u64> {
+    let quarters = seen.get(..STEPS_FOR_ADDRESS)?.chunks(STEPS_FOR_ADDRESS / 4);
+    let places = quarters.map(|states| BTreeSet::from_iter(states.iter().map(|state| (Reverse(state[RSP]), state[0]))));
+    places.reduce(|common, more| &common & &more)?.first().map(|(_, rip)| *rip)
 }
 
 /// Executes one instruction, and updates `registers`. It breaks if the look ends here.
@@ -136,7 +159,7 @@ fn step(tracee: Tracee, registers: &mut Registers) -> Result<ControlFlow<Look, S
     let code: [u8; 10] = tracee.memory().array(registers.rip).unwrap_or([PUSHF; 10]);
     let prefixes = code.iter().take_while(|byte| matches!(byte, 0x66 | 0x40..=0x4f)).count();
     if matches!(code[prefixes..], [0x0f, 0x05, ..] | [PUSHF | POPF | IRET | INT3, ..]) {
-        return Ok(ControlFlow::Break(Look::Works));
+        return Ok(ControlFlow::Break(Look::Works(None)));
     }
     tracee.resume(libc::PTRACE_SINGLESTEP, 0)?;
     match tracee.wait()? {

@@ -44,6 +44,8 @@ pub(crate) struct Tracee(pub(super) Pid);
 impl Tracee {
     /// The debug register that says why a thread has trapped.
     pub(super) const DEBUG_STATUS: usize = 6;
+    /// The one that enables the four watchpoints.
+    pub(super) const DEBUG_CONTROL: usize = 7;
 
     pub(crate) fn memory(self) -> Memory {
         Memory(self.0)
@@ -67,7 +69,17 @@ impl Tracee {
         (std::mem::offset_of!(libc::user, u_debugreg) + 8 * number) as ptrace::AddressType
     }
 
-    /// A bit for each of a debugger's watchpoints that the last instruction has touched.
+    pub(super) fn set_debug_register(self, number: usize, value: u64) -> Result<(), Limit> {
+        ptrace::write_user(self.0, Self::debug_register(number), value as i64).map_err(Limit::of("set a watchpoint"))
+    }
+
+    /// Linux unblocks `SIGTRAP` at a trap. `mask` is what the thread has blocked before.
+    pub(super) fn block_trap_again(self, mask: u64) -> Result<(), Limit> {
+        const BIT: u64 = 1 << (libc::SIGTRAP - 1);
+        if mask & BIT != 0 && self.signal_mask()? == mask & !BIT { self.set_signal_mask(mask) } else { Ok(()) }
+    }
+
+    /// A bit for each watchpoint or breakpoint in a debug register that the last instruction has touched.
     pub(super) fn fired_watches(self) -> u64 {
         ptrace::read_user(self.0, Self::debug_register(Self::DEBUG_STATUS)).map_or(0, |status| status as u64 & 0xf)
     }

@@ -3,6 +3,8 @@
 //! Such a thread *rests* after each round of its loop, for as long as it has polled so far. A round ends
 //! when it makes the same call from the same place again. A rest ends early if anything else has happened on the
 //! machine, so only the thread's own deadlines are late, by at most [one step](super::Hardware::busy_wait_step_ns).
+//!
+//! A thread that prints without ever waiting is probably in a loop of errors. It rests too, after every few lines.
 
 use std::collections::BTreeSet;
 
@@ -27,6 +29,11 @@ const MEMORY_FACTOR: u64 = 8;
 const MEMORY_IN_STEPS: u64 = 100;
 /// After a stall, a thread may make this many polls without a rest. It may have been working between them.
 const MAX_UNSKIPPED: u32 = 100_000;
+/// A thread may print so many lines without a wait. It then rests after every `LINES_OF_ROUND`, for at most so many
+/// steps.
+const MAX_LINES: u32 = 10_000;
+const LINES_OF_ROUND: u32 = 32;
+const STEPS_AFTER_LINES: u64 = 10;
 
 #[derive(Default)]
 pub(super) struct Polls {
@@ -48,6 +55,10 @@ pub(super) struct Polls {
     activity: u64,
     /// Some registers at its last emulated instruction.
     at_instruction: [u64; 8],
+    /// The lines that it has printed since it has last waited, without those of rounds that are over.
+    lines: u32,
+    /// When they reached [`MAX_LINES`].
+    lines_since_ns: u64,
 }
 
 impl Kernel {
@@ -61,7 +72,7 @@ impl Kernel {
         match (answer, call.number) {
             (Ok(Outcome::Waits(Wait { on: On::Sync { .. }, .. })), _) => polls.count = 0,
             (Ok(Outcome::Waits(wait)), _) if wait.until_ns >= call.since_ns + NAP_NS => {
-                (polls.count, polls.is_busy) = (0, false);
+                (polls.count, polls.is_busy, polls.lines) = (0, false, 0);
             }
             (Ok(Outcome::Waits(Wait { on: On::Futex { .. }, .. })), _)
             | (Err(Error::Code(Errno::EAGAIN)), _)
@@ -76,6 +87,26 @@ impl Kernel {
             _ => polls.count = 0,
         }
         self.activity += 1;
+    }
+
+    /// Called after a call in which a thread has printed `count` lines.
+    pub(super) fn note_lines(&mut self, id: Id, count: u32) {
+        let (now_ns, activity, step_ns) = (self.now_ns, self.activity, self.hardware.busy_wait_step_ns);
+        let Some(polls) = self.threads.get_mut(&id).map(|thread| &mut thread.polls) else { return };
+        if polls.lines < MAX_LINES {
+            polls.lines_since_ns = now_ns;
+        }
+        polls.lines += count;
+        if polls.lines < MAX_LINES + LINES_OF_ROUND {
+            return;
+        }
+        let round = std::mem::replace(&mut polls.lines, MAX_LINES) - MAX_LINES;
+        if step_ns == 0 || polls.unskipped < MAX_UNSKIPPED && !sim::__private::may_skip_busy_wait() {
+            polls.unskipped = polls.unskipped.saturating_add(round);
+            return;
+        }
+        (polls.rests_since_ns, polls.activity) = (Some(now_ns), activity);
+        polls.rests_until_ns = now_ns + (now_ns - polls.lines_since_ns).min(STEPS_AFTER_LINES * step_ns);
     }
 
     /// Called when a thread has read the time-stamp counter. Some programs do that for random numbers in all their

@@ -2,7 +2,7 @@
 //!
 //! | Concern | Files |
 //! |---|---|
-//! | Which thread runs, and what each call leads to | `scheduler.rs`, `calls.rs`, `busy_waits.rs` |
+//! | Which thread runs, and what each call leads to | `scheduler.rs`, `calls.rs`, `busy_waits.rs` (loops that poll), `loops.rs` (loops that count) |
 //! | Faults | `sites.rs` (at calls), `backlog.rs` (after a pause), `damage.rs` (in files), `disk_errors.rs` (who has met one) |
 //! | Threads and processes | `processes.rs`, `signals.rs`, `senders.rs` (pending signals), `futex.rs` |
 //! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes), `named_pipes.rs`, `aio.rs` |
@@ -31,6 +31,7 @@ mod futex;
 pub(crate) mod inspection;
 mod interfaces;
 mod locks;
+pub(crate) mod loops;
 mod mappings;
 mod moved;
 mod named_pipes;
@@ -77,6 +78,7 @@ use self::backlog::Backlog;
 use self::channels::Channel;
 use self::descriptors::{FileId, OpenFile};
 use self::locks::Lock;
+use self::loops::Loops;
 use self::mappings::Mappings;
 use self::processes::{Job, Process};
 use self::scheduler::{NEVER, Thread};
@@ -190,6 +192,7 @@ pub(crate) struct Kernel {
     /// The last number that an open file, a channel or a request of [`aio`] has got.
     last_number: u64,
     locks: Vec<Lock>,
+    loops: Loops,
     mappings: Mappings,
     pub(crate) sites: Sites,
     backlog: Backlog,
@@ -252,6 +255,7 @@ impl Kernel {
             channels: BTreeMap::new(),
             last_number: 0,
             locks: Vec::new(),
+            loops: Loops::of_machine(seed),
             mappings: Mappings::default(),
             sites: Sites::default(),
             backlog: Backlog::default(),

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use super::{Id, Kernel, Limit};
-use crate::host::{self, Stop};
+use crate::host::Stop;
 
 /// What happens to a thread.
 #[derive(Clone, Copy)]
@@ -65,12 +65,5 @@ impl Kernel {
         };
         self.account_turn(id);
         stop
-    }
-
-    /// See [`host::run`].
-    pub(crate) fn run_thread(&self, id: Id, signal: i32) -> Result<Option<Stop>, Limit> {
-        let thread = &self.threads[&id];
-        let is_slow = || self.note_slow(id, "has run for seconds without a system call");
-        host::run(thread.tracee, signal, (self.hardware.longest_computation_ns, thread.has_spun), &is_slow)
     }
 }

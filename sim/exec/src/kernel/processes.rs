@@ -350,6 +350,7 @@ impl Kernel {
     pub(super) fn end_process(&mut self, id: Id, ending: Ending) -> Result<(), Limit> {
         let threads = self.threads_of(id);
         self.land(Some(id))?;
+        self.end_loops_of(id, ending);
         self.kill_threads(id);
         self.wake_at_dead_owners();
         self.forget_contexts(id);

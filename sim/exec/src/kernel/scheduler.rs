@@ -179,6 +179,7 @@ impl Kernel {
                 self.threads.iter().filter(|(_, thread)| thread.runs_at_ns() <= self.now_ns).map(|(id, _)| *id),
             );
             if ready.is_empty() {
+                self.end_loops_at_rest();
                 if self.wake_resting() {
                     continue;
                 }
@@ -258,6 +259,7 @@ impl Kernel {
         while self.threads.contains_key(&id) {
             let began_ns = self.now_ns - self.end_rest(id);
             self.sandbox.pages.lend_time(self.now_ns, self.wall_offset_ns);
+            self.watch_loops(id);
             let stop = self.run_to_stop(id, std::mem::take(&mut signal));
             let stop = stop.map_err(|limit| self.with_stack(id, "computes", limit))?;
             self.advance_to(self.sandbox.pages.time_ns());
@@ -293,7 +295,8 @@ impl Kernel {
                 },
                 Some(Stop::Boundary | Stop::Cloned | Stop::Executed) => {}
                 None => {
-                    let until_ns = self.now_ns + (SPIN_NS << self.thread(id).spins);
+                    let rest_ns = self.rest_in_loop().map_err(|limit| self.with_stack(id, "computes", limit))?;
+                    let until_ns = self.now_ns + rest_ns.unwrap_or(SPIN_NS << self.thread(id).spins);
                     let thread = self.thread(id);
                     thread.has_spun = true;
                     (thread.state, thread.spins) =
@@ -337,8 +340,13 @@ impl Kernel {
             return Ok(());
         };
         self.disk.set_time(self.wall_ns());
+        let earlier = self.notices.len();
         let answer = self.dispatch(&call);
         self.watch_for_busy_wait(&call, &answer);
+        let is_line = |notice: &&Notice| matches!(notice, Notice::Line { .. } | Notice::Logged { .. });
+        if let lines @ 1.. = self.notices[earlier..].iter().filter(is_line).count() {
+            self.note_lines(id, lines as u32);
+        }
         match answer {
             Ok(Outcome::Done(result)) => {
                 self.finish(id, result);

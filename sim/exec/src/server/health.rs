@@ -90,23 +90,29 @@ impl Host {
         lines.collect()
     }
 
-    /// Further lines with the last errors of all servers, and then their panics and threads. A server that is down may
-    /// have crashed.
+    /// Further lines with the last errors, panics and exceptions of all servers.
+    pub(super) fn clues(&self) -> String {
+        let clues = self.services.iter().map(|Service { role, output, job, .. }| {
+            output.errors.text(&role.name) + &job.map_or(String::new(), |_| output.earlier_panic(&role.name))
+        });
+        clues.collect()
+    }
+
+    /// Further lines with the threads of all servers. A server that is down may have crashed.
     pub(super) fn stacks(&self) -> String {
-        let errors = self.services.iter().map(|service| service.output.errors.text(&service.role.name));
         let of_services = self.services.iter().map(|service| match service.job {
-            Some(job) => service.output.earlier_panic(&service.role.name) + &self.kernel.stacks_of(job),
+            Some(job) => self.kernel.stacks_of(job),
             None => stacks::describe(service.crash.as_ref().and_then(Crash::shown).as_slice()),
         });
-        errors.chain(of_services).collect()
+        of_services.collect()
     }
 
     /// For the report of a cluster that is not ready or serves no requests: what has happened to them and to each
-    /// process, and then the stacks.
-    pub(super) fn last_news(&self) -> Option<String> {
+    /// process, and the stacks.
+    pub(super) fn last_news(&self) -> Option<[String; 2]> {
         // The condition of a cluster that is not ready has the other news.
         if self.phase == Phase::Starting {
-            return Some(self.stacks()).filter(|stacks| !stacks.is_empty());
+            return Some([self.clues(), self.stacks()]);
         }
         // Checks run only after the cluster has served requests. A client machine has nothing else to tell.
         if self.commands.has_failed_check() || self.services.is_empty() && self.clients.last_error.is_empty() {
@@ -120,6 +126,6 @@ impl Host {
             let state = format!("{} {}", service.role.name, if service.job.is_some() { "runs" } else { "is down" });
             service.output.after(&state).lines().next().unwrap_or_default().to_owned()
         });
-        Some([requests].into_iter().chain(processes).collect::<Vec<_>>().join(", ") + &self.stacks())
+        Some([[requests].into_iter().chain(processes).collect::<Vec<_>>().join(", ") + &self.clues(), self.stacks()])
     }
 }

@@ -420,7 +420,9 @@ impl Host {
         match self.services.iter().find(|service| service.job.is_some()) {
             Some(_) if self.kernel.now_ns() < until_ns => {}
             Some(service) => {
-                return Err(Stop::Failure(service.problem(&self.place.name()).unwrap_or_default() + &self.stacks()));
+                return Err(Stop::Failure(
+                    service.problem(&self.place.name()).unwrap_or_default() + &self.clues() + &self.stacks(),
+                ));
             }
             None => {
                 self.phase = Phase::Stopped;
@@ -488,11 +490,19 @@ impl Host {
                     fact.log(&(prefix + &text));
                     let now_ns = self.kernel.now_ns();
                     self.output_of(job).into_iter().for_each(|output| output.add_line(&text, is_error, now_ns));
+                    if let Some(service) = self.services.iter_mut().find(|service| service.job == Some(job)) {
+                        if !text.is_empty() {
+                            service.output.count_trace();
+                        }
+                        service.check_line(&text, &self.place.cluster.0)?;
+                    }
                     self.raft_lines.take(job, text, is_cut, &self.services);
                 }
             }
             Notice::Logged { job, text, is_cut } => {
                 sometimes_named(true, LOGGED);
+                let service = self.services.iter().find(|service| service.job == Some(job));
+                service.map_or(Ok(()), |service| service.check_line(&text, &self.place.cluster.0))?;
                 self.raft_lines.take(job, text, is_cut, &self.services);
             }
             Notice::Text { job, sink, text } => {

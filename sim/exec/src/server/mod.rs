@@ -323,7 +323,7 @@ impl Subject for Server {
     }
 
     fn waiting_tasks(&self) -> Vec<String> {
-        self.host.iter().filter_map(Host::last_news).collect()
+        self.host.iter().filter_map(Host::last_news).flatten().collect()
     }
 
     fn deadline_ns(&self) -> Option<u64> {

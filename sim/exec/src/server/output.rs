@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use sim::subject::servers::in_crash_site;
+use sim::subject::servers::{count_trace, in_crash_site};
 
 use super::causes::{self, Trace};
 use super::last_errors::LastErrors;
@@ -16,6 +16,8 @@ const SHOWN: usize = 8;
 const SHOWN_OF_CAUSE: usize = 24;
 /// So many lines are kept. After the cause, Go may print the stacks of all goroutines.
 const KEPT: usize = 10_000;
+/// A stack trace is counted if it has at most so many lines.
+const LONGEST_TRACE: usize = 500;
 /// A process that goes on printing for longer than this after it has logged a trace has survived that error.
 const TIME_TO_GIVE_UP_NS: u64 = 1_000_000_000;
 /// Signatures and the search for causes use so many characters of a line.
@@ -31,6 +33,8 @@ pub(super) struct Output {
     refusals: VecDeque<String>,
     pub(super) reports: Reports,
     pub(super) errors: LastErrors,
+    /// How many stack traces it has printed, and the message of the last.
+    traces: (u64, String),
     /// What [`note_end`](Self::note_end) has found.
     cause: Option<Cause>,
 }
@@ -46,6 +50,10 @@ struct Line {
 }
 
 impl Line {
+    fn plain(&self) -> &str {
+        self.plain.as_deref().unwrap_or(&self.text)
+    }
+
     fn whole(&self) -> &str {
         self.long.as_deref().unwrap_or(&self.text)
     }
@@ -88,6 +96,16 @@ impl Output {
         }
     }
 
+    /// Called after each line of a server. Counts the stack trace that this line reveals, if any.
+    pub(super) fn count_trace(&mut self) {
+        let Some(newest) = self.lines.back() else { return };
+        let recent = self.lines.iter().rev().take(LONGEST_TRACE).filter(|line| line.is_error == newest.is_error);
+        if let Some(message) = causes::message_of_new_trace(recent.map(Line::plain)) {
+            count_trace(&causes::without_varying_parts(message));
+            self.traces = (self.traces.0 + 1, message.to_owned());
+        }
+    }
+
     /// The first report of a sanitizer, or else why the process has ended.
     pub(super) fn cause(&self) -> Option<&Cause> {
         self.reports.found.as_ref().or(self.cause.as_ref())
@@ -117,7 +135,7 @@ impl Output {
     fn recent_lines(&self) -> Vec<&str> {
         let last_ns = self.lines.back().map_or(0, |line| line.at_ns);
         let recent = self.lines.iter().filter(|line| last_ns <= line.at_ns + TIME_TO_GIVE_UP_NS);
-        recent.map(|line| line.plain.as_deref().unwrap_or(&line.text)).filter(|line| !line.is_empty()).collect()
+        recent.map(Line::plain).filter(|line| !line.is_empty()).collect()
     }
 
     /// Searches the standard error, or the standard output.
@@ -131,11 +149,19 @@ impl Output {
         Some(Cause { kind: trace.kind(), message: trace.message().to_owned(), ..cause })
     }
 
-    /// Further lines with the last panic of a process that has not ended of it. `name` stands for the process.
+    /// Further lines with the last panic of a process that has not ended of it, or else with the last exception that it
+    /// has logged. `name` stands for the process.
     pub(super) fn earlier_panic(&self, name: &str) -> String {
         let found = [false, true].map(|is_error| self.find_cause(is_error, &causes::last_panic));
         let last = found.into_iter().flatten().max_by_key(|cause| cause.at_ns).filter(|_| self.cause().is_none());
-        last.map_or(String::new(), |Cause { quoted, .. }| format!("\n{name} has printed this earlier:{quoted}"))
+        match (last, &self.traces) {
+            (Some(Cause { quoted, .. }), _) => format!("\n{name} has printed this earlier:{quoted}"),
+            (None, (0, _)) => String::new(),
+            (None, (1, message)) => format!("\n{name} has printed a stack trace:\n| {message}"),
+            (None, (count, message)) => {
+                format!("\n{name} has printed {count} stack traces, the last for:\n| {message}")
+            }
+        }
     }
 
     /// The kind of the last line, or of the one before a dump of the stack.

@@ -7,7 +7,7 @@ use sim::subject::count_exit;
 use super::aborts;
 use super::coverage::EXCUSED_ABORT;
 use super::host::Stop;
-use super::output::Output;
+use super::output::{Output, quoted};
 use super::reports::TIME_AFTER_REPORT_NS;
 use crate::cluster::{Description, Machine, Role};
 use crate::kernel::{Crash, Ending, Id, JobEnd, Kernel, Limit};
@@ -147,6 +147,13 @@ impl Service {
         }
     }
 
+    /// Called with each line that it prints. An error is the end of the run.
+    pub(super) fn check_line(&self, line: &str, cluster: &Description) -> Result<(), Stop> {
+        let Some(text) = cluster.fail_on.iter().find(|text| line.contains(*text)) else { return Ok(()) };
+        let (name, line) = (&self.role.name, quoted([line].into_iter()));
+        Err(Stop::Failure(format!("{name} prints {text:?}, which the file lists in fail_on{line}")))
+    }
+
     /// Called after each step. An error is the report of a sanitizer.
     pub(super) fn check_for_report(&mut self, now_ns: u64) -> Result<(), Stop> {
         if self.output.reports.deadline_ns().is_some_and(|at_ns| at_ns <= now_ns) {
@@ -169,14 +176,22 @@ impl Service {
 
     /// True if it has not chosen its `ending` as an exit, but has crashed, failed an assertion, or panicked.
     fn has_aborted(&self, ending: Ending) -> bool {
+        self.is_end_of_crash(ending) || self.output.cause().is_some_and(|cause| cause.is_fatal || cause.is_assertion)
+    }
+
+    /// True if `ending` shows a crash, whatever the process has printed.
+    fn is_end_of_crash(&self, ending: Ending) -> bool {
         use libc::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
         let signal = match ending {
             Ending::Signal(signal) => signal,
+            // Rust exits so after a panic.
+            Ending::Code(101) => return true,
+            // So does Go. But it is also the code of a usage error, of Go after SIGQUIT, and the number of SIGINT.
+            Ending::Code(2) => return self.is_stopping() && !matches!(self.signal(), Signal::SIGINT | Signal::SIGQUIT),
             // A crash handler may report its signal in this way.
             Ending::Code(code) => i32::from(code) - 128,
         };
         matches!(signal, SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV | SIGTRAP)
-            || self.output.cause().is_some_and(|cause| cause.is_fatal || cause.is_assertion)
     }
 
     /// What tells this end of the process from others, in the summary of a campaign.
@@ -240,12 +255,14 @@ impl Service {
         let is_excused = may_exit || !is_crash && disk_error.is_some_and(|error| !has_aborted || excuses_abort(error));
         let way_out = if has_met_bad_disk && !is_crash { aborts::NOT_EXCUSED } else { "" };
         sim::count_feature(has_aborted && is_excused && !may_exit, EXCUSED_ABORT);
+        let has_crashed = self.is_end_of_crash(ending);
         // A server may abort if its disk fails, but not because it is asked to shut down.
         if let Some(since_ns) = self.stopping_since_ns.take()
             && !is_crash
             && !matches!(ending, Ending::Signal(libc::SIGABRT))
         {
-            if !is_excused && self.output.cause().is_some_and(|cause| cause.is_fatal && cause.at_ns >= since_ns) {
+            let is_uncaught = self.output.cause().is_some_and(|cause| cause.is_fatal && cause.at_ns >= since_ns);
+            if !is_excused && (has_crashed || is_uncaught) {
                 let text = self.output.after(&text);
                 return Err(Stop::Failure(format!("{text}\nIt was shutting down after {}.{way_out}", self.signal())));
             }

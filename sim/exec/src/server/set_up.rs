@@ -2,8 +2,9 @@
 //!
 //! It depends only on the settings. So each process makes it once, also for a tape.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use sim::__private::is_abandoned;
 use sim::NodeId;
 use sim::run::{Failure, World};
 
@@ -32,7 +33,7 @@ pub(super) fn saved_disk(cluster: &Cluster, node: NodeId) -> Option<Kept> {
 
 /// Makes the set-up, unless this process has. Other threads wait for that.
 fn saved_disks(cluster: &Cluster) -> Result<Disks, Failure> {
-    type Cell = Arc<OnceLock<Result<Disks, Failure>>>;
+    type Cell = Arc<Mutex<Option<Result<Disks, Failure>>>>;
     /// By their settings. The one that was used last is at the end.
     static KNOWN: Mutex<Vec<(String, Cell)>> = Mutex::new(Vec::new());
     let cluster = &cluster.for_set_up();
@@ -45,7 +46,13 @@ fn saved_disks(cluster: &Cluster) -> Result<Disks, Failure> {
         known.remove(0);
     }
     drop(known);
-    cell.get_or_init(|| set_up(cluster)).clone()
+    let mut kept = cell.lock().unwrap_or_else(PoisonError::into_inner);
+    kept.clone().unwrap_or_else(|| {
+        let result = set_up(cluster);
+        // Another run may need the set-up that this one has given up.
+        *kept = (result.is_ok() || !is_abandoned()).then(|| result.clone());
+        result
+    })
 }
 
 fn set_up(cluster: &Cluster) -> Result<Disks, Failure> {

@@ -1,4 +1,4 @@
-//! Ends a run whose servers answer each other endlessly. Its virtual time would hardly pass.
+//! Fails a run whose servers answer each other endlessly. Its virtual time would hardly pass.
 //!
 //! Each link between two servers has a leaky bucket. A message that the server sends fills it. Virtual time, the
 //! requests of clients and large messages drain it, so heartbeats, bursts and transfers of state are no storm.
@@ -131,6 +131,8 @@ impl Host {
         *flow = (flow.0 + 1, payload[..payload.len().min(SHOWN_BYTES)].to_vec());
         if link.bucket.level > capacity {
             out.violate("runaway", link.report(now_ns, &|node| cluster.name(node)));
+            // The run may go on for its final reads.
+            link.bucket.level = 0;
         }
     }
 }
@@ -150,6 +152,6 @@ impl Link {
                 text.extend(last.iter().map(|byte| if (b' '..=b'~').contains(byte) { char::from(*byte) } else { '.' }));
             }
         }
-        text + "\nIf these messages are normal for the server, raise storm_after."
+        text
     }
 }

@@ -5,6 +5,7 @@
 
 mod crash;
 mod module;
+mod rust_names;
 mod unwinding;
 
 use std::fmt::Write;
@@ -12,6 +13,7 @@ use std::rc::Rc;
 
 pub(crate) use self::crash::{Origin, origin};
 use self::module::Modules;
+pub(crate) use self::rust_names::as_legacy;
 use crate::host::{Region, Registers, Tracee};
 
 /// So much of each stack is copied.

@@ -159,7 +159,7 @@ fn inflated(section: CompressedData<'_>) -> Option<Vec<u8>> {
 }
 
 fn demangled(name: &str) -> String {
-    let of_rust = rustc_demangle::try_demangle(name).ok().map(|name| format!("{name:#}"));
+    let of_rust = rustc_demangle::try_demangle(name).ok().map(|name| super::as_legacy(&format!("{name:#}")));
     let of_cpp = || {
         // Without the prefix, the function `f` would become the type `float`.
         let symbol = name.starts_with("_Z").then(|| cpp_demangle::Symbol::new(name).ok())??;

@@ -22,6 +22,13 @@ static void count_without_registers(void) {
     say("%ld ms", (clock_us(CLOCK_MONOTONIC) - began_us) / 1000);
 }
 
+// Runs long enough to be taken for a wait.
+static void compute_for_seconds(void) {
+    long began_us = clock_us(CLOCK_MONOTONIC), hash = 3;
+    for (long round = 0; round < 1500000000; round++) __asm__ volatile("imul %0, %0" : "+r"(hash));
+    say("%ld ms", (clock_us(CLOCK_MONOTONIC) - began_us) / 1000);
+}
+
 // As code of the JVM does. A step over `popf` would leave the trap flag set.
 static void restore_flags(void) {
     for (long round = 0; round < 3000000; round++) {
@@ -52,8 +59,13 @@ int main(int count, char **arguments) {
         while (!flag) __asm__ volatile("incq %0; pause; decq %0" : "+m"(rounds));
         say("set at %ld", clock_us(CLOCK_MONOTONIC));
     }
+    if (IS("counts-to-flag")) {
+        pthread_create(&thread, NULL, set_flag, NULL);
+        while (!flag) rounds++;
+        say("set after %ld rounds", rounds);
+    }
+    if (IS("long-computation")) compute_for_seconds();
     if (IS("for-ever")) for (;;) {}
-    if (IS("counter")) for (volatile long round = 0;; round++) {}
     if (IS("computation")) count_without_registers();
     if (IS("unknown")) say("last words"), QUIET(msgsnd, -1, 0);
     if (IS("optional")) _exit(syscall(SYS_inotify_init) < 0);

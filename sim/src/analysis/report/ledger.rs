@@ -62,8 +62,10 @@ impl<'a> Ledger<'a> {
         let is_lone = self.is_cut && report.runs == 1 && failures.is_empty();
         let several = &CampaignReport { runs: report.runs + u64::from(is_lone), ..report.clone() };
         let never_met = never_met_by(scenario, several);
-        // Runs that fail before their first event miss everything.
-        if !never_met.is_empty() && (report.totals.events > 0 || failures.is_empty()) {
+        // Runs that fail before their first event miss everything, and the few runs of real servers miss what comes after.
+        let is_cut_short =
+            !failures.is_empty() && (report.totals.events == 0 || scenario.subject().platform.has_kernel);
+        if !never_met.is_empty() && !is_cut_short {
             let (runs, names) = (
                 if is_lone { "its only run".to_owned() } else { format!("{} runs", report.runs) },
                 never_met.join(", "),
@@ -112,7 +114,7 @@ impl<'a> Ledger<'a> {
             }
         }
         all.warnings.extend(checkers.hints.iter().chain(&checkers.unrepeatable).cloned());
-        if self.has_all_counts {
+        if self.has_all_counts && !is_cut_short {
             all.warnings.extend(untested(scenario, report));
         }
         if let Some(counts) = report.totals.features.raft_facts.as_ref().filter(|_| failures.is_empty()) {

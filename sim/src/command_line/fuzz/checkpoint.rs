@@ -37,6 +37,7 @@ const ASSERTION: &str = "assertion.";
 const GOAL: &str = "assertion.the goal \"";
 /// Those of their exits begin with this.
 const EXIT: &str = "exit.";
+const TRACEBACK: &str = "traceback.";
 const RECIPE: &str = "recipe.";
 /// Those of the evidence for Raft's properties begin with this.
 const EVIDENCE: &str = "evidence.";
@@ -171,6 +172,8 @@ impl Progress<Tally> {
                 totals.features.named.add(name, *count);
             } else if let Some(cause) = key.strip_prefix(EXIT) {
                 totals.features.exits.add(cause, *count);
+            } else if let Some(message) = key.strip_prefix(TRACEBACK) {
+                totals.features.traces.add(message, *count);
             } else if let Some(name) = key.strip_prefix(RECIPE) {
                 totals.features.recipes.add(name, *count);
             }
@@ -281,9 +284,14 @@ impl Checkpoints {
         }
         let mut counts = BTreeMap::new();
         tally.report.totals.for_each_count(self.features, |name, count| _ = counts.insert(name.join("."), *count));
-        let FeatureCounts { named, goals, exits, recipes, .. } = &tally.report.totals.features;
-        for (start, all, end) in [(ASSERTION, named, ""), (GOAL, goals, "\""), (EXIT, exits, ""), (RECIPE, recipes, "")]
-        {
+        let FeatureCounts { named, goals, exits, traces, recipes, .. } = &tally.report.totals.features;
+        for (start, all, end) in [
+            (ASSERTION, named, ""),
+            (GOAL, goals, "\""),
+            (EXIT, exits, ""),
+            (TRACEBACK, traces, ""),
+            (RECIPE, recipes, ""),
+        ] {
             counts.extend(all.0.iter().map(|(name, count)| (format!("{start}{name}{end}"), *count)));
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;

@@ -58,6 +58,9 @@ pub(super) struct Document<'a> {
     /// How often real servers have ended, by cause.
     #[serde(skip_serializing_if = "Map::is_empty")]
     exits: Map<String, Value>,
+    /// The stack traces that they have printed, by message.
+    #[serde(skip_serializing_if = "Map::is_empty")]
+    tracebacks: Map<String, Value>,
     #[cfg(feature = "os")]
     #[serde(flatten)]
     of_servers: Map<String, Value>,
@@ -158,6 +161,9 @@ impl<'a> Document<'a> {
             ),
             recipes: map_of(report.totals.features.recipes.0.iter().map(|(name, runs)| (name.clone(), (*runs).into()))),
             exits: map_of(report.totals.features.exits.0.iter().map(|(cause, count)| (cause.clone(), (*count).into()))),
+            tracebacks: map_of(
+                report.totals.features.traces.0.iter().map(|(text, count)| (text.clone(), (*count).into())),
+            ),
             #[cfg(feature = "os")]
             of_servers: super::servers::keys(tally),
             advice: &report.totals.features.advice,

@@ -60,8 +60,10 @@ pub(super) fn text(
         row(&mut text, if place == 0 { "recovery" } else { "" }, line);
     }
     assertions(&mut text, &report.totals);
-    for (place, (cause, count)) in report.totals.features.exits.0.iter().enumerate() {
-        row(&mut text, if place == 0 { "exits" } else { "" }, &format!("{}: {cause}", counted(*count, "time")));
+    for (name, counts) in [("exits", &report.totals.features.exits), ("tracebacks", &report.totals.features.traces)] {
+        for (place, (cause, count)) in counts.0.iter().enumerate() {
+            row(&mut text, if place == 0 { name } else { "" }, &format!("{}: {cause}", counted(*count, "time")));
+        }
     }
     #[cfg(feature = "os")]
     super::servers::rows(&mut text, tally, args.verbose);

@@ -63,11 +63,19 @@ fn command_for(test: Option<&str>) -> String {
     format!("cargo test{}{filter}{ignored}", own_profile())
 }
 
-/// The [option](profile_option) with which cargo has built this test. It puts tests into `PROFILE/deps`.
+/// The [option](profile_option) with which cargo has built this test.
 pub(crate) fn own_profile() -> String {
     let program = env::current_exe().unwrap_or_default();
-    let folder = program.parent().filter(|folder| folder.ends_with("deps") || folder.ends_with("examples"));
-    folder.and_then(|folder| profile_option(folder.parent()?)).unwrap_or_default()
+    let of_example = || program.parent().filter(|folder| folder.ends_with("examples"))?.parent();
+    profile_folder_of_test(&program).or_else(of_example).and_then(profile_option).unwrap_or_default()
+}
+
+/// The folder of its profile, if `program` is where cargo puts tests: in `PROFILE/deps`, or since Cargo 1.100 in
+/// `PROFILE/build/PACKAGE/HASH/out`.
+fn profile_folder_of_test(program: &Path) -> Option<&Path> {
+    let folder = program.parent()?;
+    let build = folder.ancestors().nth(3).filter(|build| build.ends_with("build") && folder.ends_with("out"));
+    if folder.ends_with("deps") { folder.parent() } else { build?.parent() }
 }
 
 /// The option that makes cargo build into `folder`, with a space before it. Empty for the default profile.
@@ -132,6 +140,14 @@ mod tests {
         let name = "ring-swarm-0x2a-interfaces-cargo_test-tests-\
                     the_files_of_a_test_are_in_the_target_folder_wherever_the_test_runs";
         assert_eq!(run_folder(&chosen, "ring", "swarm", 42), Path::new("out").join(name));
+    }
+
+    #[test]
+    fn a_test_finds_its_profile_in_both_layouts_of_the_target_folder() {
+        let profile = |program: &str| profile_folder_of_test(Path::new(program)).and_then(profile_option);
+        assert_eq!(profile("/a/target/release/deps/t-1f").as_deref(), Some(" --release"));
+        assert_eq!(profile("/a/target/fast/build/ring/1f/out/t-1f").as_deref(), Some(" --profile fast"));
+        assert_eq!(profile("/a/build/b/target/release/ring"), None);
     }
 
     #[test]

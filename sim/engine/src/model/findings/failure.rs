@@ -91,6 +91,17 @@ impl Failure {
         }
     }
 
+    /// Inserts `text`, which begins with a line break, after the first line of the detail.
+    pub(crate) fn add_second_line(&mut self, text: &str) {
+        self.detail.insert_str(self.detail.find('\n').unwrap_or(self.detail.len()), text);
+    }
+
+    /// Appends `text`, which begins with a line break, to the detail. The way to opt out stays its last line.
+    pub(crate) fn add_line(&mut self, text: &str) {
+        let opt_out = self.detail.rfind('\n').filter(|last| self.detail[*last..].contains(OPT_OUT));
+        self.detail.insert_str(opt_out.unwrap_or(self.detail.trim_end().len()), text);
+    }
+
     #[doc(hidden)]
     pub fn class(&self) -> Class {
         self.code.class()

@@ -16,6 +16,8 @@ pub(crate) struct Assertions {
     pub(crate) goals: Named,
     /// How often real servers have ended, by cause.
     pub(crate) exits: Named,
+    /// The stack traces that they have printed, by message.
+    pub(crate) traces: Named,
 }
 
 /// Counts, sorted by name.

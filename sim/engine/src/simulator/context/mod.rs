@@ -61,6 +61,8 @@ pub struct RunContext {
     /// The number of steps in which a set-up command, a check or an operation of the cluster file has run.
     pub steps_of_commands: u64,
     pub busy_waits: BusyWaits,
+    /// Called when the run has ended. It returns true if the run must begin again.
+    pub review: Option<fn() -> bool>,
     /// The server that leads, by the facts in its log lines.
     pub stated_leader: Option<NodeId>,
     /// See `ask_for_obstacles`.

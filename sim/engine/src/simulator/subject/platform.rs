@@ -33,8 +33,9 @@ pub struct Platform {
     pub(crate) crash: &'static str,
     /// What reports call the nodes that are no client hosts. `None` if they count all nodes.
     pub server: Option<&'static str>,
-    /// In the report of a stalled run, the heading above the list of what the nodes are doing.
-    pub(crate) stalled_heading: &'static str,
+    /// In the report of a stalled run, the headings above the lists of what the nodes are doing. Each list but the last
+    /// has one of a node's `waiting_tasks`, and the last has the rest.
+    pub(crate) stalled_headings: &'static [&'static str],
     /// True if the error of the subject's `EVENTUALLY` condition says why requests fail, such as a wrong port.
     pub(crate) explains_stalls: bool,
     /// True if runs have so many events that a report has a story, and plots of the load.
@@ -88,7 +89,7 @@ impl Platform {
         has_kernel: false,
         crash: "crash",
         server: None,
-        stalled_heading: "If a node is stalled, one of these tasks may wait for ever",
+        stalled_headings: &["If a node is stalled, one of these tasks may wait for ever"],
         explains_stalls: false,
         has_story: false,
         is_slow: false,
@@ -128,7 +129,7 @@ impl Platform {
         // Users of real servers take a crash for the end of a process.
         crash: "power failure",
         server: Some("server"),
-        stalled_heading: "The last news from the machines",
+        stalled_headings: &["The last news from the machines", "Their threads"],
         explains_stalls: true,
         has_story: true,
         is_slow: true,

@@ -50,6 +50,11 @@ pub fn note_goal(is_met: bool, name: &str) {
     RunContext::with(|context| context.assertions.goals.add(name, (is_met && !was_met).into()));
 }
 
+/// Counts a stack trace that a server has printed. The summary of a campaign has a row for each `message`.
+pub fn count_trace(message: &str) {
+    RunContext::with(|context| context.assertions.traces.add_cause(message, 1));
+}
+
 /// Records, for reports, the `server` to which a client machine sends the request that it has just received.
 pub fn note_asked(server: NodeId) {
     RunContext::remark(RemarkKind::AskedServer(server), &String::new);

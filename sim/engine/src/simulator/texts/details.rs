@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::frequent_lines;
 use crate::base::{HostSet, NodeId};
-use crate::model::findings::{Code, Finding, OPT_OUT};
+use crate::model::findings::{Code, Failure, Finding, OPT_OUT};
 use crate::model::plan::FaultClass;
 use crate::simulator::subject::{AnyPlan, POLLS_TO_REST, SubjectInfo};
 
@@ -59,6 +59,11 @@ pub(crate) enum Detail<'a> {
     },
     /// A line that shows repeated work. It may be empty.
     Example(&'a str),
+    /// The failure that was postponed for the final reads, and that a graver one has replaced.
+    EarlierFailure(&'a Failure),
+    DataUnread,
+    /// The advice after a storm or a livelock that has hidden nothing.
+    MayBeBusy,
 }
 
 impl Detail<'_> {
@@ -112,12 +117,17 @@ impl Detail<'_> {
             ),
             Self::Printed { node, line } => format!("{node}: {line}"),
             Self::RepeatedFact { busy_ns, fact, lines } => format!(
-                "\nFor {} ms, a server has kept stating:\n| {fact}{}\nIf such work is normal in a recovery, raise \
-                 storm_after.",
+                "\nFor {} ms, a server has kept stating:\n| {fact}{}",
                 busy_ns / 1_000_000,
                 frequent_lines(lines)
             ),
             Self::Example(line) => format!(", as in `{line}`"),
+            Self::EarlierFailure(Failure { checker, detail, virtual_ms, .. }) => format!(
+                "\nAt {virtual_ms} ms, the run had already failed {checker}: {}",
+                detail.lines().next().unwrap_or_default()
+            ),
+            Self::DataUnread => "\nThe data was not read after the faults, so writes may be lost too.".to_owned(),
+            Self::MayBeBusy => "\nIf the servers are this busy by design, raise storm_after.".to_owned(),
         }
     }
 }

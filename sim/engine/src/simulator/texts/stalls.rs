@@ -159,24 +159,31 @@ pub(crate) fn frequent_lines(lines: &[(u64, &str)]) -> String {
 
 /// What the tasks of each node wait for.
 pub(crate) struct WaitingTasks {
-    pub(crate) heading: &'static str,
+    pub(crate) headings: &'static [&'static str],
     pub(crate) by_node: Vec<(NodeId, Vec<String>)>,
 }
 
 impl WaitingTasks {
     pub(crate) fn text(&self) -> String {
+        (0..self.headings.len()).map(|list| self.list(list)).collect()
+    }
+
+    fn list(&self, list: usize) -> String {
         // Nodes with the same tasks share a line, with the thread ids of the first node.
         let mut lines: Vec<(HostSet, &[String])> = Vec::new();
         for (node, tasks) in &self.by_node {
+            let end = if list + 1 == self.headings.len() { tasks.len() } else { list + 1 };
+            let tasks = tasks.get(list..end).unwrap_or_default();
             match lines.iter_mut().find(|(_, known)| without_ids(known).eq(without_ids(tasks))) {
                 Some((nodes, _)) => *nodes = nodes.with(*node),
-                None if tasks.is_empty() => {}
+                None if tasks.iter().all(String::is_empty) => {}
                 None => lines.push((HostSet::only(*node), tasks)),
             }
         }
-        let mut text = if lines.is_empty() { String::new() } else { format!("\n{}:", self.heading) };
+        let mut text = if lines.is_empty() { String::new() } else { format!("\n{}:", self.headings[list]) };
         for (nodes, tasks) in lines {
-            let _ = write!(text, "\n- on {nodes:?}: {}", tasks.join(", "));
+            let space = if tasks[0].starts_with('\n') { "" } else { " " };
+            let _ = write!(text, "\n- on {nodes:?}:{space}{}", tasks.join(", "));
         }
         text
     }

@@ -29,7 +29,7 @@ pub use record::{Change, Details, LogDetails, Message, Record, Request, Sent, St
 pub(crate) use record::{STALLED_WRITE, ShownFault};
 
 use causes::Causes;
-use record::Found;
+pub(crate) use record::Found;
 
 use crate::base::logs::{self, Route};
 use crate::base::{HostSet, Names, NodeId, push_to_long_list};
@@ -160,6 +160,18 @@ impl Trace {
         if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
             start.details.finding =
                 Found { signed: Some(Box::new((signature.to_owned(), finding))), ..Found::default() };
+        }
+    }
+
+    /// Removes what `note_finding` has kept.
+    pub(crate) fn take_finding(&mut self) -> Found {
+        let start = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut());
+        start.map(|start| std::mem::take(&mut start.details.finding)).unwrap_or_default()
+    }
+
+    pub(crate) fn restore_finding(&mut self, found: Found) {
+        if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
+            start.details.finding = found;
         }
     }
 

@@ -115,6 +115,10 @@ pub struct FeatureCounts {
     /// How often real servers have ended, by cause.
     #[doc(hidden)]
     pub exits: Named,
+    /// The stack traces that they have printed, by message.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub traces: Named,
     /// The runs of each [recipe](crate::model::plan::Recipe).
     #[serde(default)]
     #[doc(hidden)]
@@ -151,8 +155,8 @@ impl FeatureCounts {
         self.asserted.contains(&feature)
     }
 
-    /// Returns these counts plus those of the run's `sometimes` assertions, goals and exits.
-    pub(crate) fn with_assertions(&self, Assertions { met, named, goals, exits, .. }: &Assertions) -> Self {
+    /// Returns these counts plus those of the run's `sometimes` assertions, goals, exits and stack traces.
+    pub(crate) fn with_assertions(&self, Assertions { met, named, goals, exits, traces, .. }: &Assertions) -> Self {
         let asserted = (0..met.len()).filter(|feature| met[*feature].is_some()).collect();
         let mut all = Self {
             counts: met.iter().map(|count| count.unwrap_or(0)).collect(),
@@ -160,6 +164,7 @@ impl FeatureCounts {
             named: named.clone(),
             goals: goals.clone(),
             exits: exits.clone(),
+            traces: traces.clone(),
             recipes: Named::default(),
             evidence: Evidence::default(),
             advice: Vec::new(),
@@ -179,6 +184,7 @@ impl FeatureCounts {
         other.recipes.0.iter().for_each(|(name, count)| self.recipes.add(name, *count));
         other.goals.0.iter().for_each(|(name, count)| self.goals.add(name, *count));
         other.exits.0.iter().for_each(|(cause, count)| self.exits.add_cause(cause, *count));
+        other.traces.0.iter().for_each(|(message, count)| self.traces.add_cause(message, *count));
         for feature in &other.asserted {
             if let Err(place) = self.asserted.binary_search(feature) {
                 self.asserted.insert(place, *feature);

@@ -2,7 +2,7 @@
 
 use super::network::connections::Connections;
 use super::nodes::statements::Stated;
-use super::recovery::{Recovery, Responders};
+use super::recovery::{LastReads, Recovery, Responders};
 use super::script::Script;
 use crate::base::{Choices, Clock, Clocks, HostSet, NodeId, PerHost, PerNode, Queue, Turn};
 use crate::model::plan::{Clients, Effect, FaultClass, FaultCounts, LONGEST_NS, PlanError};
@@ -81,6 +81,7 @@ impl Simulator {
             ends_ns,
             are_faults_over: false,
             recovery: Recovery::default(),
+            last_reads: LastReads::default(),
             stage: None,
             traffic: None,
             member_changes: super::MemberChanges::default(),
@@ -105,6 +106,7 @@ impl Simulator {
             failure: None,
             by_priority: ByPriority::new(plan.engine, nodes, choices),
             turn: None,
+            unstarted: None,
             cluster: new_cluster(plan, if taped.is_some() { EARLY_NS } else { 0 }),
             taped,
             observer,
@@ -175,6 +177,7 @@ impl Simulator {
             turn.take(salt);
             self.machines.reroll(salt);
         }
+        self.unstarted = None;
         self.choices = self.choices.rerolled(salt);
         let choices = self.choices;
         self.links.reroll(choices);

@@ -31,6 +31,9 @@ impl Simulator {
             let doubt = self.check_workload_so_far();
             self.is_undecided |= doubt.is_err();
         }
+        if self.has_postponed_failure() {
+            self.settle_last_reads();
+        }
     }
 
     /// Checks the history of a run that has failed with a crash or a lack of progress. A wrong history replaces that
@@ -43,6 +46,7 @@ impl Simulator {
             // The run has failed, so it does not matter whether its history has a verdict.
             let _ = self.check_workload_so_far();
         }
+        self.settle_last_reads();
     }
 
     /// Fails a slow run if its history so far is wrong. Returns the number of events after which to call this again.

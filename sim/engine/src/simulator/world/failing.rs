@@ -10,7 +10,9 @@ impl Simulator {
     /// Ends the run with `finding`, unless it has failed already or the observer tolerates the finding.
     #[cold]
     pub fn fail(&mut self, finding: Finding) {
-        if self.failure.is_none() && !self.observer.tolerates(&finding) {
+        // A storm that goes on does not end the final reads.
+        let is_known = finding.code() == Code::OwnRunaway && self.has_postponed_failure();
+        if self.failure.is_none() && !is_known && !self.observer.tolerates(&finding) {
             self.fail_at(finding, self.trace.events, self.cluster.now_ns);
         }
     }
@@ -31,9 +33,8 @@ impl Simulator {
     /// text.
     pub(super) fn fail_with_lines(&mut self, finding: Finding, lines: &str) {
         self.fail_at(finding, self.trace.events, self.cluster.now_ns);
-        if let Some(text) = self.failure.as_mut().map(|failure| &mut failure.detail) {
-            let end_of_first_line = text.find('\n').unwrap_or(text.len());
-            text.insert_str(end_of_first_line, lines);
+        if let Some(failure) = &mut self.failure {
+            failure.add_second_line(lines);
         }
     }
 

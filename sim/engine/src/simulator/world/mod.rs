@@ -5,7 +5,7 @@
 //!
 //! | What | Files |
 //! |---|---|
-//! | The start of a run | `creation.rs` makes a run from its plan and its seed, and `readiness.rs` lets it wait for real servers |
+//! | The start of a run | `creation.rs` makes a run from its plan and its seed, `readiness.rs` lets it wait for real servers, and `attempts.rs` lets it begin again |
 //! | Events | `event.rs` lists them, and `mod.rs` executes them in the order of time |
 //! | Nodes and disks | `nodes/`: `steps.rs` starts and steps nodes, `outputs.rs` carries out what they ask for, `observing.rs` reports what they show, `host.rs` has the state of a node's host, `machines.rs` is what the standard library sees of it |
 //! | Steps that wait for a write | `nodes/open_steps.rs` |
@@ -23,6 +23,7 @@
 //! | Runs that never end, or are too long | `runaway.rs`, `length.rs` |
 
 pub(crate) mod accessors;
+mod attempts;
 pub mod by_hand;
 pub(crate) mod clients;
 pub(crate) mod creation;
@@ -74,10 +75,11 @@ pub(crate) use self::view::{Cluster, View, VoteRequest};
 // The one import of a higher layer. As a type parameter, it would make other crates compile the event loop again.
 use crate::simulator::checkers::Checkers;
 
+use attempts::Attempt;
 use faults::fast_forward::FastForward;
 use network::connections::Connections;
 use network::holds::Hold;
-use recovery::{EarlierRequests, MemberChanges, Recovery, Responders, Stage, Traffic};
+use recovery::{EarlierRequests, LastReads, MemberChanges, Recovery, Responders, Stage, Traffic};
 use script::Script;
 pub use search::exploring::Position;
 pub(crate) use search::parts::{Parts, SearchedObserver};
@@ -148,6 +150,7 @@ pub struct Simulator {
     ends_ns: u64,
     are_faults_over: bool,
     recovery: Recovery,
+    last_reads: LastReads,
     /// The stage of the recovery that runs. `None` before and after that phase, and while the stage itself is called.
     stage: Option<Box<dyn Stage>>,
     /// `None` except in the calm time of the recovery phase.
@@ -189,6 +192,8 @@ pub struct Simulator {
     by_priority: Option<Box<ByPriority>>,
     /// Changes the random numbers that nodes draw themselves. `None` unless the run may be [rerolled](Self::reroll).
     turn: Option<Turn>,
+    /// A run of real servers as it was before its start, so that it can [begin again](Self::begin_again).
+    unstarted: Option<Box<Self>>,
 }
 
 impl Simulator {
@@ -244,19 +249,33 @@ impl Simulator {
     /// number of events.
     #[inline(never)]
     fn run_with_pauses(&mut self, adapter: &mut dyn AnyAdapter, events: u64, pause: Pause<'_>) -> bool {
+        self.pause_after = events;
+        if !self.is_started {
+            self.keep_unstarted();
+        }
+        loop {
+            match self.attempt(adapter, pause) {
+                Attempt::Pauses => return true,
+                Attempt::IsVoid if self.begin_again(adapter) => {}
+                Attempt::IsVoid | Attempt::Ends => return false,
+            }
+        }
+    }
+
+    #[inline(always)]
+    fn attempt(&mut self, adapter: &mut dyn AnyAdapter, pause: Pause<'_>) -> Attempt {
         let _log_route = self.trace.log_route.open();
         let _for_facts = self.hears_loggers().then(|| self.trace.log_route.open_for_facts());
-        self.pause_after = events;
         let loan = self.context.lend();
-        let goes_on = loop {
+        let attempt = loop {
             if !self.run_to_pause(adapter) {
-                break false;
+                break Attempt::reviewed();
             }
-            let Some(events) = pause(self, adapter) else { break true };
+            let Some(events) = pause(self, adapter) else { break Attempt::Pauses };
             self.pause_after = events;
         };
         self.context = loan.end();
-        goes_on
+        attempt
     }
 
     /// The event loop. Returns true if it pauses after `pause_after` events, and false if the run has ended.
@@ -268,7 +287,7 @@ impl Simulator {
         if !self.is_started {
             self.start_all(adapter);
         }
-        while self.failure.is_none() && self.next_event(adapter) {
+        while self.failure.is_none() && self.next_event(adapter) || self.postpone_failure(adapter) {
             if self.trace.events >= self.pause_after {
                 return true;
             }
@@ -383,7 +402,7 @@ impl Simulator {
             return self.failure.is_none();
         }
         let goes_on = self.continue_recovery(adapter);
-        if !goes_on {
+        if !goes_on && !self.may_postpone_failure() {
             self.end_run(adapter);
         }
         goes_on && self.failure.is_none()

@@ -1,7 +1,7 @@
 //! The start of a cluster of real servers: its set-up, and the wait until it is
 //! [ready](crate::subject::Deployment::ready_within).
 
-use crate::base::{Caller, HostSet, NodeId, Scope};
+use crate::base::{Caller, HostSet, Interest, NodeId, Scope};
 use crate::model::findings::{Failure, Finding};
 use crate::simulator::subject::{AnyAdapter, AnyInput, ConditionKind};
 use crate::simulator::texts::TurningPoint;
@@ -13,13 +13,14 @@ impl Simulator {
     #[cold]
     pub(super) fn prepare_machines(&mut self) -> bool {
         let settings = &self.cluster.plan.settings;
-        let caller = Caller::current();
+        let (caller, interests) = (Caller::current(), Interest::served_here());
         // A set-up makes runs of its own, and a thread can make only one at a time.
         let _outside = Scope::outside();
         #[allow(clippy::disallowed_methods, reason = "only the summary of a campaign has this time")]
         let began = std::time::Instant::now();
         let prepare = || {
             let _caller = caller.enter();
+            interests.iter().for_each(Interest::serve);
             settings.prepare()
         };
         let prepared = std::thread::scope(|threads| threads.spawn(prepare).join());

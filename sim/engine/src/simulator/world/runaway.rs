@@ -81,6 +81,9 @@ impl Simulator {
     /// Makes the run fail if it has had too many events for its time, or if too many wait.
     #[cold]
     pub(super) fn check_growth(&mut self, adapter: &dyn AnyAdapter) {
+        if let Some(last_event) = self.check_budget_of_reads() {
+            return self.growth.event_limit = last_event;
+        }
         let ms = self.cluster.now_ns / 1_000_000;
         // The events of a large plan, of many clients and of many links are not the protocol's fault.
         let plan = &self.cluster.plan;

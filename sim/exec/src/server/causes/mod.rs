@@ -10,7 +10,7 @@ use std::ops::Range;
 
 use sim::subject::servers::in_crash_site;
 
-pub(super) use self::runtimes::{frame_of_faulthandler, last_panic, last_trace};
+pub(super) use self::runtimes::{frame_of_faulthandler, last_panic, last_trace, message_of_new_trace};
 pub(super) use self::sanitizers::{begins_report, ends_report, may_begin_report, report};
 pub(super) use self::usage::{error_before_dump, error_before_usage};
 

@@ -2,6 +2,7 @@
 
 use super::{Trace, file_of, is_indented, starts_with_any};
 use crate::kernel::Ending;
+use crate::stacks::as_legacy;
 
 /// A message has at most so many lines.
 const MESSAGE_LINES: usize = 16;
@@ -47,6 +48,22 @@ pub(in crate::server) fn last_panic(lines: &[&str]) -> Option<Trace> {
     [go(lines, ABORTED), rust(lines, ABORTED), uncaught].into_iter().flatten().max_by_key(|trace| trace.lines.end)
 }
 
+/// The message of a stack trace, if it is clear from the newest line that a process has printed one. `lines` are those
+/// of one stream, the newest first. This is true of one line in each trace.
+pub(in crate::server) fn message_of_new_trace<'a>(mut lines: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let (newest, before) = (lines.next()?, lines.next()?);
+    if goroutine_state(newest) == Some("running") {
+        // Go names the signal, and a further panic, between the message and the stack.
+        return [before].into_iter().chain(lines).find(|line| !line.starts_with("[signal ") && !is_indented(line));
+    }
+    if frame_after_at(newest).is_some() && !before.starts_with("Caused by: ") && !is_indented(before) {
+        return exception_in(before);
+    }
+    let is_of_rust = before.starts_with("thread '") && before.contains(" panicked at ");
+    let mut is_of_python = || lines.find(|line| !is_indented(line)).is_some_and(|head| head.ends_with(TRACEBACK));
+    (is_of_rust || !is_indented(newest) && is_indented(before) && is_of_python()).then_some(newest)
+}
+
 /// The index of the first line from `start` on that is not indented, or the number of lines.
 fn end_of_indented(lines: &[&str], start: usize) -> usize {
     start + lines[start..].iter().take_while(|line| is_indented(line)).count()
@@ -55,8 +72,7 @@ fn end_of_indented(lines: &[&str], start: usize) -> usize {
 fn go(lines: &[&str], ending: Ending) -> Option<Trace> {
     let heads = ["panic: ", "fatal error: ", "SIGSEGV: ", "SIGBUS: ", "SIGABRT: "];
     let head = lines.iter().rposition(|line| heads.iter().any(|head| line.starts_with(head)))?;
-    let is_goroutine = |line: &&str| line.starts_with("goroutine ") && line.ends_with("]:");
-    let first = head + 1 + lines[head..].iter().position(is_goroutine)?;
+    let first = head + 1 + lines[head..].iter().position(|line| goroutine_state(line).is_some())?;
     let frames = lines[first..].as_chunks().0.iter().take_while(|[_, place]| is_indented(place));
     let stack = &lines[first..first + 2 * frames.count()];
     let is_recovered = stack.first().is_some_and(|call| call.starts_with("runtime/debug.Stack("));
@@ -69,6 +85,11 @@ fn go(lines: &[&str], ending: Ending) -> Option<Trace> {
         is_fatal: matches!(ending, Ending::Code(2) | ABORTED) && !is_recovered,
         is_of_go: true,
     })
+}
+
+/// What the goroutine does, if `line` is the head of its stack. Since Go 1.27, labels may follow the brackets.
+fn goroutine_state(line: &str) -> Option<&str> {
+    Some(line.strip_prefix("goroutine ")?.strip_suffix(':')?.split_once(" [")?.1.split_once(']')?.0)
 }
 
 /// The first of the user's functions in a stack of Go.
@@ -96,7 +117,7 @@ fn rust(lines: &[&str], ending: Ending) -> Option<Trace> {
         let name = name.trim_start_matches(['<', '&']);
         !name.split(' ').next().is_some_and(|path| path.contains("::")) || starts_with_any(name, OF_RUST)
     };
-    let function = functions.map(without_hashes).find(|name| !is_standard(name));
+    let function = functions.map(|name| without_hashes(&as_legacy(name))).find(|name| !is_standard(name));
     Some(Trace {
         message: format!("panic: {message}"),
         frame: Some(function.unwrap_or_else(|| file_of(place).to_owned())),
@@ -133,7 +154,8 @@ fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
         message: message.to_owned(),
         frame: frame.map(|(file, function)| format!("{function} ({})", file_of(file))),
         lines: head + last.saturating_sub(MESSAGE_LINES)..end,
-        is_fatal: ending == Ending::Code(1) && is_from_top && end == lines.len() && !is_stop,
+        // A message may have further lines.
+        is_fatal: ending == Ending::Code(1) && is_from_top && lines.len() - end < MESSAGE_LINES && !is_stop,
         is_of_go: false,
     })
 }

@@ -213,3 +213,37 @@ fn a_failed_assertion_is_told_from_other_failures() {
     assert_eq!(assertions.map(super::is_failed_assertion), [true; 3]);
     assert_eq!(["health check failed: EOF", "  #3 __assert_fail"].map(super::is_failed_assertion), [false; 2]);
 }
+
+#[test]
+fn labels_of_goroutines_and_further_lines_of_a_message_change_nothing() {
+    for (file, code, name) in CRASHES {
+        let text = match file {
+            "python" => printed(file) + "at index 3\n",
+            _ => printed(file).replace("[running]:", "[running] {role: leader}:"),
+        };
+        let trace = last_trace(&lines(&text), Ending::Code(code)).expect(file);
+        assert_eq!((trace.name().as_str(), trace.is_fatal), (name, true));
+    }
+}
+
+#[test]
+fn each_trace_is_noticed_once() {
+    let messages = |text: &str| {
+        let all = lines(text);
+        let new = (1..=all.len()).filter_map(|end| super::message_of_new_trace(all[..end].iter().rev().copied()));
+        Vec::from_iter(new.map(str::to_owned))
+    };
+    for (file, word) in [
+        ("go-nil", "nil pointer"),
+        ("go-recovered", "panic"),
+        ("rust-backtrace", "assertion"),
+        ("java", "Exception"),
+        ("node", "TypeError"),
+    ] {
+        let found = messages(&printed(file));
+        assert!(found.len() == 1 && found[0].contains(word), "{file}: {found:?}");
+    }
+    let python = "Traceback (most recent call last):\n  File \"a.py\", line 9, in f\n    g()\nKeyError: 7\nserving\n";
+    assert_eq!(messages(&python.repeat(2)), ["KeyError: 7"; 2]);
+    assert_eq!(messages("peers:\n  n2\n  n3\nError: no leader\nit waits\n at least\ngoroutine 3 [select]:"), [""; 0]);
+}

@@ -15,6 +15,7 @@ use super::replayer::Until;
 use crate::Server;
 use crate::host::Stop;
 use crate::kernel::inspection::ServerProcess;
+use crate::kernel::loops::lesson_count;
 use crate::kernel::observer::{Observer, Sight};
 use crate::kernel::{Id, Kernel, Limit};
 use crate::stacks::file_name;
@@ -68,7 +69,13 @@ pub(super) fn result_of(world: &World<Server>) -> String {
 impl Survey {
     pub(super) fn of(run: &Unstarted) -> Self {
         let (mut world, census) = (run.world::<Server>(), Rc::new(RefCell::new(Census::default())));
+        let lessons = lesson_count();
         observed(census.clone(), || world.run());
+        // The census has then seen several attempts. The next run needs only one.
+        if lesson_count() != lessons {
+            drop(world);
+            return Self::of(run);
+        }
         let cluster = &world.plan().settings.0;
         Self {
             result: result_of(&world),

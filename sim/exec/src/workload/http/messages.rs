@@ -46,9 +46,11 @@ impl Response {
         let mut headers = [httparse::EMPTY_HEADER; 100];
         loop {
             let mut response = httparse::Response::new(&mut headers);
-            let Status::Complete(length) = response.parse(bytes).map_err(|error| error.to_string())? else {
-                return Ok(None);
-            };
+            // A client must accept a header that is folded over several lines (RFC 9112, 5.2).
+            let mut parser = httparse::ParserConfig::default();
+            let parsed =
+                parser.allow_obsolete_multiline_headers_in_responses(true).parse_response(&mut response, bytes);
+            let Status::Complete(length) = parsed.map_err(|error| error.to_string())? else { return Ok(None) };
             bytes = &bytes[length..];
             // Any number of interim replies may come before the real one.
             if response.code >= Some(200) {
@@ -66,24 +68,39 @@ impl Response {
         let header = |name: &str| exact_header(name).map(|value| value.to_lowercase());
         let status = response.code.unwrap_or_default();
         let if_whole = |body: Option<Vec<u8>>| body.map_or((Vec::new(), End::Awaited), |body| (body, End::Reached));
-        let (body, end) = match header("content-length").map(|length| length.parse()) {
-            _ if matches!(status, 204 | 304) => (Vec::new(), End::Reached),
-            _ if header("transfer-encoding").is_some_and(|coding| coding.ends_with("chunked")) => {
-                if_whole(unchunked(rest).map_err(|error| error.to_string())?)
-            }
-            Some(Ok(length)) => if_whole(rest.get(..length).map(<[u8]>::to_vec)),
-            _ => (rest.to_vec(), End::Unmarked),
+        let (body, end) = if matches!(status, 204 | 304) {
+            (Vec::new(), End::Reached)
+        } else if header("transfer-encoding").is_some_and(|coding| coding.ends_with("chunked")) {
+            if_whole(unchunked(rest).map_err(|error| error.to_string())?)
+        } else if let Some(length) = content_length(response.headers)? {
+            if_whole(rest.get(..length).map(<[u8]>::to_vec))
+        } else {
+            (rest.to_vec(), End::Unmarked)
         };
         let stays_open = response.version == Some(1) && !asks_to_close(response.headers);
         Ok(Self { status, location: exact_header("location"), body, end, stays_open })
     }
 }
 
-/// `Connection` is a list of options, and may be split over several lines (RFC 9110, 5.3 and 7.6.1).
+/// The elements of a header that is a list. It may be split over several lines (RFC 9110, 5.3).
+fn elements<'a>(headers: &'a [httparse::Header<'a>], name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    let lists = headers.iter().filter(move |header| header.name.eq_ignore_ascii_case(name));
+    lists.flat_map(|header| header.value.split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
+}
+
 fn asks_to_close(headers: &[httparse::Header<'_>]) -> bool {
-    let lists = headers.iter().filter(|header| header.name.eq_ignore_ascii_case("connection"));
-    let mut options = lists.flat_map(|header| header.value.split(|byte| *byte == b','));
-    options.any(|option| option.trim_ascii().eq_ignore_ascii_case(b"close"))
+    elements(headers, "connection").any(|option| option.eq_ignore_ascii_case(b"close"))
+}
+
+/// A reply may repeat its length. With two different lengths, it is invalid (RFC 9112, 6.3).
+fn content_length(headers: &[httparse::Header<'_>]) -> Result<Option<usize>, String> {
+    let mut lengths =
+        elements(headers, "content-length").map(|text| String::from_utf8_lossy(text).parse::<usize>().ok());
+    match lengths.next() {
+        Some(Some(first)) if lengths.all(|other| other == Some(first)) => Ok(Some(first)),
+        Some(_) => Err("its Content-Length is not one number".to_owned()),
+        None => Ok(None),
+    }
 }
 
 /// `None` if the last chunk has not come yet.
@@ -102,4 +119,27 @@ fn unchunked(mut bytes: &[u8]) -> Result<Option<Vec<u8>>, httparse::InvalidChunk
         bytes = &rest[2..];
     }
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Response;
+
+    fn body(headers: &str) -> Result<Vec<u8>, String> {
+        Ok(Response::parse(format!("HTTP/1.1 200 OK\r\n{headers}\r\n\r\nabc").as_bytes())?.expect("a whole head").body)
+    }
+
+    #[test]
+    fn a_header_may_be_folded_and_a_length_repeated() {
+        for headers in ["A: b\r\n c\r\nContent-Length:\r\n\t2", "Content-Length: 2, 2\r\ncontent-length: 2"] {
+            assert_eq!(body(headers), Ok(b"ab".to_vec()), "{headers}");
+        }
+    }
+
+    #[test]
+    fn a_reply_with_two_lengths_is_invalid() {
+        for headers in ["Content-Length: 0\r\nContent-Length: 3", "Content-Length: 3, 0", "Content-Length: many"] {
+            assert_eq!(body(headers), Err("its Content-Length is not one number".to_owned()), "{headers}");
+        }
+    }
 }

@@ -1,4 +1,5 @@
-//! Runs the seeds of real servers. Such runs are slow, so it repeats as few as possible, and stops soon after `--time`.
+//! Runs the seeds of real servers. Such runs are slow, so it repeats as few as possible, and stops soon after `--time`
+//! or SIGTERM.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
@@ -18,6 +19,9 @@ use sim_engine::simulator::subject::servers::{MISSING_CALLS, SPENT};
 use sim_engine::simulator::trace::history::reports::RequestCounts;
 use sim_engine::simulator::world::search::abstraction::State;
 
+/// How often a campaign looks whether its runs must stop.
+const WATCHED_EVERY: Duration = Duration::from_millis(50);
+
 /// How long the runs that have begun may go on after `time`.
 fn grace(time: Duration) -> Duration {
     (time / 10).max(Duration::from_secs(30)).min(time.saturating_mul(10)).max(Duration::from_secs(2))
@@ -26,7 +30,7 @@ fn grace(time: Duration) -> Duration {
 /// What the threads of a campaign share.
 struct Runner<'a> {
     reporter: &'a Reporter<'a>,
-    /// It is lost when the grace is over.
+    /// It is lost when the grace is over, and at SIGTERM or a second Ctrl-C.
     interest: Interest,
     /// The signatures of the failures that a second run has confirmed.
     confirmed: Mutex<Vec<String>>,
@@ -51,9 +55,13 @@ impl Fuzzer<'_> {
     ) -> Result<(), String> {
         let confirmed = Mutex::new(tally.groups().iter().map(|group| group.failure.signature.clone()).collect());
         let runner = &Runner { reporter: &self.reporter, interest: Interest::default(), confirmed };
-        let seeds = tally.next_seed()..end;
+        let (seeds, must_stop) = (tally.next_seed()..end, || runner.reporter.interrupts() >= 2);
         let take = |run: Result<Run, PlanError>| {
             let Run { report, states, is_unfinished, requests, costs } = run.map_err(|problem| problem.to_string())?;
+            // A campaign that is resumed runs this seed again.
+            if is_unfinished && must_stop() {
+                return Ok(false);
+            }
             tally.costs.add(costs);
             tally.add_requests(requests);
             tally.unfinished.extend(is_unfinished.then_some(report.seed));
@@ -61,14 +69,15 @@ impl Fuzzer<'_> {
         };
         std::thread::scope(|scope| {
             let (_running, ended) = mpsc::channel::<()>();
-            if let Some(time) = self.args.time {
-                let left = time.saturating_sub(self.started.elapsed()).saturating_add(grace(time));
-                scope.spawn(move || {
-                    if ended.recv_timeout(left) == Err(RecvTimeoutError::Timeout) {
-                        runner.interest.lose();
+            let left = |time: Duration| time.saturating_sub(self.started.elapsed()).saturating_add(grace(time));
+            let (since, left) = (Instant::now(), self.args.time.map_or(Duration::MAX, left));
+            scope.spawn(move || {
+                while ended.recv_timeout(WATCHED_EVERY) == Err(RecvTimeoutError::Timeout) {
+                    if must_stop() || since.elapsed() >= left {
+                        return runner.interest.lose();
                     }
-                });
-            }
+                }
+            });
             threads.in_order(seeds, |seed| runner.run(seed), take)
         })
     }

@@ -38,7 +38,7 @@ pub(crate) fn folder() -> Option<PathBuf> {
     }
     let (package, program) = (PathBuf::from(env::var_os("CARGO_MANIFEST_DIR")?), env::current_exe().ok()?);
     // `cargo run` and doctests set that variable too. A test without a harness differs from them by its folder.
-    if thread::current().name() == Some("main") && !program.parent()?.ends_with("deps") {
+    if thread::current().name() == Some("main") && cargo_test::profile_folder_of_test(&program).is_none() {
         return None;
     }
     // Two test programs of a package may have tests of the same name. Cargo ends their names with a hash.

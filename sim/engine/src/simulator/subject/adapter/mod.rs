@@ -61,6 +61,8 @@ pub trait AnyAdapter {
     fn crash(&mut self, node: NodeId);
     fn crashed(&self) -> Option<&dyn AnyNode>;
     fn drop_crashed(&mut self);
+    /// Forgets all of the run so far. No node may be up.
+    fn reset(&mut self, settings: &AnySettings);
     /// Calls [`Subject::invariant`](super::Subject::invariant) with the `visible` nodes.
     fn invariant(&self, visible: HostSet) -> Result<(), String>;
     /// Checks a condition of the subject with the `visible` nodes. `Ok` if the subject has none of this kind.

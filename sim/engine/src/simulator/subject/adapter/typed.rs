@@ -239,6 +239,13 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         self.crashed = None;
     }
 
+    fn reset(&mut self, settings: &AnySettings) {
+        // Only runs of real servers begin again. This spares other subjects the code.
+        if const { S::MACHINE.is_some() } {
+            *self = Self::new(settings, self.disks.len() as u8);
+        }
+    }
+
     fn invariant(&self, visible: HostSet) -> Result<(), String> {
         self.invariant_with(visible, None)
     }

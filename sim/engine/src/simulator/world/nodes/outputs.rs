@@ -240,12 +240,11 @@ impl Driver for Simulator {
         self.note_call(node, call);
         self.history.texts.extend(RunContext::with(|context| std::mem::take(&mut context.foreign_values)));
         self.show_progress();
-        // A run whose result is no longer needed is abandoned here. The set-up never is, since later runs need it and
-        // it has a thread of its own.
-        if let Some(limit) = limit {
-            self.complaints().stopped = Some(Finding::MeetsLimit { node, limit }.boxed());
-        } else if Interest::is_lost_here() {
+        // A run whose result is no longer needed is abandoned here. For that, a machine ends a long step with a limit.
+        if Interest::is_lost_here() {
             self.complaints().stopped = Some(Finding::Abandoned { node }.boxed());
+        } else if let Some(limit) = limit {
+            self.complaints().stopped = Some(Finding::MeetsLimit { node, limit }.boxed());
         }
     }
 }

@@ -61,6 +61,11 @@ impl Goal {
         }
     }
 
+    /// True if any plain read will do.
+    pub(super) fn is_plain_read(&self) -> bool {
+        self.name.is_none() && self.is_read == Some(true)
+    }
+
     /// True if the simulator does not know what `command` does.
     pub fn is_opaque(adapter: &dyn AnyAdapter, command: &Command) -> bool {
         !command.is_plain() && !command.is_call(adapter)

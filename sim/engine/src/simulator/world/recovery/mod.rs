@@ -8,12 +8,14 @@
 //! | All requests of the phase | `prober.rs`; `kinds.rs` and `earlier.rs` say which commands a service must serve |
 //! | The healthy quorum of a Raft that exposes its state, and the rules for its members | `quorum/` |
 //! | Much work without progress | `work/` |
+//! | The final reads of real servers that have stalled | `last_reads.rs` |
 //! | The parts that reports of a stall share | `report.rs` |
 
 mod bounds;
 mod earlier;
 mod indexes;
 pub mod kinds;
+mod last_reads;
 mod prober;
 mod quorum;
 mod report;
@@ -27,6 +29,7 @@ pub use self::stages::{CALM, optional_stages, stage_names};
 
 pub(crate) use self::earlier::EarlierRequests;
 pub(crate) use self::indexes::Indexes;
+pub(crate) use self::last_reads::LastReads;
 pub(crate) use self::prober::{Reply, Responders, ResponseKind};
 pub(crate) use self::quorum::{LEFTOVERS, MemberChanges, Traffic};
 pub(crate) use self::runner::Stage;

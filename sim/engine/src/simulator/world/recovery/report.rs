@@ -24,7 +24,7 @@ impl Simulator {
         let nodes = self.cluster.members(silent).chain(self.cluster.members(nodes.difference(silent)));
         let tasks = |node| self.cluster.node(adapter, node).map(AnyNode::waiting_tasks).unwrap_or_default();
         WaitingTasks {
-            heading: self.cluster.subject.platform.stalled_heading,
+            headings: self.cluster.subject.platform.stalled_headings,
             by_node: nodes.map(|node| (node, tasks(node))).collect(),
         }
     }

@@ -225,7 +225,11 @@ impl Simulator {
             }
             let Some(id) = self.next_stage() else { return self.end_recovery() };
             debug_assert_eq!(self.are_faults_over, id != StageId::Repair, "the first stage ends the faults");
-            poll = if self.is_off(id) { Poll::LeftOut("it is switched off") } else { id.begin(self, adapter) };
+            poll = match id {
+                _ if self.skips_stage(id) => Poll::NotDue,
+                _ if self.is_off(id) => Poll::LeftOut("it is switched off"),
+                _ => id.begin(self, adapter),
+            };
             match &poll {
                 Poll::NotDue => {}
                 Poll::Begins(stage, _) if !stage.is_counted(self) => {}
@@ -247,6 +251,12 @@ impl Simulator {
             runner.next += 1;
             StageId::ALL.get(runner.next - 1).copied()
         })
+    }
+
+    /// Ends the current stage, if there is one, and goes on with `id`.
+    pub(super) fn skip_to_stage(&mut self, adapter: &mut dyn AnyAdapter, id: StageId) {
+        (self.recovery.runner.next, self.recovery.runner.put_back) = (id as usize, None);
+        self.follow(adapter, Poll::Done);
     }
 
     /// Ends the recovery phase. The run then ends before its next event.

@@ -102,6 +102,7 @@ impl Simulator {
             stage: _,
             traffic: _,
             recovery: _,
+            last_reads: _,
             earlier_requests: _,
             is_undecided: _,
             script: _,
@@ -113,6 +114,7 @@ impl Simulator {
             taped: _,
             by_priority: _,
             turn: _,
+            unstarted: _,
             // Statistics, which a search does not report.
             growth: _,
             counts: _,

@@ -122,7 +122,7 @@ impl Simulator {
 
     /// True if the servers must catch up while clients are idle.
     pub(crate) fn must_catch_up(&self) -> bool {
-        !self.is_off(StageId::CatchUp)
+        !self.is_off(StageId::CatchUp) && !self.skips_stage(StageId::CatchUp)
     }
 
     /// True if a healthy service may fail requests. Transactions that run at once may abort each other.

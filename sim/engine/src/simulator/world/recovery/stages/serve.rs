@@ -151,7 +151,8 @@ impl Stage for Serve {
             self.has_had_last_chance = false;
             sim.note_progress();
         }
-        Poll::Waiting
+        sim.last_reads.are_done |= !self.reads_at_end && !self.goals.iter().any(Goal::is_plain_read);
+        if sim.last_reads.are_done && sim.has_postponed_failure() { Poll::Done } else { Poll::Waiting }
     }
 
     /// The service may have recovered since its last probe, so at the deadline all nodes get one more.
@@ -164,6 +165,7 @@ impl Stage for Serve {
             let attempt_ns = (TIMEOUTS_OF_AN_ATTEMPT * sim.timeout_ns()).min(sim.bound_ns() / 8);
             Poll::WakeAt(sim.cluster.now_ns.saturating_add(attempt_ns + sim.round_trip_ns() + 1))
         } else if !is_served {
+            sim.last_reads.are_over = true;
             Poll::Failed(self.no_service(sim, adapter).boxed())
         } else if self.continue_roll_call(sim, adapter) {
             self.finish(sim)

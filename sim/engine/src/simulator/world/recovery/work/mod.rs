@@ -221,14 +221,12 @@ impl Simulator {
     fn fail_with_livelock(&mut self, busy_ns: u64, fact: &str) {
         let Some(problem) = self.stage.as_ref().and_then(|stage| stage.waits_for(self)) else { return };
         let more = Detail::RepeatedFact { busy_ns, fact, lines: &self.frequent_lines() }.text();
-        // Check the final reads first: a failure of the workload says more than a livelock.
-        let _doubt = self.check_workload();
         self.fail(Finding::Livelock { problem: problem.boxed(), more });
     }
 
-    /// The warning of a run whose faults have ended early.
+    /// The warning of a run whose faults have ended early, and that has not failed.
     pub fn advice_on_repeated_work(&self, seed: u64) -> Option<Advice> {
-        let line = self.growth.work.servers.as_ref()?.ended_faults.as_ref()?;
+        let line = self.growth.work.servers.as_ref()?.ended_faults.as_ref().filter(|_| self.failure.is_none())?;
         let example = Detail::Example(line).text();
         Some(Advice::of(&Finding::RepeatedWork { example }, seed))
     }
