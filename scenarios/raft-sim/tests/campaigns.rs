@@ -390,8 +390,8 @@ fn a_shard_notices_a_new_build_of_a_server_behind_a_shell() {
 #[test]
 fn a_campaign_is_incomplete_if_every_run_ends_at_a_known_limit_of_the_simulator() {
     let Some(project) = project() else { return };
-    let file = "nodes = 1\ncommand = 'sh -c \"while :; do i=$((i+1)); done\"'\ntimeout = '100ms'\nlongest_computation = '100ms'\n\
-        workload = { protocol = 'redis', port = 1 }";
+    let file = "nodes = 1\ncommand = 'sh -c \"while :; do i=$((i+1)); done\"'\ntimeout = '100ms'\n\
+        longest_computation = '100ms'\nworkload = { protocol = 'redis', port = 1 }";
     fs::write(project.folder.join("chatty.toml"), file).expect("the folder is writable");
     fuzz(&project, "--count 1 --out known", 6);
     assert_has(&fuzz(&project, "--count 1 --known known", 6), "every run has ended without a verdict");

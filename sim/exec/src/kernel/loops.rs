@@ -7,8 +7,8 @@
 //!
 //! A long computation looks like a wait at first, and whether it is noticed depends on the speed of the machine. So a
 //! new loop is on trial. A wait ends soon once others can run. A computation still needs all its rounds, which are more
-//! than a trial allows, and the run begins again without that breakpoint. So the last attempt is the same on any machine:
-//! it has breakpoints in the waits, and nowhere else. No tape needs to store them.
+//! than a trial allows, and the run begins again without that breakpoint. So the last attempt is the same on any
+//! machine: it has breakpoints in the waits, and nowhere else. No tape needs to store them.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -148,7 +148,7 @@ impl Loops {
 }
 
 impl Watched {
-    /// Called when the loop has ended by itself. A program with other arguments may have the same turn, and no such loop.
+    /// Called when the loop has ended by itself. With other arguments, a program may have the turn without the loop.
     fn acquit(&self) {
         if self.is_on_trial && self.rounds.get() >= ROUNDS {
             self.known.learn(Guess::Waits);
@@ -167,7 +167,7 @@ impl Kernel {
         Loop { machine: self.seed, turn: self.turn_of(id), address }
     }
 
-    /// Called before each turn of a thread. A runtime may move a loop to another thread, so its whole process is watched.
+    /// Called before each turn of a thread. A runtime may move a loop to another thread, so the process is watched.
     pub(super) fn watch_loops(&mut self, id: Id) {
         if self.loops.ahead.is_empty() {
             return;
@@ -218,8 +218,8 @@ impl Kernel {
 
     fn long_computation(&self) -> Limit {
         Limit(format!(
-            "a thread has run for {} ms without a system call, in a computation or a spin that does not end. If it needs \
-             longer, raise longest_computation",
+            "a thread has run for {} ms without a system call, in a computation or a spin that does not end. If it \
+             needs longer, raise longest_computation",
             self.hardware.longest_computation_ns / 1_000_000
         ))
     }

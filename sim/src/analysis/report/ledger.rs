@@ -62,7 +62,7 @@ impl<'a> Ledger<'a> {
         let is_lone = self.is_cut && report.runs == 1 && failures.is_empty();
         let several = &CampaignReport { runs: report.runs + u64::from(is_lone), ..report.clone() };
         let never_met = never_met_by(scenario, several);
-        // Runs that fail before their first event miss everything, and the few runs of real servers miss what comes after.
+        // Runs that fail before their first event miss everything. Real servers have few runs, so each failure counts.
         let is_cut_short =
             !failures.is_empty() && (report.totals.events == 0 || scenario.subject().platform.has_kernel);
         if !never_met.is_empty() && !is_cut_short {

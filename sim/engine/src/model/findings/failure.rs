@@ -93,7 +93,8 @@ impl Failure {
 
     /// Inserts `text`, which begins with a line break, after the first line of the detail.
     pub(crate) fn add_second_line(&mut self, text: &str) {
-        self.detail.insert_str(self.detail.find('\n').unwrap_or(self.detail.len()), text);
+        let first_line = self.detail.lines().next().unwrap_or_default();
+        self.detail.insert_str(first_line.len(), text);
     }
 
     /// Appends `text`, which begins with a line break, to the detail. The way to opt out stays its last line.
