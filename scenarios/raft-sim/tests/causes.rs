@@ -73,7 +73,10 @@ fn a_stall_quotes_the_last_error_whole_and_before_the_stacks() {
     let Some(project) = project() else { return };
     project.describe(1, "stall", &format!("{DISK_ERROR}\nfaults.recovery = '4s'"));
     let error = "7|ERROR|not accepting writes 000…0 until 0…0 a restart";
-    assert_has(&fuzz(&project, "", 3), &format!("last errors and warnings of the server: …{error} thread … of server"));
+    assert_has(
+        &fuzz(&project, "", 3),
+        &format!("last errors and warnings of the server: …{error} Their threads…thread … of server"),
+    );
     assert_has(&unwrapped(&project.replay("", 3)), &format!("failure summary…n1: {error}…✗"));
 }
 

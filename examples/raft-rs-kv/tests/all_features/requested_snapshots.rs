@@ -30,6 +30,13 @@ impl Cluster {
         &mut self.0[id as usize - 1]
     }
 
+    /// Tells the leader that its snapshot for node 2 is sent, and lets it go on with entries.
+    fn end_snapshot(&mut self) {
+        self.node(1).report_snapshot(2, SnapshotStatus::Finish);
+        self.node(1).ping();
+        self.run(|_| true);
+    }
+
     /// Lets the nodes work until none has a message. Only the messages that `passes` accepts arrive.
     fn run(&mut self, mut passes: impl FnMut(&Message) -> bool) {
         loop {
@@ -68,26 +75,32 @@ fn without_the_simulator_a_late_snapshot_loses_a_committed_entry() {
     cluster.node(1).propose(Vec::new(), b"first".to_vec()).expect("a leader");
     cluster.run(|_| true);
 
-    // Node 2 asks for a snapshot, and gets one. The network keeps a copy.
-    let mut copy = None;
+    // Node 2 asks for a snapshot, and gets one. The network keeps a copy of the request.
+    let mut request = None;
     cluster.node(2).request_snapshot().expect("a follower");
     cluster.run(|message| {
-        copy = copy.take().or((message.msg_type == MessageType::MsgSnapshot).then(|| message.clone()));
+        request.get_or_insert_with(|| message.clone());
         true
     });
-    cluster.node(1).report_snapshot(2, SnapshotStatus::Finish);
-    cluster.node(1).ping();
-    cluster.run(|_| true);
+    cluster.end_snapshot();
+    cluster.node(1).propose(Vec::new(), b"second".to_vec()).expect("a leader");
+    cluster.run(|message| message.to != 2);
+
+    // The copy arrives, and the leader sends another snapshot. That one is delayed, and node 2 gets entries instead.
+    let mut late = None;
+    cluster.node(1).step(request.expect("a request")).expect("a message of a member");
+    cluster.run(|message| message.msg_type != MessageType::MsgSnapshot || late.replace(message.clone()).is_some());
+    cluster.end_snapshot();
 
     // Nodes 1 and 2 commit an entry. Node 2 does not hear that, and node 3 hears nothing.
-    cluster.node(1).propose(Vec::new(), b"second".to_vec()).expect("a leader");
+    cluster.node(1).propose(Vec::new(), b"third".to_vec()).expect("a leader");
     let index = cluster.node(1).raft.raft_log.last_index();
     cluster.run(|message| message.to != 3 && message.commit < index);
     assert_eq!(cluster.node(1).raft.raft_log.committed, index);
 
-    // Node 2 asks again, and the copy arrives.
+    // Node 2 asks again, and the delayed snapshot arrives.
     cluster.node(2).request_snapshot().expect("a follower");
-    cluster.node(2).step(copy.expect("a snapshot")).expect("a message of a member");
+    cluster.node(2).step(late.expect("a snapshot")).expect("a message of a member");
     let is_without_leader = |message: &Message| message.to != 1 && message.from != 1;
     cluster.run(is_without_leader);
     assert_eq!(cluster.node(2).raft.raft_log.last_index(), index - 1);
