@@ -27,17 +27,17 @@ jobs:
     timeout-minutes: 90
     container:
       # Debian 12 has the versions of Redis and etcd that the tests name. The Rust version is that of Cargo.toml.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Real servers need user namespaces and ptrace. `--init` collects the processes that tests have killed.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # A test upgrades the servers of an old commit.
           fetch-depth: 0
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -49,14 +49,14 @@ jobs:
           apt-get install -y -q --no-install-recommends python3-pip python3-venv
           rustup component add clippy rustfmt
       # Cargo reuses the builds of dependencies. It builds our crates again, since the checkout has new times.
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             /usr/local/cargo/registry
             target/debug/.fingerprint
             target/debug/build
             target/debug/deps/lib*
-          key: checks-1.95-${{ hashFiles('**/Cargo.lock', '**/Cargo.toml', '.ci/check', '.ci/rustc', '.ci/*.toml') }}
+          key: checks-1.100-${{ hashFiles('**/Cargo.lock', '**/Cargo.toml', '.ci/check', '.ci/rustc', '.ci/*.toml') }}
       - run: .ci/run
 
   macos:
@@ -65,8 +65,8 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: cargo sim
       - run: cargo test
 
@@ -75,16 +75,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     # The programs need the glibc of this image, or a later one.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends python3
       - run: .ci/release release
       - name: The tag names the version of the crates
         if: github.ref_type == 'tag'
         run: ls "release/raft-sim-${GITHUB_REF_NAME#v}.crate"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v5
         with:
           name: release
           path: release
@@ -96,7 +96,7 @@ jobs:
     # The newest stable Rust, since the feature `hermetic` relies on internals of the standard library.
     container: rust:latest
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/newest
 
@@ -104,12 +104,12 @@ jobs:
     if: github.event.schedule == '43 1 * * *' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: .ci/soak
       - if: failure() || cancelled()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v5
         with:
           name: soak-tapes
           path: target/soak

@@ -1,7 +1,7 @@
 # The image for kubernetes.yaml. Build it at the top of the repository:
 #
 #   docker build -f examples/many-machines/Dockerfile -t REGISTRY/raft-sim:COMMIT .
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --release --locked -p raft-sim

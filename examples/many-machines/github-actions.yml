@@ -12,8 +12,8 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.95 --profile minimal
-      - run: cargo +1.95 build --release --locked -p raft-sim
+      - run: rustup toolchain install 1.100 --profile minimal
+      - run: cargo +1.100 build --release --locked -p raft-sim
       - uses: actions/upload-artifact@v5
         with: {name: program, path: target/release/raft-sim, overwrite: true}
 

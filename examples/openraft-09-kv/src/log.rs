@@ -80,6 +80,7 @@ impl FileLog {
         self.contents().apply(record);
     }
 
+    #[expect(clippy::result_large_err, reason = "the error is that of openraft")]
     async fn write_and_sync(&self, record: Record) -> StorageResult<()> {
         self.write(record);
         self.file.sync().await;

@@ -47,6 +47,7 @@ impl Reads {
     ///
     /// # Errors
     /// Where this node does not lead, or cannot confirm that in time.
+    #[expect(clippy::result_large_err, reason = "the error is that of openraft")]
     pub async fn confirm(&self) -> Confirmation {
         let (reader, confirmation) = oneshot::channel();
         self.0.send(reader).map_err(|_| Fatal::Stopped)?;

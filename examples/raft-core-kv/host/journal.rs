@@ -49,12 +49,12 @@ impl Journal {
     /// Stores all `writes` or none, in one commit. A `copy` of the store before them replaces all earlier records.
     pub fn append(&mut self, copy: Option<&Store>, writes: &[Write]) -> Result<(), Error> {
         let transaction = self.database.begin_write()?;
-        if let Some(bytes) = copy.map(postcard::to_stdvec).transpose()? {
+        if let Some(bytes) = copy.map(postcard::to_vec).transpose()? {
             transaction.delete_table(RECORDS)?;
             transaction.open_table(RECORDS)?.insert(COPY, bytes.as_slice())?;
             (self.copy_bytes, self.batch_bytes) = (bytes.len(), 0);
         }
-        let bytes = postcard::to_stdvec(writes)?;
+        let bytes = postcard::to_vec(writes)?;
         (self.last_batch, self.batch_bytes) = (self.last_batch + 1, self.batch_bytes + bytes.len());
         transaction.open_table(RECORDS)?.insert(self.last_batch, bytes.as_slice())?;
         Ok(transaction.commit()?)

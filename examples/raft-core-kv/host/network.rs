@@ -64,7 +64,7 @@ pub fn connect(own: NodeId, peer: NodeId, addresses: Addresses) -> SyncSender<Me
         })?;
         stream.set_nodelay(true).and(stream.set_write_timeout(Some(PEER_TIMEOUT)))?;
         messages.iter().try_for_each(|message| {
-            let frame = postcard::to_stdvec(&(own, message))?;
+            let frame = postcard::to_vec(&(own, message))?;
             Ok(stream.write_all(&[&(frame.len() as u32).to_le_bytes(), &frame[..]].concat())?)
         })
     };

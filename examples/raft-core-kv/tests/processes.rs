@@ -123,7 +123,7 @@ fn bad_messages_and_requests_stop_no_server() {
     assert_eq!(insist(port..port + 3, "PUT 1 2\r\nget 1\nget 2\n"), ["ok", "2", "none"]);
     let frame = |bytes: &[u8]| [&(bytes.len() as u32).to_le_bytes(), bytes].concat();
     // No server has the term 0, and none sends itself a message.
-    let invalid = postcard::to_stdvec(&(NodeId(1), Message::<Put>::TimeoutNow(TimeoutNow { term: Term(0) }))).unwrap();
+    let invalid = postcard::to_vec(&(NodeId(1), Message::<Put>::TimeoutNow(TimeoutNow { term: Term(0) }))).unwrap();
     for server in port..port + 3 {
         assert_eq!(insist(server..server + 1, "get 1\n"), ["2"]);
         let mut peer = TcpStream::connect(("127.0.0.1", server + 3)).unwrap();

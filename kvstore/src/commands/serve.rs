@@ -75,6 +75,7 @@ pub(super) fn run(args: &Args, log: &LogOutput) -> Result<(), Problem> {
             reloaded.reload();
         }
     });
+    runtime.spawn(return_free_memory());
     let ended = runtime.block_on(async {
         let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
@@ -92,6 +93,15 @@ pub(super) fn run(args: &Args, log: &LogOutput) -> Result<(), Problem> {
     // A name lookup that hangs must not delay the end.
     runtime.shutdown_timeout(Duration::from_secs(1));
     ended
+}
+
+/// mimalloc gives free memory back after a delay, but only notices the end of that delay while the server allocates
+/// much. Without this, an idle server would keep the memory of its last burst.
+async fn return_free_memory() {
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        mimalloc::collect(false);
+    }
 }
 
 /// Sends all log lines to `log`, and panics too: the standard library's message would block on a full stderr.

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 
 /// The size of the cluster. Nodes have the indexes `0..NODES`.
 pub const NODES: usize = 5;
@@ -35,7 +35,7 @@ pub struct Partition {
 
 impl Partition {
     /// Draws a partition with at least one node on each side.
-    pub fn draw(rng: &mut impl Rng) -> Self {
+    pub fn draw(rng: &mut impl RngExt) -> Self {
         Self { sides: rng.random_range(1..(1 << NODES) - 1) }
     }
 
@@ -51,7 +51,7 @@ impl Partition {
 }
 
 /// Draws the time of a node's first tick, so that the nodes do not tick together.
-pub fn first_tick(rng: &mut impl Rng) -> Duration {
+pub fn first_tick(rng: &mut impl RngExt) -> Duration {
     rng.random_range(Duration::ZERO..TICK)
 }
 

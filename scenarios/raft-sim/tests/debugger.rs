@@ -138,6 +138,6 @@ fn wrong_arguments_get_one_line() {
 fn gdb_stops_an_in_process_run_at_an_event() {
     let Some(project) = Project::in_c() else { return };
     let script =
-        "rbreak ^sim::trace::current::event_begins; condition 1 $rdi == 8; run replay 1 --until 1s; print $rdi";
+        "rbreak ^sim.*::trace::current::event_begins; condition 1 $rdi == 8; run replay 1 --until 1s; print $rdi";
     assert_has(&project.run_gdb("gdb --readnever raft-sim", script, 0), "hit Breakpoint 1…$1 = 8\n");
 }

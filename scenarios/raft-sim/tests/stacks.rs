@@ -102,7 +102,7 @@ fn a_stripped_program_has_offsets_that_its_symbols_explain() {
 fn only_a_failing_campaign_unwinds_stacks_or_reads_symbols() {
     let Some(project) = Project::in_c() else { return };
     let script = "handle all nostop noprint pass; starti fuzz --cluster cluster.toml --seeds 1..2 --no-shrink; \
-                  rbreak ^sim_exec::stacks::describe; info breakpoints 1; delete; set *(short *) $_ = 0x0b0f; continue";
+                  rbreak ^sim_exec.*::stacks::describe; info breakpoints 1; delete; set *(short *) $_ = 0x0b0f; continue";
     project.describe(1, "segfault", "may_exit = true\nwithout = ['rounds']");
     let passing = project.run_gdb("gdb --readnever raft-sim", script, 0);
     assert_has(&passing, "Breakpoint 1 at…has ended by SIGSEGV…exited normally");

@@ -170,7 +170,8 @@ fn assert_journal(name: &str, expected: &[&str]) {
     let mut lines: Vec<&str> = journals.lines().collect();
     lines.sort_unstable();
     // The start of Python takes more or fewer calls on another system, so a time may be rounded the other way.
-    let parts = |line: &'_ str| line.split_once(" ms").map(|(ms, text)| (ms.parse::<u64>().unwrap(), text.to_owned()));
+    let parts =
+        |line: &'_ str| line.split_once(" ms").and_then(|(ms, text)| Some((ms.parse::<u64>().ok()?, text.to_owned())));
     let agree = |(line, other): (&&str, &&str)| {
         parts(line).zip(parts(other)).is_some_and(|(one, other)| one.0.abs_diff(other.0) <= 10 && one.1 == other.1)
     };

@@ -260,6 +260,7 @@ const RETRY: Duration = Duration::from_millis(100);
 
 /// Adds the new nodes as learners, changes the voters, and removes the nodes that are no longer in the cluster. Leaves out
 /// the steps that would change nothing, since openraft writes an entry for each.
+#[cfg_attr(openraft_09, expect(clippy::result_large_err, reason = "the error is that of openraft"))]
 async fn change_members<S: Service>(
     raft: &Raft<S>,
     voters: sim::NodeSet,

@@ -111,7 +111,7 @@ impl Narrowing {
                 return Err(format!("--faults: {name} needs at least {least} nodes; raise --nodes"));
             }
         }
-        Ok(Some(classes).filter(|_| !self.faults.is_empty()))
+        Ok((!self.faults.is_empty()).then_some(classes))
     }
 }
 

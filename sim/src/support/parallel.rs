@@ -71,7 +71,7 @@ impl Threads {
         let has_time = |first| first == seeds.start || self.time.is_none_or(|(since, time)| since.elapsed() < time);
         let next_part = || {
             let advance = |first| (first < seeds.end && goes_on() && has_time(first)).then(|| end_of_part(first));
-            let first = next_seed.fetch_update(Ordering::Relaxed, Ordering::Relaxed, advance).ok()?;
+            let first = next_seed.try_update(Ordering::Relaxed, Ordering::Relaxed, advance).ok()?;
             Some(first..end_of_part(first))
         };
         let (sender, receiver) = mpsc::sync_channel(64);

@@ -87,7 +87,7 @@ impl<const ASKS: bool> Subject for Monarchy<ASKS> {
                 let refuses =
                     matches!(self.habit, Habit::RefusesReads(most) if command % 2 == 1 && self.refused < most);
                 self.refused = if refuses { self.refused + 1 } else { 0 };
-                let leader = Some(LEADER).filter(|_| self.habit != Habit::NamesNoLeader);
+                let leader = (self.habit != Habit::NamesNoLeader).then_some(LEADER);
                 out.respond(id, if refuses { Response::NoEffect } else { Response::NotLeader { leader } });
             }
             Input::Operate { operation: Operation::ChangeMembership { learners, .. } } => {

@@ -86,7 +86,7 @@ fn child_process() {
     let Some(options) = env::var_os(OPTIONS).and_then(|text| text.into_string().ok()) else { return };
     let protocol = Protocol::from_files("", |_| Ok([scenario()].into_iter().collect()));
     let line = format!("ticker replay 1 {options}");
-    Program::new("ticker", "1").with(protocol).run(line.split_whitespace().map(Into::into));
+    let _code = Program::new("ticker", "1").with(protocol).run(line.split_whitespace().map(Into::into));
 }
 
 /// The command prints past the capture of the test harness, so it runs in a child process.

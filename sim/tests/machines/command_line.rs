@@ -31,7 +31,7 @@ fn child_process() {
     let program = Program::new("fake", "1").default_count(3).file_option("cluster", "The cluster file");
     let program = program.file_option("faults", "An option that `sim` has too");
     let program = program.with(protocol::<true>(&plan)).with(protocol::<false>(&plan));
-    program.run(["fake"].into_iter().chain(arguments.to_str().unwrap().lines()).map(OsString::from));
+    let _code = program.run(["fake"].into_iter().chain(arguments.to_str().unwrap().lines()).map(OsString::from));
     println!("runs: {}", plan.settings.take_runs());
 }
 

@@ -204,7 +204,7 @@ fn an_exit_on_a_thread_of_a_campaign_names_the_test() {
 
 fn command_line(action: fn(), arguments: &str) {
     let protocol = Protocol::new("", [doing(action)].into_iter().collect());
-    Program::new("ending", "1").with(protocol).run(arguments.split(' ').map(Into::into));
+    let _code = Program::new("ending", "1").with(protocol).run(arguments.split(' ').map(Into::into));
 }
 
 #[test]
@@ -258,7 +258,7 @@ fn a_long_run_of_short_steps_is_no_hang() {
     let (code, _) = child_with(&[("RAFT_SIM_WATCHDOG", "1")], || {
         static LEFT: AtomicU64 = AtomicU64::new(25);
         let scenario = case("slow", |node: Plain| async move {
-            while LEFT.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
+            while LEFT.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
                 // SAFETY: there are no files to look at. This sleeps, also with the feature `hermetic`.
                 unsafe { libc::poll(std::ptr::null_mut(), 0, 100) };
                 node.sleep(Duration::from_millis(1)).await;
@@ -313,7 +313,8 @@ fn a_task_that_spins_for_ever_beside_a_waiting_one_fails_the_test() {
 fn the_explanation_of_a_stalled_service_says_nothing_of_raft() {
     let (_, text) = child_with(&[], || {
         let protocol = Protocol::new("", [doing(|| {}).with_liveness()].into_iter().collect());
-        Program::new("ending", "1").with(protocol).run(["ending", "explain", "1"].into_iter().map(Into::into));
+        let _code =
+            Program::new("ending", "1").with(protocol).run(["ending", "explain", "1"].into_iter().map(Into::into));
     });
     let text = &text[text.find("liveness").expect("a failure")..];
     assert!(text.contains("The rule: after the faults"), "{text}");

@@ -178,7 +178,7 @@ impl<Client> Raft<Client> {
             first_voters,
             now,
             deadline: now,
-            heard: Some(now).filter(|_| settings.bug != Some(Bug::VotesAfterRestart)),
+            heard: (settings.bug != Some(Bug::VotesAfterRestart)).then_some(now),
             role: Role::Follower,
             leader: None,
             votes: Vec::new(),
@@ -274,7 +274,7 @@ impl<Client> Raft<Client> {
             Message::Vote { last } => fact!(self, "voted term={term} for={to} {}", last_entry(last)),
             // If the term has risen meanwhile, the log may be that of another leader.
             Message::Accepted { last: (entry_term, index) } if to != self.id => {
-                let now = Some(self.state.last().1).filter(|_| term == self.state.term);
+                let now = (term == self.state.term).then_some(self.state.last().1);
                 let last = now.map_or(String::new(), |last| format!(" last_index={last}"));
                 fact!(self, "acknowledged index={index} term={entry_term} in_term={term}{last}");
             }

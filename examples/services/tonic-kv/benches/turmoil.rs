@@ -174,7 +174,7 @@ mod on_turmoil {
             let client = client(connect);
             for (number, client) in (0..CLIENTS).map(|number| (number, client.clone())) {
                 tokio::spawn(async move {
-                    for request in 0.. {
+                    for request in 0..u32::MAX {
                         tokio::time::sleep(pause).await;
                         Command(number, request).call(&client).await.expect("no faults");
                     }

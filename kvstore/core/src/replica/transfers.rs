@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn a_leader_replaces_its_damaged_snapshot_and_says_so() {
         type Damage = fn(FileName) -> FileOperation;
-        let flip: Damage = |file| FileOperation::Write { file, offset: 1_000, data: [b'w'].into() };
+        let flip: Damage = |file| FileOperation::Write { file, offset: 1_000, data: (*b"w").into() };
         let empty: Damage = |file| FileOperation::Create { file, size: 0 };
         for (damage, problem) in [(flip, WRONG_CHECKSUM), (empty, "unexpected end of file")] {
             for writes_first in [false, true] {

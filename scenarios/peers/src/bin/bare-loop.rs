@@ -10,7 +10,7 @@ use peers::workload::{
     first_tick, index_of,
 };
 use peers::{Cluster, Work};
-use rand::Rng;
+use rand::RngExt;
 use slab::Slab;
 
 fn main() -> ExitCode {

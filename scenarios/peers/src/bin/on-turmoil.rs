@@ -14,7 +14,7 @@ use peers::workload::{
 use peers::{Cluster, Work};
 use protobuf::Message as _;
 use raft::eraftpb::Message;
-use rand::Rng;
+use rand::RngExt;
 use tokio::sync::Notify;
 use tokio::time::{Instant, interval, interval_at, sleep};
 use turmoil::net::UdpSocket;

@@ -213,5 +213,6 @@ fn hash(path: &str) -> io::Result<String> {
     while let count @ 1.. = file.read(&mut buffer)? {
         hasher.update(&buffer[..count]);
     }
-    Ok(hashes.entry(path.to_owned()).or_insert(format!("{:x}", hasher.finalize())).clone())
+    let hash = hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+    Ok(hashes.entry(path.to_owned()).or_insert(hash).clone())
 }

@@ -173,7 +173,7 @@ impl Kernel {
     pub(crate) fn feed(&mut self, job: Id, line: &str) {
         if let Some(input) = self.jobs.get(&job).map(|job| job.input) {
             let channel = self.channel(input);
-            channel.bytes.extend(line.bytes().chain([b'\n']));
+            channel.bytes.extend(line.bytes().chain(*b"\n"));
             channel.reader_wakeups += 1;
         }
     }

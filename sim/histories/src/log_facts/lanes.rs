@@ -75,8 +75,8 @@ impl Lane {
             }
             _ => {
                 self.put(index, fact.term);
-                change.commit_index = Some(index).filter(|_| index > self.commit_index);
-                change.snapshot_index = Some(index).filter(|_| fact.kind == Kind::Snapshot);
+                change.commit_index = (index > self.commit_index).then_some(index);
+                change.snapshot_index = (fact.kind == Kind::Snapshot).then_some(index);
                 self.commit_index = self.commit_index.max(index);
                 self.applied_index = if fact.kind == Kind::Committed { self.applied_index } else { index };
             }

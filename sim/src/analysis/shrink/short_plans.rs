@@ -52,7 +52,7 @@ fn as_outage(fault: &Fault) -> Option<Effect> {
         Effect::OneWayPartition { .. } => Some(Effect::OneWayPartition { to: HostSet::NONE }),
         Effect::CrashTogether { .. } => Some(Effect::Crash),
         Effect::ReorderingPause { .. } => Some(Effect::Pause),
-        effect @ (Effect::Crash | Effect::Kill | Effect::Pause) => Some(effect).filter(|_| fault.role.is_none()),
+        effect @ (Effect::Crash | Effect::Kill | Effect::Pause) => fault.role.is_none().then_some(effect),
         Effect::Cut { .. } => Some(ISOLATION),
         _ => None,
     }

@@ -77,7 +77,7 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
         rows.push(Property { checker, count, unit: unit.to_owned() });
     };
     let is_listed = |checker| checkers.active.contains(&checker) || checkers.off.contains(&checker);
-    let if_known = |count| Some(count).filter(|_| !tally.lacks_evidence);
+    let if_known = |count| (!tally.lacks_evidence).then_some(count);
     if checkers.is_raft {
         add("election_safety", Some(totals.elections), "terms with a leader");
         add("leader_append_only", if_known(evidence.leader_appends), "changes of a leader's log");

@@ -246,7 +246,7 @@ impl Triage {
             let folder = folder_in_against(reporter, &way, earlier_cluster.clone()).unwrap_or_else(|| folder_of(&way));
             let (failure, doubt) = match check_again(reporter, &way, &folder, may_shrink) {
                 Ok(failure) => (failure, None),
-                Err(doubt) => (None, Some(doubt).filter(|_| !way.is_fixed())),
+                Err(doubt) => (None, (!way.is_fixed()).then_some(doubt)),
             };
             let state = if doubt.is_some() { State::Inconclusive } else { state_after(Some(&way), failure.is_some()) };
             ways.push(DistinctFailure { state, doubt, ..way });

@@ -82,7 +82,7 @@ impl<'a> Seeds<'a> {
         if results.failures.is_empty() {
             results.run_again(scenario, known, workers.finish())?;
         }
-        let rest = Some(seeds).filter(|_| Environment::shrinks() != Some(false));
+        let rest = (Environment::shrinks() != Some(false)).then_some(seeds);
         Ok(Self { scenario, known, rest, due_at, results })
     }
 

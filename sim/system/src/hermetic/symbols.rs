@@ -34,6 +34,7 @@ macro_rules! replace {
     ($(fn $name:ident($($argument:ident: $type:ty),*) -> $result:ty $body:block)*) => {$(
         // SAFETY: the function has the signature and the contract of the one that it hides.
         #[unsafe(no_mangle)]
+        #[allow(invalid_runtime_symbol_definitions, reason = "Linux passes the variadic mode of `open` like a fixed one")]
         unsafe extern "C" fn $name($($argument: $type),*) -> $result {
             use std::sync::atomic::AtomicPtr;
             static REAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());

@@ -145,7 +145,7 @@ impl Document {
                 self.is_escaped = !self.is_escaped && byte == b'\\';
             }
             _ if byte.is_ascii_whitespace() => {
-                open.text.extend(Some(b' ').filter(|_| open.text.last() != Some(&b' ')));
+                open.text.extend((open.text.last() != Some(&b' ')).then_some(b' '));
                 return Ok(());
             }
             // The elements between such commas are records of their own.

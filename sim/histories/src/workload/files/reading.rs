@@ -150,7 +150,7 @@ impl Reader {
             f.is_nil() || call.f.is_empty() || f.is(&call.f) || is_operation(self.kind, entry)
         };
         if kind.is("info") && !open.is_some_and(|call| is_about(call)) {
-            self.stray_info = self.stray_info.or(Some(place).filter(|_| is_operation(self.kind, entry)));
+            self.stray_info = self.stray_info.or(is_operation(self.kind, entry).then_some(place));
             return Ok(());
         }
         let sessions = &mut self.sessions;

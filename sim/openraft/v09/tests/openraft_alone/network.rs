@@ -53,6 +53,7 @@ impl Network {
         self.0.lock().unwrap().starved = to.to_vec();
     }
 
+    #[expect(clippy::result_large_err, reason = "the error is that of openraft")]
     pub(crate) async fn start(&self, id: u64, server: &Server) -> Result<Raft, Fatal<u64>> {
         // The test says who campaigns.
         let config = Config { enable_elect: false, snapshot_policy: SnapshotPolicy::Never, ..Config::default() };

@@ -45,6 +45,7 @@ impl Server {
     }
 
     /// The error stops openraft, as the end of the process would.
+    #[expect(clippy::result_large_err, reason = "the error is that of openraft")]
     async fn check_power(&self) -> StorageResult<()> {
         if !std::mem::take(&mut self.disk().loses_power) {
             return Ok(());

@@ -29,10 +29,7 @@ fn fill(random: &mut Random) -> [Vec<u64>; 2] {
                 foreign.chain(list.filter(|append| append.0 == number)).map(|append| append.2).collect();
             if is_sloppy && random.one_in(6) {
                 let place = random.choice.below(list.len() as u64 + 1) as usize;
-                list.splice(
-                    place..list.len().min(place + 1),
-                    Some(random.choice.within((1, 4))).filter(|_| random.one_in(2)),
-                );
+                list.splice(place..list.len().min(place + 1), random.one_in(2).then(|| random.choice.within((1, 4))));
             }
             steps.push(Step::Read { key });
             lists.push(list);
