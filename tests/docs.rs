@@ -1,4 +1,4 @@
-//! The Markdown files: their links lead somewhere, and their lists are those of `raft-sim list`. Also `promises.txt`.
+//! The Markdown files: their links lead somewhere, and their generated tables are current. Also `promises.txt`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -81,54 +81,44 @@ fn the_table_of_contents_links_every_page() {
     }
 }
 
-/// The first two cells of all rows that begin with a name in backticks, sorted.
-fn rows(page: &str) -> Vec<(String, String)> {
-    let row = |line: &str| {
-        let (name, rest) = line.strip_prefix("| `")?.split_once("` | ")?;
-        Some((name.to_owned(), rest.split_once(" |")?.0.to_owned()))
-    };
-    sorted(read(&root().join(page)).lines().filter_map(row))
-}
-
-fn sorted<T: Into<String>>(rows: impl Iterator<Item = (T, T)>) -> Vec<(String, String)> {
-    let mut rows: Vec<(String, String)> = rows.map(|(name, text)| (name.into(), text.into())).collect();
-    rows.sort();
-    rows
-}
-
-#[test]
-fn the_page_of_checkers_has_every_checker_with_its_rule() {
-    assert_eq!(rows("docs/checkers.md"), sorted(sim::checkers::ALL.iter().map(|about| (about.name, about.property))));
-}
-
-#[test]
-fn the_page_of_faults_has_every_class_with_its_description() {
-    assert_eq!(rows("docs/faults.md"), sorted(FaultClass::ALL.iter().map(|class| (class.name(), class.about()))));
-}
-
-/// Asserts that `page` has a row for each of `names`.
-fn assert_has_rows(page: &str, names: &[&str]) {
-    let rows = rows(page);
-    assert!(!names.is_empty(), "there is nothing to look for in {page}");
-    for name in names {
-        assert!(rows.iter().any(|(first, _)| first == name), "{page} must have a row for `{name}`");
+/// Asserts that `page` has these `rows` as its generated table `name`. With `RAFT_SIM_WRITE_DOCS=1`, writes them first.
+fn assert_generated<'a>(page: &str, name: &str, head: [&str; 2], rows: impl Iterator<Item = (&'a str, &'a str)>) {
+    let (file, mark) = (root().join(page), format!("<!-- generated: {name} -->\n"));
+    let rows: String = rows.map(|(name, text)| format!("| `{name}` | {} |\n", text.replace('|', "\\|"))).collect();
+    let table = format!("\n| {} | {} |\n|---|---|\n{rows}\n", head[0], head[1]);
+    let text = read(&file);
+    let (before, rest) = text.split_once(&mark).unwrap_or_else(|| panic!("{page} lacks {mark}"));
+    let (old, after) = rest.split_at(rest.find("<!-- end -->").expect("the table ends"));
+    if std::env::var_os("RAFT_SIM_WRITE_DOCS").is_some_and(|value| value == "1") {
+        fs::write(file, [before, &mark, &table, after].concat()).expect("the page is writable");
+    } else {
+        assert_eq!(old, table, "{page} is stale. Run this test with RAFT_SIM_WRITE_DOCS=1");
     }
 }
 
+/// One test, since two tables are in one file.
 #[test]
-fn the_page_of_scenarios_has_every_scenario() {
-    let names: Vec<&str> = catalogue::all::<RaftCore>(None).iter().map(|scenario| scenario.name).collect();
-    assert_has_rows("docs/scenarios.md", &names);
+fn the_generated_tables_are_those_of_the_source() {
+    let checkers = sim::checkers::ALL.iter().map(|about| (about.name, about.property));
+    assert_generated("docs/checkers.md", "checkers", ["Checker", "Rule"], checkers);
+    let classes = FaultClass::ALL.iter().map(|class| (class.name(), class.about()));
+    assert_generated("docs/checkers.md", "faults", ["Class", "What happens"], classes);
+    let scenarios = catalogue::all::<RaftCore>(None);
+    let scenarios = scenarios.iter().map(|scenario| (scenario.name, scenario.about));
+    assert_generated("docs/command-line.md", "scenarios", ["Scenario", "What it stresses"], scenarios);
 }
 
 #[test]
-fn the_page_of_features_has_every_feature_of_sim() {
+fn the_page_on_installation_has_every_feature_of_sim() {
     let manifest = read(&root().join("sim/Cargo.toml"));
     let section = manifest.lines().skip_while(|line| *line != "[features]").skip(1);
     let lines = section.take_while(|line| !line.starts_with('[')).filter(|line| !line.starts_with('#'));
     let names = lines.filter_map(|line| Some(line.split_once(" = ")?.0));
-    let names: Vec<&str> = names.filter(|name| *name != "default").collect();
-    assert_has_rows("docs/features.md", &names);
+    let (names, page) = (Vec::from_iter(names), read(&root().join("docs/installation.md")));
+    assert!(names.len() > 1, "sim has features");
+    for name in names.into_iter().filter(|name| *name != "default") {
+        assert!(page.contains(&format!("\n| `{name}` | ")), "docs/installation.md must have a row for `{name}`");
+    }
 }
 
 /// CI runs the tutorial, and compares its output with that page.

@@ -32,9 +32,9 @@ pub(super) fn find(table: &DeTable<'_>, text: &str) -> Vec<Misplaced> {
     found
 }
 
-/// `name` is the dotted name of `table`, and empty at the top level.
-fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced>) {
-    let homes = [
+/// Each table: its name, where it stands in a file, and its keys.
+fn homes() -> [(&'static str, &'static str, &'static [&'static str]); 9] {
+    [
         ("", "above the first table", keys_of::<Description>()),
         ("workload", "below [workload]", keys_of::<Workload>()),
         ("faults", "below [faults]", keys_of::<Faults>()),
@@ -44,7 +44,12 @@ fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced
         ("check", "below [[check]]", keys_of::<OwnCheck>()),
         ("goal", "below [[goal]]", keys_of::<Goal>()),
         ("faults.planned", "in a planned fault", keys_of::<Planned>()),
-    ];
+    ]
+}
+
+/// `name` is the dotted name of `table`, and empty at the top level.
+fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced>) {
+    let homes = homes();
     let is_open = name.rsplit('.').next().is_some_and(|last| OPEN_TABLES.contains(&last));
     for (key, value) in table {
         let (offset, key) = (key.span().start, key.get_ref().as_ref());
@@ -111,4 +116,21 @@ fn keys_of<'de, T: Deserialize<'de>>() -> &'static [&'static str] {
     // It always fails, after it has named its fields.
     let _ = T::deserialize(Asking(&mut keys));
     keys
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DERIVED, homes};
+
+    #[test]
+    fn the_manual_names_every_key() {
+        const ONLY_IN_STORED_FILES: [&str; 2] = ["excuse_aborts", "all_voters"];
+        let page = std::fs::read_to_string("../../docs/cluster-file.md").expect("the page exists");
+        let is_named = |key: &str| ["`{}`", ".{}`", "[{}]"].iter().any(|form| page.contains(&form.replace("{}", key)));
+        let keys = homes().into_iter().flat_map(|(_, _, keys)| keys);
+        let mut missing =
+            keys.filter(|key| !DERIVED.contains(key) && !ONLY_IN_STORED_FILES.contains(key)).collect::<Vec<_>>();
+        missing.retain(|key| !is_named(key));
+        assert!(missing.is_empty(), "docs/cluster-file.md lacks {missing:?}");
+    }
 }
