@@ -267,6 +267,57 @@
 //! | threads | [`Node::spawn`], `tokio::spawn` |
 //! | a `static` that keeps its value from one run to the next | a value that `run` creates |
 //!
+//! # What a node sees with `hermetic`
+//!
+//! | In a node or its dependencies | With the feature |
+//! |---|---|
+//! | `Instant::now` | the node's clock; with tokio, in steps of 10 µs. If a fault sets the clock back, it stands still |
+//! | `SystemTime::now`, `time`, `gettimeofday`, `timespec_get` | 2030-01-01 00:00 UTC plus the node's clock, with every clock fault |
+//! | the order of the standard `HashMap` and `HashSet` | derived from the seed, the node, and how often the node has started |
+//! | `getrandom` 0.1 to 0.4, `Uuid::new_v4`, `getentropy`, `arc4random`, `/dev/urandom` | the same |
+//! | `rand::rng()` and `thread_rng()` | one generator for each run, seeded by the first node that uses it |
+//! | `available_parallelism` | 4, on every machine |
+//! | a read of a real file, or `Path::exists` | it works. If the run fails, its report names the paths |
+//! | a write to `/dev/null`, `/dev/stdout` or `/dev/stderr` | it works. A change of any other real file fails the run |
+//!
+//! Time stands still while a node handles one event, such as a message. After 100,000 reads of the clock for one event,
+//! each further read advances it by a microsecond. So a loop that polls the clock still ends.
+//!
+//! Your other code in a run, such as destructors, `invariant` and `draw_command`, also gets simulated time and random
+//! numbers. Random numbers that `describe` or a checker draws do not affect the nodes. Outside runs, and on other
+//! threads, everything is real.
+//!
+//! Each run has a new thread, so it inherits no thread-local variables from its test or from earlier runs. The stack has
+//! 8 MiB, or `RUST_MIN_STACK`. A `World` that you step by hand has no such thread, so `rand::rng()` keeps the state that
+//! it had on yours. Use `run_seed`, or step the `World` on a new thread.
+//!
+//! A `static` that is initialised on first use does no harm, unless it stores a time or a random value. The run that
+//! initialises it may then differ from a later run of the same seed.
+//!
+//! # Hangs and exits
+//!
+//! A hang is reported on all systems, and `process::exit`, an abort or a stack overflow on Unix. `_exit` is reported only
+//! with the feature `hermetic`. After a hang or an exit, a test ends with code 101. The command line ends with 3 for a
+//! hang, and 4 for an exit. An abort or an overflow kills the process with a signal.
+//!
+//! A watchdog thread detects hangs. It allows a node 10 seconds of real time for each event, and the final check of the
+//! clients' history 30 times as long. `RAFT_SIM_WATCHDOG=60` sets another limit, and 0 switches it off. Time in which the
+//! process is stopped does not count. On Linux, a node that waits for a processor gets more time. On Linux and Windows,
+//! the watchdog does nothing while a debugger is attached.
+//!
+//! # Panics in a node
+//!
+//! | Panic | Result |
+//! |---|---|
+//! | It unwinds out of a step, or ends a task | The run fails with the panic's message and location |
+//! | It directly follows an injected error of `sim::fs` | No failure: the node restarts |
+//! | The program catches it with `catch_unwind` | No failure. If the run later fails on a poisoned lock, the report names this panic too |
+//! | A destructor panics when the simulator crashes its node, or at the end of a run | No failure: a real crash runs no destructors |
+//! | A destructor panics while another panic unwinds its task or node | Rust aborts. The report has both panics, in order |
+//!
+//! Rust also aborts if two destructors of one task or `Subject` panic at a simulated crash. To avoid that, let your `Drop`
+//! do nothing while `std::thread::panicking()` is true.
+//!
 //! # Limits
 //!
 //! - A loop that neither awaits nor asks the node for anything never ends, as in any async program.

@@ -64,6 +64,15 @@ const SHORTEST_WITH_SCRIPTS_NS: u64 = 10_000_000;
 /// The closures are called in each run, so they must not capture anything that changes. Put that into a
 /// [`PerRun`](crate::script::PerRun).
 ///
+/// # Limits
+///
+/// - On a client's host, a script can inject only faults of links and clocks. A clock moves by at most 104 days at a
+///   time.
+/// - A workload runs for as long as the script does, so a long script makes runs slow.
+/// - `faults.kill` closes the host's connections, but a kill that the seed generates does not.
+/// - A test with a script has no long runs, and cannot use the schedulers PCT and `explore`.
+/// - A test with `after` cannot use PCT either, and shrinking removes only its faults.
+///
 /// # Panics
 /// The builder methods panic if a name is already used or is not a valid host name, or if there are more than 64 hosts.
 /// Clients count as hosts.

@@ -26,16 +26,23 @@
 //!
 //! A killed process loses nothing, but what it did not sync is still not durable.
 //!
+//! With the classes `crash` and `lost_write`, up to half of the runs get further crashes during syncs. The class
+//! `process_crash` comes with `crash`, and kills processes. Some kills wait for a write, and the others come at any time.
+//!
 //! # Time
 //!
 //! Syncs take the time of a write to the disk. Other operations take time if a
 //! [fault](sim_engine::faults::Effect::DelayFiles) says so. As in tokio, such an operation happens even if its future
 //! is dropped, and a write of a [`File`] is complete only after `flush`.
 //!
+//! Other tasks and crashes can come between the system calls of `write`, `copy`, `create_dir_all` and `remove_dir_all`.
+//!
 //! # Disks that fail
 //!
 //! Syncs can fail, and on a [full disk](sim_engine::faults::Effect::FillDisk) so can writes. As on Linux, the pages of
 //! a sync that has failed with an I/O error stay readable, also after a restart, but no later sync stores them.
+//!
+//! In some runs, the power fails soon after a failed sync.
 //!
 //! After such an error, the program may panic at once, or return from [`run`](crate::Program::run) at any time. The node then restarts,
 //! and the run goes on.

@@ -13,6 +13,12 @@ use sim_engine::simulator::context::RunContext;
 /// wait for the locks and channels of the standard library, of `parking_lot` and of tokio, unless they are in a
 /// `static`. Without that feature, this is like [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
 ///
+/// Only one thread runs at a time, and the seed decides which. These threads have limits:
+///
+/// - A thread is preempted only where it waits. So races between uncontended locks or atomics are not found.
+/// - The run hangs if a thread waits or uses a file while it holds a spin lock, or a lock in a `static` or a C library.
+/// - If a thread still waits after its node has crashed, and never wakes, its memory leaks.
+///
 /// **Unlike in tokio, `abort` completes the handle at once even if `f` has started.** `f` keeps running, and the report
 /// of the run mentions that.
 #[track_caller]

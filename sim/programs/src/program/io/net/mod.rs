@@ -27,6 +27,20 @@
 //! A node that crashes closes nothing, as in a power failure. Its peers notice that only when they send something after it has
 //! restarted. A task that only reads then waits for ever, unless it has a timeout.
 //!
+//! If the nemesis has the class `crash`, one run in eight crashes the same peer again and again. Its dead connections
+//! pile up, unless your server has a timeout for idle ones.
+//!
+//! # Errors to expect
+//!
+//! - As in tokio, a socket counts as ready until a call would block. So `try_read` after `readable` can return
+//!   `WouldBlock`.
+//! - Every ready-made nemesis has the class `connection_reset`. It breaks established connections at both ends, mostly
+//!   while bytes are under way.
+//! - If you add `FaultClass::AcceptError` to the nemesis, `accept` fails with `EMFILE` for a while. The connection stays in
+//!   the backlog. A server that returns this error fails the run.
+//! - A datagram for a closed port, or for a full buffer, is lost. Only a connected socket learns of the closed port.
+//!   Broadcasts and multicasts reach all hosts.
+//!
 //! # Libraries
 //!
 //! | Feature | What it adds |
