@@ -3,6 +3,41 @@
 //! A [`Driver`] owns a [`Raft`] and a state machine, and does no I/O. Its *host* owns the clock, the sockets and the
 //! [`Storage`]. In production the host is your event loop. In tests it is the crate `sim-raft-core`, which runs the
 //! same driver under faults. `docs/raft-core.md` is the guide.
+//!
+//! # The host
+//!
+//! | When | The host |
+//! |---|---|
+//! | the process starts | calls `start` with the storage and a new random seed |
+//! | a message arrives, `deadline` passes, or an operator asks | passes `Event::Input` |
+//! | a client asks | passes `Event::Request`, with a new id |
+//! | it gets `Action::Send` or `Action::Reply` | sends the message or the reply |
+//! | it gets `Action::Write` | calls `Storage::write`, in order. Once that is durable, it passes `Event::Written` |
+//! | a call returns an error | stops the server |
+//!
+//! Sync all waiting writes together. With one sync for each, a leader under load can fall behind and be deposed.
+//!
+//! In the storage, `Restored::apply` updates the term, the vote and the log. If the write has a chunk of a snapshot
+//! from the leader, `stage` collects it, and returns all bytes with the last chunk.
+//!
+//! # Snapshots
+//!
+//! The application decides when to take a snapshot. The driver writes the bytes first, and then tells the core, which
+//! compacts its log. The same write deletes older snapshots, except the core's current one and its `snapshots_in_use`.
+//!
+//! When a follower needs a snapshot, the leader's core asks its driver for the bytes with `LoadSnapshotChunk`. If the
+//! stored snapshot is damaged, the driver answers `None`, and takes a new one once `is_snapshot_unreadable` is true.
+//!
+//! A driver should call `check_received_snapshots` at its start. The follower's core then keeps its old log until the
+//! driver has checked the received bytes, and has called `accept_snapshot` rather than `refuse_snapshot`. The core then
+//! tells it to load the snapshot, with `RestoreSnapshot`.
+//!
+//! # Membership changes
+//!
+//! A new server starts with `Config::joining` and an empty storage. An operator then sends `Input::ChangeMembership` to
+//! the leader. The members are in the log and in `Restored::snapshot`, so the driver stores nothing else. The core
+//! reports the result of a change with `ProposalOutcome`, as for a command. `outcome.reply` turns it into the reply to
+//! the caller.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;

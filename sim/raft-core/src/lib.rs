@@ -8,6 +8,28 @@
 //!
 //! `docs/raft-core.md` is the guide, and `examples/raft-core-kv` is a crate to copy. [`Node`] is a [`sim::Subject`], so
 //! the other functions of [`sim`] take it too.
+//!
+//! # Configurations
+//!
+//! Each run draws a `Config`, which documents what each of its settings assumes. The simulator keeps to that:
+//!
+//! | With | The simulator |
+//! |---|---|
+//! | leases | never sets or stops a clock, and keeps the drift within your bound. It checks `leases` instead of `read_confirmation` |
+//! | PreVote or CheckQuorum off | does not require recovery beside a disruptive server: one that sends but cannot receive, or that was removed and is still connected |
+//! | heartbeats slower than half the shortest election timeout, or a range of timeouts too narrow for the run's latency | checks only safety, since no leader may last |
+//! | snapshots above 1,024 bytes | fails the run until you raise `Application::SNAPSHOT_BYTES`. It computes the time for recovery from that size |
+//!
+//! # Limits
+//!
+//! - The driver must give messages and deadlines to the core, and send its messages, in the same call of `handle`.
+//! - Servers send each other only the messages of the core, so a driver cannot forward commands.
+//! - The driver must propose each command unchanged, since the checkers recognise it by its hash. To refuse a command,
+//!   it replies `Reply::NoEffect`, not `Reply::Done`.
+//! - Each write is atomic, and a failed write restarts the server.
+//! - The simulator chooses the ids and the first voters. Learners are added by membership changes.
+//! - A driver that refuses every membership change, or takes no snapshots, makes a test of 100 seeds inconclusive. Opt
+//!   out of `membership` or `snapshots` then.
 #![forbid(unsafe_code)]
 
 mod disk;

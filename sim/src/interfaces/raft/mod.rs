@@ -9,6 +9,20 @@
 //!
 //! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
 //! yourself for your own commands, or for a disk with a page cache.
+//!
+//! # Checks that are left out
+//!
+//! Each of these checks would reject a correct Raft, so this interface does not make it:
+//!
+//! | Check | The correct behaviour that it would reject |
+//! |---|---|
+//! | `leader_duties` | a leader leaves a joint configuration only when it has applied it, as in etcd |
+//! | `hung_disks` | a server campaigns at each timeout, whatever its disk does, as in Figure 2 |
+//! | a server applies only entries that are on its own disk | a follower applies what the others have committed |
+//! | a lone voter leads only once its vote is durable | it leads at once, and tells nobody until then |
+//! | only members campaign | a server campaigns until it knows that its removal is committed (dissertation §4.2.2) |
+//! | recovery that needs the vote of a server which has missed a membership change | a candidate raises its term only by one |
+//! | heartbeats and timeouts, in runs that set or stop a clock. Reported ticks are still checked | a timeout ends early or late because of that clock |
 
 mod backtracking;
 mod features;

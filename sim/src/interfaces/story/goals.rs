@@ -26,8 +26,13 @@ const FILLERS_PER_HEARTBEAT: u32 = 10;
 /// step begins are lost, unless they are held; an election loses all.
 ///
 /// A goal has 50 [election timeouts](Self::timeouts), and a leader one more for each entry of its log.
+/// That is because a leader may back up by only one entry at a time. After that time, the story fails, and says what
+/// happened instead.
 impl Script<'_> {
     /// Makes `voters` elect `candidate` in a new term. The messages that it sends as the leader stay in flight.
+    ///
+    /// If voters refuse the candidate, each of them times out once, so that they forget their old leader. To elect the
+    /// current leader again, restart it first.
     #[track_caller]
     pub fn elect(&mut self, candidate: &str, voters: &str) {
         let (node, voters) = (self.node(candidate), HostSet::from_iter(self.nodes(voters)));

@@ -18,6 +18,9 @@ use crate::simulator::world::{Checked, Cluster, Observer, Start};
 /// A disk hangs if it lacks a term that its server has had for more than the longest
 /// [election timeout](crate::Subject::election_timeout_ns). The only voter and the target of a transfer may still
 /// campaign. Runs in which clocks are set or stopped are not checked.
+///
+/// It finds a server whose disk hangs, and that deposes a leader by starting a new term. So a server must start no term
+/// while a write has been pending for longer than the longest election timeout.
 pub const HUNG_DISKS: About = About {
     name: "hung_disks",
     property: "with PreVote, a server starts no new election while its disk hangs, that is, while an earlier term is \

@@ -8,6 +8,9 @@ use crate::simulator::world::{Checked, Cluster, Observer};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs
 /// [`Outputs::hears_term`](crate::Outputs::hears_term).
+///
+/// It finds a reply whose later term is ignored. Call `hears_term` for each message that the server receives, with the
+/// exceptions that this function lists.
 pub const LATER_TERMS: About =
     About { name: "later_terms", property: "a server adopts a later term that it finds in any request or reply" };
 

@@ -137,6 +137,27 @@ const CLASSICS: &[Classic] = classics! {
 /// Plays all built-in stories on a Raft with its default settings, and prints a table of their verdicts. Each kind of
 /// warning is printed once. If all pass, each is played again with a crash at every one of its writes.
 ///
+/// In such a run, the server crashes as soon as that write is durable, and loses its later ones. The remaining steps
+/// are dropped, and the cluster must recover under the usual checkers. If one step makes a server write in the same way
+/// again and again, only the first two of those writes get a crash.
+///
+/// A story is not applicable if it needs a feature that the Raft lacks. The same holds if the story needs
+/// `small_clusters` or `retry` and the test opts out of that. It also holds if the Raft refuses a request that it may
+/// refuse, such as a membership change. If a story cannot be played for any other reason, it fails. Once all pass,
+/// `cargo test -- --show-output` shows the table.
+///
+/// # Limits
+///
+/// Some stories expose their bug only in certain Rafts:
+///
+/// - `stale_tail` needs messages of fewer than 300 entries. So does `figure_8`, if the leader begins its term with an
+///   entry.
+/// - `replies_out_of_order` needs `Raft::match_indexes`.
+/// - The stories about snapshots need a snapshot within 2,000 entries. They and `figure_8` set `small_knobs()`, which
+///   helps if your limits are knobs.
+///
+/// Some stories cannot be played if the Raft delays its votes or acknowledgements until its next tick.
+///
 /// # Panics
 /// If a story fails. The message has the transcript of the first failing story, and the names of the others.
 #[track_caller]

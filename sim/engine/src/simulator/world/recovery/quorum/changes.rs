@@ -18,6 +18,9 @@ use crate::simulator::world::Simulator;
 /// A change may wait for ever if one of its new voters is broken, or half of all its voters. It is not checked if its
 /// leader has [given it up](crate::Outputs::give_up_operation), had another operation open, or failed before it ended
 /// the operation.
+///
+/// It finds a learner that is never promoted, or a change that is wrongly reported as done. Call `end_change` when a
+/// change ends. If your Raft does not track that, call `end_operation` when it appends the change's first entry.
 pub const CHANGES_END: About = About {
     name: "changes_end",
     property: "after the faults, an accepted membership change completes or is reported as given up; a change that is \

@@ -15,6 +15,12 @@ use crate::simulator::world::recovery::prober::{MAX_DRAWS, TIMEOUTS_OF_AN_ATTEMP
 /// A follower that has relayed a request in vain should answer
 /// [`Response::NoEffect`], which does not count. If the leader shows an
 /// [`applied_index`](crate::subject::Observation::applied_index), each member must also apply what is committed.
+///
+/// It finds a learner whose reads time out for ever, or a follower that applies nothing. Calling `give_up` for a
+/// request is not enough to pass.
+///
+/// This checker, `changes_end` and `leftovers` also check learners. So with any of them, a learner recovers from its
+/// faults along with the quorum in half of the runs, whatever `Nemesis::outside` says.
 pub const MEMBERS_SERVE: About = About {
     name: "members_serve",
     property: "after the faults, each voter and learner applies what is committed, and carries out or redirects \

@@ -13,6 +13,9 @@ use crate::simulator::world::Simulator;
 ///
 /// In some runs with buggify, the first random number of each start is nearly the
 /// same on all nodes. A Raft that draws its election timeout from it then starts with equal timers.
+///
+/// It finds an election timeout that is not randomised anew for each election. For that, compute the first timeout from
+/// the first random number of `jitter`. With PreVote, this bug is seldom found.
 pub const SPLIT_VOTES: About = About {
     name: "split_votes",
     property: "after the faults, split votes do not go on: only a few terms in a row pass without a leader, even if \

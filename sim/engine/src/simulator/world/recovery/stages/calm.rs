@@ -17,7 +17,25 @@ use crate::simulator::world::{FOR_GOOD, Simulator};
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
 ///
 /// A cluster is calm if it has a settled leader, a healthy quorum, no open operation, and less load than it can take.
-/// `docs/raft.md` has the rules for that time. Unless this checker is named, its findings are only advice.
+/// Unless this checker is named, its findings are only warnings.
+///
+/// For every Raft that exposes its state, a quarter of the recovery phases have the stage `calm`. It lasts for up to 26
+/// election timeouts. Clients send up to eight requests, wait for all answers, and send more. If the quorum can spare a
+/// follower, that follower is down or has a hung disk for up to 14 timeouts. The field `outside` of the nemesis must
+/// allow that state. The follower then catches up over a slow link. The rules for this stage are:
+///
+/// - The leader stays in office.
+/// - No request ends with an unknown outcome. A busy leader may refuse a write, but no ReadIndex read.
+/// - Each request takes at most eight round trips. All requests together may be eight timeouts late.
+/// - The follower catches up. It must not get four snapshots in a row in place of a few entries. A snapshot counts for
+///   this if it is at least eight times as large as the entries that were written meanwhile.
+/// - The leader sends to a removed server only in reply. A server that was removed while all links worked stops
+///   sending.
+///
+/// Two kinds of wasted work are always only a warning of this checker:
+///
+/// - After the recovery, a member keeps writing to its disk or its log, although no client asks for anything.
+/// - In the built-in story `read_at_a_former_leader`, a relayed read is dropped without a reply.
 pub const CALM: About = About {
     name: "calm",
     property: "while a quorum is healthy, even if other servers are not, the leader stays, requests succeed within a \
