@@ -2,7 +2,7 @@
 //!
 //! A [`Driver`] owns a [`Raft`] and a state machine, and does no I/O. Its *host* owns the clock, the sockets and the
 //! [`Storage`]. In production the host is your event loop. In tests it is the crate `sim-raft-core`, which runs the
-//! same driver under faults. `docs/raft-core.md` is the guide.
+//! same driver under faults. `docs/adapters.md` is the guide.
 //!
 //! # The host
 //!

@@ -6,7 +6,7 @@
 //! 2. In a test, implement [`Application`], which says what clients request.
 //! 3. Call [`check`].
 //!
-//! `docs/raft-core.md` is the guide, and `examples/raft-core-kv` is a crate to copy. [`Node`] is a [`sim::Subject`], so
+//! `docs/adapters.md` is the guide, and `examples/raft-core-kv` is a crate to copy. [`Node`] is a [`sim::Subject`], so
 //! the other functions of [`sim`] take it too.
 //!
 //! # Configurations

@@ -33,7 +33,7 @@
 //! ```
 //!
 //! Then a scenario takes [`Simulated<MyService>`](Simulated), and [`sim::check`] runs its seeds. `examples/openraft-09-kv` is
-//! a whole application, with its own log store on [`Files`]. `docs/openraft.md` says what is checked.
+//! a whole application, with its own log store on [`Files`]. `docs/adapters.md` says what is checked.
 //!
 //! The checkers know one leader in each term. Without openraft's feature `single-term-leader`, a term can have several, so
 //! timelines show term 5 of node 3 as term 53.
