@@ -1,4 +1,4 @@
-//! The clients of each workload, its checker, and history files. `README.md` explains the checkers.
+//! The clients of each workload, its checker, and history files.
 
 mod checks;
 mod clients;

@@ -38,25 +38,29 @@ pub enum Lines {
     Timely,
 }
 
-/// For one run, a campaign or some files. `--json` and checkpoints have these fields.
+/// For one run, a campaign or some files. `--json` has these fields under `raft_facts`, and so do checkpoints.
+///
+/// `unreadable`, `votes_for_leaders` and `forgotten_leads` get a warning. `malformed`, `undecided_votes` and
+/// `unattributed` make a check inconclusive. In JSON, each of the six has a `count`, and the `first` case or `null`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FactCounts {
-    /// `Any` until there is a fact.
+    /// What is known of the lines: in JSON `any`, `in_order`, `all` or `timely`. `Any` until there is a fact.
     pub lines: Lines,
+    /// The number of all facts.
     pub facts: u64,
     /// Those that patterns have found.
     pub matched_facts: u64,
     /// The names of their kinds, in the order of their first occurrence.
     pub matched_kinds: Vec<String>,
-    /// The bits of the user's patterns that have found something. `None` if no pattern has,
-    /// and in the shards of early versions.
+    /// The bits of the user's patterns that have found something. `None` if no pattern has, or if a stored shard
+    /// lacks this key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub matched_patterns: Option<u64>,
     /// The names of the kinds of all facts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kinds: Vec<String>,
-    /// The names of the kinds of facts without an end, each with their number.
+    /// The names of the kinds of facts that lack ` :end`, each with their number.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unended: Vec<(String, u64)>,
     /// A bit for each host that has stated a fact.
@@ -89,9 +93,11 @@ pub struct FactCounts {
     pub changes_of_members: u64,
     /// Runs in which servers had to reach an applied entry without new requests.
     pub catch_ups: u64,
+    /// Facts that could not be read.
     pub unreadable: Cases,
     /// Those of the unreadable facts that no cut explains.
     pub malformed: Cases,
+    /// Second votes in a term that went to its leader.
     pub votes_for_leaders: Cases,
     /// Second votes in a term whose leader has no known id.
     pub undecided_votes: Cases,
