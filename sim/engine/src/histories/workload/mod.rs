@@ -96,6 +96,12 @@ impl Workload {
     }
 
     /// Clients [append](Action::Append) to one log, and [poll](Action::Poll) it from a position. It suits streams and watches.
+    ///
+    /// Only a history with final reads can show that an entry is `lost`. With `truncation`, a missing entry is not `lost`
+    /// if its position is unknown and may lie in the removed part.
+    ///
+    /// `at-least-once` has only one rule of order: a new append gets a higher position than every entry that was already
+    /// acknowledged or read.
     #[must_use]
     pub const fn log() -> Self {
         Self::of(Rules::new(Kind::Log))
@@ -114,6 +120,14 @@ impl Workload {
     }
 
     /// Clients [acquire](Action::Acquire) and [release](Action::Release) one lock.
+    ///
+    /// A client still holds the lock after a release that definitely fails. In a simulated run, it stops holding the lock
+    /// when its session ends. If you promise both mutual exclusion and fencing, each holder must have a higher token than
+    /// the holder before it, even if it asked first.
+    ///
+    /// After the faults, clients release the lock for each owner that may still have it. The checker does not test that
+    /// the lock is then free. The verdict is unknown for a reentrant lock, and if a delayed release could explain two
+    /// holders.
     #[must_use]
     pub const fn lock() -> Self {
         Self::of(Rules::new(Kind::Lock))
