@@ -1,5 +1,5 @@
-//! The commands and options that the program had in the released commits. Users' scripts contain them, so all must go
-//! on working: see "Compatibility" in CONTRIBUTING.md.
+//! The documented commands and options of the program. Users' scripts contain them, so all must go on working:
+//! see "Compatibility" in CONTRIBUTING.md.
 
 use std::process::Command;
 
@@ -26,7 +26,6 @@ fn every_option_of_every_verb_is_still_known() {
         "admin status",
         "admin snapshot",
         "completions bash",
-        // Commit cfa28aff also has these.
         "serve --password-file FILE --no-forward --announce HOST:1",
         "serve --tls-cert-file FILE --tls-key-file FILE --tls-ca-file FILE --tls-auth-clients --tls-optional",
         "local 3 --port 6379",

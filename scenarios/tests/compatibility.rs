@@ -1,5 +1,5 @@
-//! The options, names and exit codes that `raft-sim` had in the released commits. Users' scripts contain them, so all
-//! must go on working: see "Compatibility" in CONTRIBUTING.md.
+//! The documented options, names and exit codes of `raft-sim`. Users' scripts contain them, so all must go on working:
+//! see "Compatibility" in CONTRIBUTING.md.
 
 use std::process::{Command, Output};
 
@@ -33,7 +33,6 @@ fn every_option_of_every_verb_is_still_known() {
         format!("score --bugs-dir DIR --bugs E7,R1 --some 3 --turn 1 --source DIR --seeds 0..9 {engine}"),
         "score --budget-events 1 --enough 1 --scenario swarm --subject raft-core --jobs 1".to_owned(),
         "score --markdown SCORE.md --against score.json --json".to_owned(),
-        // Commit cfa28aff also has these.
         "fuzz --without growth --known FILE --out DIR --shard 0/4".to_owned(),
         "fuzz --forever --out DIR".to_owned(),
         "merge DIR --jobs 1 --shrink-time 5m --out DIR --against DIR --known FILE --json".to_owned(),
@@ -46,7 +45,6 @@ fn every_option_of_every_verb_is_still_known() {
         "explore --scenario swarm --compare-seeds 10 --jobs 1".to_owned(),
         "check history.edn --workload log --promises at-least-once,truncation --json".to_owned(),
         "score --out score.json".to_owned(),
-        // Commit 00a1839e also has these.
         "fuzz --verbose --nodes 3 --faults crash,partition".to_owned(),
         "replay 42 --nodes 3 --faults crash".to_owned(),
         "explain 42 --jobs 1 --time 9s".to_owned(),

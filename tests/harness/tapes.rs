@@ -254,7 +254,6 @@ fn every_tape_of_the_folder_ends_as_it_expects() {
         let json = fs::read_to_string(&path).expect("a file");
         let name: SubjectName = label(&json).expect("a tape").subject.parse().expect("a subject");
         match name {
-            // The macro gives the released type, which ignores the mode of a tape.
             SubjectName::Kvstore => play::<KvstoreServer>(&path, &json),
             _ => with_subject!(name, S => play::<S>(&path, &json)),
         }

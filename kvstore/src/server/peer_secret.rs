@@ -1,7 +1,7 @@
 //! The secret of a handshake between peers.
 //!
 //! With `--insecure` it is empty, unless the server has a password. Then that takes its place, since a peer gets all data. Members
-//! from before the password, or before the upgrade to this rule, may use the empty secret until they have proved the password once.
+//! from before the password may use the empty secret until they have proved the password once.
 //!
 //! The nonce of a hello ends with a keyed hash of its start. So the other side sees which of two passwords the dialer tries, and
 //! tells a stranger nothing that depends on one.

@@ -30,8 +30,8 @@ impl Upgrading {
         Self { named_at: None, has_new_snapshot: replica.machine().has_transactions() }
     }
 
-    /// Takes a snapshot after the log's first transaction, so that commit 5e7105b refuses this directory. That release does not
-    /// read `server.json`, and would skip all transactions without a word.
+    /// Takes a snapshot after the log's first transaction, so that a server that knows only format 1 refuses this
+    /// directory. Such a server does not read `server.json`, and would skip all transactions without a word.
     pub(super) fn mark_directory(
         &mut self,
         replica: &mut Replica<DirectoryReader, ChaCha8Rng>,

@@ -209,7 +209,7 @@ fn only_the_owner_can_read_data_and_backups_and_restore_works_on_nfs() {
     assert!(cluster.admin(&["backup", backup.to_str().expect("text")]).0);
     assert!(cluster.directory.join("backup.part").exists(), "a file of the user is gone");
     cluster.stop(1);
-    // Earlier releases have made such files.
+    // A copied or an old directory may have such files.
     for name in files(&cluster, 1, "log-") {
         fs::set_permissions(cluster.data(1).join(name), fs::Permissions::from_mode(0o644)).expect("a mode");
     }

@@ -21,7 +21,7 @@ use sim_engine::simulator::subject::Subject;
 /// The commands that take the options of a scenario: its name, its protocol, its files.
 const WITH_SCENARIO: [&str; 4] = ["fuzz", "replay", "shrink", "explain"];
 
-/// The names of the options that these commands have got after a release, each with its id.
+/// The options of these commands whose names a program may take for its own options, each with its id.
 const LATER_OPTIONS: [(&str, &str); 3] =
     [("nodes", "fixed_nodes"), ("faults", "fixed_faults"), ("verbose", "all_counters")];
 
@@ -436,7 +436,7 @@ impl Program {
     fn with_target(&self, mut verb: Command, default_scenario: &str) -> Command {
         verb = verb.mut_arg("scenario", |arg| with_default(arg, default_scenario));
         for option in &self.files {
-            // A program may have had an option before `sim` got one of the same name. That of `sim` makes room.
+            // If a program's option has the name of one of these, that of `sim` makes room.
             if let Some((_, id)) = LATER_OPTIONS.iter().find(|(name, _)| *name == option.name)
                 && verb.get_arguments().any(|arg| arg.get_id() == id)
             {

@@ -8,7 +8,7 @@ impl Registry {
     /// Called before a run begins. `in_file` are the servers of the peers file.
     #[doc(hidden)]
     pub fn set_needs_password(&mut self, needs_password: bool, has_data: bool, in_file: BTreeSet<u64>) {
-        // The first release has kept no record of its peers.
+        // A directory of format 1 has no record of its peers.
         let has_format_1 = self.start.number == 0 && !self.is_restored;
         let mut known = if has_format_1 { in_file } else { self.lineages().into_keys().collect() };
         known.remove(&self.server);

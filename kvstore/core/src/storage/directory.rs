@@ -51,7 +51,7 @@ impl Directory {
         let itself = lock_directory(path, File::try_lock)?;
         itself.sync_all()?;
         let directory = Self { path: path.to_owned(), itself, lock, open: None, spare: None };
-        // Earlier releases have left their modes to the umask, and so may a copy.
+        // The files of a copied or an old directory may have the modes of the umask.
         directory.list()?.iter().for_each(|file| private::close_to_others(&path.join(file.to_string())));
         Ok(directory)
     }

@@ -85,7 +85,7 @@ impl Clients {
             ("Raft", raft),
             ("Keyspace", if keys > 0 { format!("db0:keys={keys},expires={expiring}") } else { String::new() }),
         ];
-        // Scripts for commit 5e7105b find the section Raft whatever they ask for.
+        // The section Raft is shown whatever the client asks for, as REDIS.md promises.
         let is_shown = |title: &str| {
             let names = |word: &Bytes| {
                 [title, "all", "default", "everything"].iter().any(|name| word.eq_ignore_ascii_case(name.as_bytes()))

@@ -1,6 +1,6 @@
 //! What the catalogue needs to draw plans for `kvstore`: nearly the same as for `raft-core`.
 //!
-//! The mode is not drawn. It is the one that the drawn settings have in released versions, so seeds keep their runs.
+//! The mode is not drawn. It follows from the drawn settings, by the rule in `settings.rs`.
 
 use sim::faults::{Aim, Effect, Moment, Step, Trigger};
 use sim::plan::Outside;

@@ -14,7 +14,7 @@ pub(crate) const WORK_IN_PROGRESS: [&str; 5] = [
 pub(super) const EARLY_PARTS: &str = "parts of a snapshot in memory";
 pub(super) const EARLIER_SNAPSHOTS: &str = "earlier snapshots that it may not delete";
 
-/// All sizes of the subject. [`WORK_IN_PROGRESS`] is released, so its length stays.
+/// All sizes of the subject. `kvstore` shares only those in [`WORK_IN_PROGRESS`].
 pub(super) const EMPTY_WHEN_IDLE: &[&str] = &{
     let [transfers, uncommitted, in_flight, snapshots, trailing] = WORK_IN_PROGRESS;
     [transfers, uncommitted, in_flight, snapshots, trailing, EARLY_PARTS, EARLIER_SNAPSHOTS]
