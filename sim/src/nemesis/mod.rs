@@ -68,6 +68,9 @@ pub(crate) fn allows(classes: &[FaultClass], fixed: Fixed, class: FaultClass) ->
 pub struct Nemesis {
     /// The possible sizes of the cluster, each with a weight: `[(3, 2), (5, 1)]` gives three nodes in two of three
     /// runs. A Raft has at most 7 nodes, and any other protocol at most 64.
+    ///
+    /// With more than seven nodes, each fault divides the nodes into up to seven groups, and treats each group as one
+    /// node. A group is a single node, a minority, a role of a `Test`, or a random set.
     pub nodes: Vec<(u8, u64)>,
     /// The classes of faults that may happen.
     pub faults: Vec<FaultClass>,

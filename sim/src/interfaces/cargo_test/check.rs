@@ -28,6 +28,11 @@ use sim_engine::simulator::subject::Subject;
 /// With `RAFT_SIM_SEEDS`, a long test uses all cores: it starts further processes, which run the same test with a share
 /// of the seeds. `RAFT_SIM_JOBS` sets the number of processes, with or without that variable.
 ///
+/// Each further process runs the same test function, and so sets the same statics and thread-locals. There, earlier
+/// calls of `check` run no seed, and a later call ends the process. The test trusts such a process only for seeds that
+/// pass, and runs every other seed itself. If the test function fails in that process, for example in an assertion
+/// after `check`, the test runs that process's seeds again. It does the same if a seed fails only there.
+///
 /// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
 /// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
 /// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns

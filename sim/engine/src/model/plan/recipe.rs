@@ -13,7 +13,12 @@ pub enum Recipe {
     Long,
     /// Leaders are deposed in quick succession.
     ShortPlans,
-    /// An operator asks for something every few round trips.
+    /// An operator asks for a membership change or a leadership transfer every few round trips. Many bugs need two
+    /// features at once, such as a membership change during a snapshot transfer.
+    ///
+    /// These runs have fewer faults, so that they mostly have a leader. Each knob is small in three of four such runs,
+    /// and calls of `buggify` return true as the operator's requests begin. Only tests with `sim::raft` have these
+    /// runs, and property tests do not.
     BusyOperator,
     /// A follower misses thousands of entries.
     LongAbsence,
@@ -24,6 +29,18 @@ pub enum Recipe {
     /// A short run in which many clients call at the same instant.
     Burst,
     /// Servers return with an empty disk, or with an earlier copy of it.
+    ///
+    /// No protocol survives an old copy that never meets a server with newer data. So these runs have only the
+    /// following faults:
+    ///
+    /// - With `old_disk`, a minority is cut off, and misses writes. The disk of another server is copied at a restart.
+    ///   That server works for six timeouts, and then restarts on the copy. For six more timeouts, it reaches only the
+    ///   servers that have its lost writes. After that, it reaches only the minority.
+    /// - With `empty_disk`, one server restarts with an empty disk. In a third of the runs, its peers are cut off as
+    ///   above. In another third, it reaches only the minority from the start, so it must not vote. In the others,
+    ///   nobody is cut off.
+    /// - With `empty_majority`, a minority is cut off, and all other servers restart with empty disks. They must not
+    ///   found a second cluster. The run has no recovery phase.
     LostDisk,
     /// Real servers get many requests, and few faults that aim at their system calls.
     Dense,

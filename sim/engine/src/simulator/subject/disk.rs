@@ -42,7 +42,17 @@ pub trait Disk: Clone + Default + Debug {
     }
 
     /// The kinds of write that [`is_of_kind`](Disk::is_of_kind) tells apart. Faults aim at each of them equally often,
-    /// however rare its writes are.
+    /// however rare its writes are. Two runs in five do so, if their writes take time. They crash the node before,
+    /// between or just after such writes, tear them, fail them, or stall them so that the next input meets the open
+    /// write.
+    ///
+    /// The other interfaces have these kinds:
+    ///
+    /// - `sim::raft`, and the adapters for openraft: a vote, an append, a truncation, a snapshot, a compaction, and a
+    ///   membership change.
+    /// - Files of `sim::fs`: the sync of a file or a folder, and the first sync after a rename, a truncation or a
+    ///   removal.
+    /// - Real servers: system calls that are rare, that sync, or that cut or remove a file.
     const WRITE_KINDS: &'static [WriteKind] = &[];
 
     /// True if `write` is of this `kind`, which is one of [`WRITE_KINDS`](Disk::WRITE_KINDS).

@@ -199,6 +199,10 @@ impl Options {
     ///
     /// Other members may stay broken, so do not count what waits for them. For a size with a limit, count what is above
     /// the limit.
+    ///
+    /// The checker sees only the sizes that you name. Name each table and counter that a request adds to, since these
+    /// often leak when the request is rejected or superseded. If `sizes` destructures your node without `..`, the
+    /// compiler reminds you of each new field. `kvstore/core/src/replica/work_in_progress.rs` does that.
     #[must_use]
     pub const fn empty_when_idle(self, names: &'static [&'static str]) -> Self {
         Self { empty_when_idle: names, ..self }
@@ -232,7 +236,7 @@ impl Options {
 
     /// For a protocol whose followers may pass a read on to another server, and its answer back to the client. Such a
     /// follower may answer without having applied all committed entries, if it has since heard from a server that has
-    /// applied them (`linearizable_reads`).
+    /// applied them (`linearizable_reads`). `sim::raft` always sets this option.
     #[must_use]
     pub const fn relays_reads(self) -> Self {
         Self { relays_reads: true, ..self }
@@ -317,7 +321,8 @@ impl Options {
     }
 
     /// Runs spend fewer events on a cluster that cannot make progress. Use this only for a protocol that answers its
-    /// clients. It does not always find bugs sooner.
+    /// clients. It does not always find bugs sooner: it suits `raft-core` and `kvstore`, but perhaps not your protocol.
+    /// Compare both settings on a bug that you know.
     ///
     /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times the
     ///   usual pause.
