@@ -1,4 +1,4 @@
-"""A key-value server with a bug, for docs/regress.md. It speaks HTTP: `PUT /KEY/VALUE` and `GET /KEY`."""
+"""A key-value server with a bug, for docs/real-servers.md. It speaks HTTP: `PUT /KEY/VALUE` and `GET /KEY`."""
 
 import os
 import socket

@@ -108,7 +108,7 @@ fn remedy(can_be_hermetic: bool) -> &'static str {
     }
     "The feature `hermetic` of sim has no effect on this platform: it needs Linux with a dynamically linked glibc. So \
      use BTreeMap, read the clock of the node or of tokio, and take random numbers from the seed. See \"Without the \
-     feature\" in docs/hermetic.md"
+     feature\" in docs/async.md"
 }
 
 impl Divergence {

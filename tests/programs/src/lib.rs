@@ -41,7 +41,7 @@ mod streams;
 mod threads;
 mod udp;
 
-// ---- Tests from the builder. docs/scripts.md quotes some of them ----
+// ---- Tests from the builder. docs/services.md quotes some of them ----
 
 mod failovers;
 mod first_test;

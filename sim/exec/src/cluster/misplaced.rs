@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn the_manual_names_every_key() {
-        const ONLY_IN_STORED_FILES: [&str; 2] = ["excuse_aborts", "all_voters"];
+        const ONLY_IN_STORED_FILES: [&str; 3] = ["excuse_aborts", "all_voters", "catch_up"];
         let page = std::fs::read_to_string("../../docs/cluster-file.md").expect("the page exists");
         let is_named = |key: &str| ["`{}`", ".{}`", "[{}]"].iter().any(|form| page.contains(&form.replace("{}", key)));
         let keys = homes().into_iter().flat_map(|(_, _, keys)| keys);

@@ -28,7 +28,7 @@ struct Row {
     apply: fn(&RunSource, &mut AnyPlan, &mut Choice),
 }
 
-/// `docs/faults.md` has this table for users.
+/// `docs/checkers.md` has this table for users.
 const TABLE: [Row; 8] = [
     Row { recipe: Recipe::Swarm, weight: 1_000, room: Room::ForAll, suits: |_, _| true, apply: |_, _, _| {} },
     Row {

@@ -1,4 +1,4 @@
-//! The sockets of one machine, for TCP and UDP. `docs/sockets.md` says how they were compared with Linux.
+//! The sockets of one machine, for TCP and UDP. `docs/services.md` says how they were compared with Linux.
 
 mod delivery;
 mod ipv6;
