@@ -81,7 +81,7 @@ fn the_table_of_contents_links_every_page() {
     }
 }
 
-/// Asserts that `page` has these `rows` as its generated table `name`. With `RAFT_SIM_WRITE_DOCS=1`, writes them first.
+/// Asserts that `page` has these `rows` as its generated table `name`. With `WRITE_DOCS=1`, writes them first.
 fn assert_generated<'a>(page: &str, name: &str, head: [&str; 2], rows: impl Iterator<Item = (&'a str, &'a str)>) {
     let (file, mark) = (root().join(page), format!("<!-- generated: {name} -->\n"));
     let rows: String = rows.map(|(name, text)| format!("| `{name}` | {} |\n", text.replace('|', "\\|"))).collect();
@@ -89,10 +89,10 @@ fn assert_generated<'a>(page: &str, name: &str, head: [&str; 2], rows: impl Iter
     let text = read(&file);
     let (before, rest) = text.split_once(&mark).unwrap_or_else(|| panic!("{page} lacks {mark}"));
     let (old, after) = rest.split_at(rest.find("<!-- end -->").expect("the table ends"));
-    if std::env::var_os("RAFT_SIM_WRITE_DOCS").is_some_and(|value| value == "1") {
+    if std::env::var_os("WRITE_DOCS").is_some_and(|value| value == "1") {
         fs::write(file, [before, &mark, &table, after].concat()).expect("the page is writable");
     } else {
-        assert_eq!(old, table, "{page} is stale. Run this test with RAFT_SIM_WRITE_DOCS=1");
+        assert_eq!(old, table, "{page} is stale. Run this test with WRITE_DOCS=1");
     }
 }
 
