@@ -109,16 +109,81 @@ fn the_files_of_one_server_are_one_log() {
     for (place, older, newer, prefix, code) in [
         (pod, "9.log", "10.log", "", 1),
         ("db-#", "0.log", "1.log", cri, 1),
+        (pod, "0.log.20270108-090000", "1.log", "", 1),
+        ("db-#", "0.log.20270108-090000", "1.log", cri, 1),
+        ("n#", "@400000006b5c0f1a2b3c4d5e.s", "current", "", 1),
+        ("n#", "@400000006b5c0f1a2b3c4d5e.u", "@400000006b5c0f1b00000000.s", "", 1),
         ("n#", "consul-1799064000123456789.log", "consul.log", "", 1),
         ("n#", "raft.log.2027-01-04", "raft.log.2027-01-05", "", 1),
         ("n#", "raft.1.log", "raft.log", "", 6),
         ("n#", "0.log", "1.log", "", 6),
+        ("n#", "first", "second", "", 6),
+        ("n#", "archive/raft.log.1", "raft.log", "", 6),
+        ("n#", "20270108-090000/raft.log", "20270108-091000/raft.log", "", 6),
     ] {
         let file =
             |server, name, vote| format!("{}/{name}: {prefix}<voted term=4 for={vote}>", place.replace('#', server));
         let files = [file("1", older, "b"), file("1", newer, "c"), file("2", newer, "b")];
         let part = if code == 1 { "votes for c in term 4, after voting for b" } else { "may be parts of one" };
         expect_of_folders("forms-files", "facts", &[(&files.each_ref().map(String::as_str), code, part)]);
+    }
+}
+
+#[test]
+fn a_compressed_file_of_the_kubelet_needs_no_newer_part() {
+    let line = |vote| format!("echo {}raft-fact: voted term=4 for={vote} :end", STAMPS[5]);
+    let files = format!("{} | gzip >0.log.20270108-090000.gz; {} >1.log", line("b"), line("c"));
+    expect(&folder("forms-kubelet"), &format!("{files}; raft-sim check --raft facts ."), 1, "after voting for b");
+}
+
+#[test]
+fn a_pod_with_a_new_uid_may_be_the_same_server() {
+    let file = |pod: &str, uid: u8, restarts: u8, vote: &str| {
+        format!("ns_{pod}_5d1e7c0a-93b2-4f6e-8a41-c7d09e3b6f2{uid}/raft/{restarts}.log: <voted term=4 for={vote}>")
+    };
+    let first = file("db-0", 1, 3, "b");
+    let rows: &[(&[&str], _, _)] = &[
+        (&[&first, &file("db-0", 2, 0, "c")], 6, "may be parts of one"),
+        (&[&first, &file("db-1", 2, 0, "c")], 0, "2 servers"),
+    ];
+    expect_of_folders("forms-uid", "facts", rows);
+}
+
+#[test]
+fn the_pattern_for_a_column_finds_all_its_servers() {
+    for form in [
+        "170000000#,node#,\"%\"",
+        "2027-01-08T09:00:0#Z,node#,%",
+        "2027-01-08 09:00:0#.123,node#,\"%\"",
+        "2027-01-08 09:00:0#,12#,node#,42,%",
+        "2027-01-08 09:00:0#,#,%",
+        "\"09:00:0#\",\"INFO\",\"node#\",\"%\"",
+        "09:00:0#;node#;%",
+        "09:00:0#|node#|INFO|%",
+    ] {
+        let [healthy, broken] = healthy_and_broken(form);
+        let third = form.replace('#', "3").replace("INFO", "WARN").replace('%', "<voted term=1 for=c>");
+        expect_advice_to_decide("forms-columns", "facts", &format!("{healthy}; {third}"), 0);
+        expect_advice_to_decide("forms-columns", "facts", &broken, 1);
+        let twice = third.replace("for=c", "for=d");
+        expect_advice_to_decide("forms-columns", "facts", &format!("{healthy}; {third}; {twice}"), 1);
+    }
+}
+
+#[test]
+fn a_repeated_heading_of_vitest_continues_its_test() {
+    let output = |stream: &str, test: &str, fact: &str| {
+        format!("{stream} | raft.spec.ts > raft > {test}\nraft-fact: {fact} term=1 :end\n\n")
+    };
+    for (test, code, part) in [("a", 1, "two leaders"), ("b", 0, "in 2 tests")] {
+        let here = folder("forms-vitest");
+        let outputs = [
+            output("stdout", "a", "leader server=1"),
+            output("stdout", "a", "follower server=3"),
+            output("stderr", test, "leader server=2"),
+        ];
+        fs::write(here.join("x"), outputs.concat()).expect("the folder is writable");
+        expect(&here, "raft-sim check --raft facts x", code, part);
     }
 }
 

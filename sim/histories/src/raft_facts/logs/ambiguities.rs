@@ -11,7 +11,7 @@ use std::sync::Arc;
 use regex_lite::{Regex, escape};
 
 use super::signs::Sign;
-use super::words::{Word, is_level, is_location, is_of_thread, is_time, letters, names_a_test, words};
+use super::words::{Word, is_end_of_time, is_level, is_location, is_of_thread, is_time, letters, names_a_test, words};
 use super::{Cluster, Statement};
 use crate::raft_facts::reader::stated_parts;
 use crate::raft_facts::{Contradiction, Fact, Kind, Patterns, Reader};
@@ -118,8 +118,8 @@ impl InCluster<'_> {
             reader.read(text, false).into_iter().filter_map(|(fact, _)| fact.ok()).find(|fact| fact.kind.is_fact())?;
         let (stated, source) = (stated_parts(text), quote.speaker.source_name());
         let is_label = |word: &Word<'_>| {
-            let is_fraction = is_time(word.key) && text[..word.start].ends_with([',', '+']);
-            let is_usual = is_fraction || is_time(word.text) || is_level(word.text) || is_location(word.text);
+            let is_usual =
+                is_end_of_time(*word, text) || is_time(word.text) || is_level(word.text) || is_location(word.text);
             !is_usual && word.text != source && !stated.iter().any(|part| part.contains(&word.start))
         };
         let mut labels: Vec<_> = words(text).filter(is_label).collect();
@@ -251,18 +251,31 @@ fn advice(kind: &str, [one, other]: [&Labelled<'_>; 2], differ: Differ<'_>) -> O
     Some(visible(&text))
 }
 
-/// A pattern that finds each word in its line: by the word before it, by its column, or else by its text.
+/// A pattern for the text `before` a word, if that text is whole columns of CSV or the like.
+fn delimited(before: &str) -> Option<String> {
+    let delimiter = before.trim_end_matches([' ', '"']).chars().next_back().filter(|last| ",;|".contains(*last))?;
+    let (count, escaped) = (before.matches(delimiter).count(), escape(&delimiter.to_string()));
+    // A fact may have any number of commas.
+    stated_parts(before).is_empty().then(|| format!(r#"^(?:[^{delimiter}]*{escaped}){{{count}}}[\s"]*"#))
+}
+
+/// A pattern that finds each word in its line: by its delimited column, by the word before it, by the number of words
+/// before it, or else by its text.
 fn pattern(kind: &str, lines: [(&str, Word<'_>); 2]) -> String {
     let [(line, word), (_, other)] = lines;
     let column = line[..word.start].rsplit_once(' ').map_or(0, |(before, _)| before.split_whitespace().count());
     let keyed = (word.key == other.key && word.key.starts_with(char::is_alphabetic))
         .then(|| format!(r"\b{}\W+", escape(word.key)));
     let placed = if column == 0 { r"^\W*".to_owned() } else { format!(r"^\s*(?:\S+\s+){{{column}}}\W*") };
-    // A value at the end of a match counts as cut, unless a space or a usual mark follows it.
-    let next = line[word.start + word.text.len()..].chars().next().filter(|next| !" \"'\\,;:.!)]}".contains(*next));
+    // A value at the end of a match counts as cut, unless a space or a usual mark follows it. A comma is not enough,
+    // since a digit may come next.
+    let delimited = delimited(&line[..word.start]);
+    let is_needed = |next: &char| !" \"'\\,;:.!)]}".contains(*next) || *next == ',' && delimited.is_some();
+    let next = line[word.start + word.text.len()..].chars().next().filter(is_needed);
     let end = next.map_or_else(String::new, |next| escape(&next.to_string()));
     // A quote has only the middle of a long line.
-    let starts = keyed.into_iter().chain((!line.starts_with("...")).then_some(placed));
+    let has_start = !line.starts_with("...");
+    let starts = [delimited.filter(|_| has_start), keyed, has_start.then_some(placed)].into_iter().flatten();
     let mut all = starts
         .flat_map(|start| [r"\w+", r"[\w.-]+", r"[\w.:/@-]*\w"].map(|value| format!("{start}(?<{kind}>{value}){end}")));
     let finds_both =

@@ -11,7 +11,8 @@ pub(super) enum TestMark {
 }
 
 /// Each line with a [`test_mark`] has one of these texts, unless the mark matters only for a fact in the same line.
-pub(super) const LITERALS: &[&str] = &["test", "Test", ".py::", " ... ", "=== ", " stdout ----", "ok  \t", "FAIL\t"];
+pub(super) const LITERALS: &[&str] =
+    &["test", "Test", ".py::", " ... ", "=== ", " stdout ----", "ok  \t", "FAIL\t", "stdout | ", "stderr | "];
 
 /// `line` has no prefix and no stamp. `is_cargo` says that its file has had a line by which `cargo test` begins.
 pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
@@ -26,7 +27,9 @@ pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
         *is_cargo = true;
         return Some(TestMark::NextProgram);
     }
-    of_go(line).or_else(|| Some(TestMark::Begins(short(of_rust(line, *is_cargo).or_else(|| of_python(line))?))))
+    of_go(line)
+        .or_else(|| of_vitest(line))
+        .or_else(|| Some(TestMark::Begins(short(of_rust(line, *is_cargo).or_else(|| of_python(line))?))))
 }
 
 fn short(name: &str) -> String {
@@ -69,6 +72,14 @@ fn of_go(line: &str) -> Option<TestMark> {
 
 pub(super) fn ends_package_of_go(line: &str) -> bool {
     line.starts_with("ok  \t") || line.starts_with("FAIL\t")
+}
+
+/// Vitest prints `stdout | FILE > SUITE > TEST` above each piece of a test's output.
+fn of_vitest(line: &str) -> Option<TestMark> {
+    let name = line.strip_prefix("stdout | ").or_else(|| line.strip_prefix("stderr | "))?.trim_end();
+    let (stem, ending) = name.split(" > ").next()?.rsplit_once('.')?;
+    let is_script = ["js", "ts", "mjs", "mts", "cjs", "cts", "jsx", "tsx"].contains(&ending);
+    (is_script && !stem.contains(' ')).then(|| TestMark::GoesOn(short(name)))
 }
 
 /// From `cargo test` with `--show-output`, or with one thread.
@@ -133,6 +144,7 @@ mod tests {
             (r#"{"Action": "run", "Package": "x/a", "Test": "TestA"}"#, begins("TestA of x/a")),
             ("_ RaftTests.test_a[b c] _", begins("RaftTests.test_a[b c]")),
             ("______ test_a ______", begins("test_a")),
+            ("stderr | raft.spec.ts > raft > a b", goes_on("raft.spec.ts > raft > a b")),
         ] {
             assert!(LITERALS.iter().any(|literal| line.contains(literal)), "{line}");
             assert_eq!(test_mark(line, &mut true), Some(mark), "{line}");

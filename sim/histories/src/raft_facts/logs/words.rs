@@ -56,6 +56,18 @@ pub(super) fn is_time(word: &str) -> bool {
     REGEX.is_match(word)
 }
 
+/// True for the end of a time that a comma or a plus has split off, as in `12:00:01,500` and `12:00:01+0100`. In CSV,
+/// any other column may follow a time and a comma.
+pub(super) fn is_end_of_time(word: Word<'_>, line: &str) -> bool {
+    let digits = word.text.trim_end_matches('Z');
+    if !is_time(word.key) || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return false;
+    }
+    let ends_with_seconds = word.key.contains(':') && !word.key.contains(['.', 'Z']);
+    let before = &line[..word.start];
+    before.ends_with('+') || before.ends_with(',') && ends_with_seconds && matches!(digits.len(), 3 | 6 | 7)
+}
+
 /// True for `test`, and for names such as `test_a`, `TestA`, `RaftTest.elects` and `tests::elects`. Hosts and paths
 /// often have these letters too, as in `test-db` and `/tmp/TestA`.
 pub(super) fn names_a_test(word: &str) -> bool {
