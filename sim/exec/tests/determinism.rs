@@ -50,6 +50,15 @@ fn a_spin_that_counts_has_the_same_rounds_however_soon_it_is_noticed() {
 }
 
 #[test]
+fn a_loop_that_has_waited_once_is_known() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let program = CProgram { least_ns: 5_000_000_000, ..CProgram::compile("simulated/limits.c") };
+    assert_eq!(program.simulate("counts-often", "", 0).output(), [""; 0]);
+}
+
+#[test]
 fn a_long_computation_takes_no_time_although_it_looks_like_a_spin() {
     if !sim_exec::is_available() {
         return;

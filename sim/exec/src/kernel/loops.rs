@@ -9,6 +9,9 @@
 //! new loop is on trial. A wait ends soon once others can run. A computation still needs all its rounds, which are more
 //! than a trial allows, and the run begins again without that breakpoint. So the last attempt is the same on any
 //! machine: it has breakpoints in the waits, and nowhere else. No tape needs to store them.
+//!
+//! A loop that has waited once probably waits again, so its breakpoint stays. An interpreter does ordinary work at the
+//! same address. So a later use of the loop has only a few slices, and then runs without the breakpoint.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -32,6 +35,10 @@ const LONGEST_REST_NS: u64 = 1_000_000_000;
 const SLICES_OF_TRIAL: u64 = 160;
 /// A loop with so many slices may explain a stall, since it may be a computation that its rests have slowed down.
 const SLICES_OF_DOUBT: u64 = 64;
+/// A later use of a loop has so many slices, which last for 50 ms.
+const SLICES_OF_LATER_USE: u64 = 48;
+/// The processor has so many breakpoints.
+const MAX_WATCHED: usize = 4;
 /// A thread that has run for this long is worth a note.
 const LONG_NS: u64 = 5_000_000_000;
 
@@ -135,8 +142,17 @@ pub(super) struct Loops {
 struct Watched {
     known: Loop,
     process: Id,
-    is_on_trial: bool,
+    phase: Phase,
+    /// Since its turn, or since the last rest of its process.
     rounds: Cell<u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    OnTrial,
+    Waits,
+    /// Its first wait is over.
+    Lingers,
 }
 
 impl Loops {
@@ -148,9 +164,13 @@ impl Loops {
 }
 
 impl Watched {
+    fn has_breakpoint(&self) -> bool {
+        self.phase != Phase::Lingers || self.rounds.get() < SLICES_OF_LATER_USE * ROUNDS
+    }
+
     /// Called when the loop has ended by itself. With other arguments, a program may have the turn without the loop.
     fn acquit(&self) {
-        if self.is_on_trial && self.rounds.get() >= ROUNDS {
+        if self.phase == Phase::OnTrial && self.rounds.get() >= ROUNDS {
             self.known.learn(Guess::Waits);
             with_shared(|attempt: &mut Attempt| attempt.on_trial.retain(|open| *open != self.known));
         }
@@ -175,9 +195,13 @@ impl Kernel {
         let turn = self.turn_of(id);
         while let Some((&key, &guess)) = self.loops.ahead.range((turn, 0)..=(turn, u64::MAX)).next() {
             self.loops.ahead.remove(&key);
-            let (known, is_on_trial) = (self.loop_at(id, key.1), guess == Guess::Suspected);
-            let process = self.threads[&id].process;
-            self.loops.watched.push(Watched { known, process, is_on_trial, rounds: Cell::new(0) });
+            let (known, process) = (self.loop_at(id, key.1), self.threads[&id].process);
+            let watched = &mut self.loops.watched;
+            let is_full = watched.iter().filter(|other| other.process == process).count() >= MAX_WATCHED;
+            let makes_room = |other: &Watched| is_full || other.known.address == known.address;
+            watched.retain(|other| !(other.process == process && other.phase == Phase::Lingers && makes_room(other)));
+            let phase = if guess == Guess::Suspected { Phase::OnTrial } else { Phase::Waits };
+            watched.push(Watched { known, process, phase, rounds: Cell::new(0) });
         }
     }
 
@@ -187,7 +211,7 @@ impl Kernel {
         let times = (self.hardware.longest_computation_ns, has_spun);
         let run = |signal| host::run(tracee, signal, times, &|sighting| self.judge_long_turn(id, sighting));
         let own = self.loops.watched.iter().enumerate().filter(|(_, watched)| watched.process == process);
-        let own: Vec<(usize, &Watched)> = own.collect();
+        let own: Vec<(usize, &Watched)> = own.filter(|(_, watched)| watched.has_breakpoint()).collect();
         if own.is_empty() {
             return run(signal);
         }
@@ -228,12 +252,13 @@ impl Kernel {
     pub(super) fn rest_in_loop(&self) -> Result<Option<u64>, Limit> {
         let Some(watched) = self.loops.parked.take().map(|place| &self.loops.watched[place]) else { return Ok(None) };
         let slices = watched.rounds.get() / ROUNDS;
-        if watched.is_on_trial && slices == 1 {
+        let is_on_trial = watched.phase == Phase::OnTrial;
+        if is_on_trial && slices == 1 {
             with_shared(|attempt: &mut Attempt| attempt.on_trial.push(watched.known));
             review_run_with(review);
         }
         let is_in_doubt = !may_skip_busy_wait() && slices >= SLICES_OF_DOUBT;
-        match watched.is_on_trial {
+        match is_on_trial {
             true if slices > SLICES_OF_TRIAL => Err(watched.known.void_run(Guess::Computes)),
             _ if is_in_doubt => Err(self.long_computation()),
             _ => Ok(Some(LONGEST_REST_NS.min(FIRST_REST_NS << (slices / SLICES_TO_DOUBLE).min(32)))),
@@ -246,7 +271,15 @@ impl Kernel {
             let mut threads = self.threads.values().filter(|thread| thread.process == process);
             threads.all(|thread| !matches!(thread.waits_on(), None | Some(On::Spin)))
         };
-        self.loops.watched.extract_if(.., |watched| is_at_rest(watched.process)).for_each(|over| over.acquit());
+        self.loops.watched.retain_mut(|watched| {
+            let is_in_use = watched.phase != Phase::Lingers || watched.rounds.get() > 0;
+            if !is_in_use || !is_at_rest(watched.process) {
+                return true;
+            }
+            watched.acquit();
+            let has_waited = watched.rounds.take() >= ROUNDS;
+            std::mem::replace(&mut watched.phase, Phase::Lingers) == Phase::Lingers || has_waited
+        });
     }
 
     /// Called when a process ends. If it is killed, its loops have shown nothing.

@@ -3,6 +3,7 @@
 
 use sim::__private::{names_disk_error, names_other_bug};
 
+use super::causes::Runtime;
 use super::output::Output;
 use crate::kernel::DiskError;
 
@@ -15,7 +16,8 @@ pub(super) fn is_excused(error: DiskError, output: &Output) -> bool {
     let cause = output.cause();
     let message = cause.map(|cause| cause.message.clone());
     let reason = output.failed_assertion().or(message).or_else(|| output.last_message()).unwrap_or_default();
-    let has_failed = error.is_last_of_thread || error.is_last_of_job && cause.is_some_and(|cause| cause.is_of_go);
+    let has_failed =
+        error.is_last_of_thread || error.is_last_of_job && cause.is_some_and(|cause| cause.runtime == Runtime::Go);
     // Runtimes such as Node and tokio make file calls on other threads, and pass their errors on. But any thread may
     // have logged a line, or an exception that it has caught.
     let is_uncaught = cause.is_some_and(|cause| cause.is_fatal || cause.message.starts_with("panic: "));

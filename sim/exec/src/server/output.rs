@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use sim::subject::servers::{count_trace, in_crash_site};
 
-use super::causes::{self, Trace};
+use super::causes::{self, Runtime, Trace};
 use super::last_errors::LastErrors;
 use super::reports::{Reports, without_colours};
 use crate::kernel::{Crash, Ending};
@@ -68,7 +68,7 @@ pub(super) struct Cause {
     pub(super) message: String,
     /// Further lines for a report.
     pub(super) quoted: String,
-    pub(super) is_of_go: bool,
+    pub(super) runtime: Runtime,
     pub(super) is_fatal: bool,
     pub(super) is_assertion: bool,
     /// When it was printed.
@@ -80,8 +80,8 @@ impl Cause {
     pub(super) fn of(trace: &Trace, lines: &[&str], at_ns: u64) -> Self {
         let quoted = quoted(lines[trace.lines.clone()].iter().copied().take(SHOWN_OF_CAUSE));
         let (is_fatal, is_assertion) = (trace.is_fatal, trace.is_assertion());
-        let (message, is_of_go) = (trace.message().to_owned(), trace.is_of_go);
-        Self { name: trace.name(), kind: trace.kind(), message, quoted, is_of_go, is_fatal, is_assertion, at_ns }
+        let (message, runtime) = (trace.message().to_owned(), trace.runtime);
+        Self { name: trace.name(), kind: trace.kind(), message, quoted, runtime, is_fatal, is_assertion, at_ns }
     }
 }
 
@@ -116,8 +116,11 @@ impl Output {
         self.reports.end();
         let last_ns = self.lines.back().map_or(0, |line| line.at_ns);
         let found = [false, true].map(|is_error| self.find_cause(is_error, &|lines| causes::last_trace(lines, ending)));
-        let recent =
-            found.into_iter().flatten().filter(|cause| cause.is_fatal || last_ns <= cause.at_ns + TIME_TO_GIVE_UP_NS);
+        let is_certain = |cause: &Cause| cause.is_fatal && cause.runtime != Runtime::Python;
+        let recent = found
+            .into_iter()
+            .flatten()
+            .filter(|cause| is_certain(cause) || last_ns <= cause.at_ns + TIME_TO_GIVE_UP_NS);
         self.cause = recent.max_by_key(|cause| (cause.is_fatal, cause.at_ns));
         self.note_usage(ending);
     }

@@ -8,7 +8,7 @@ use super::aborts;
 use super::coverage::EXCUSED_ABORT;
 use super::host::Stop;
 use super::output::{Output, quoted};
-use super::reports::TIME_AFTER_REPORT_NS;
+use super::reports::{TIME_AFTER_REPORT_NS, without_colours};
 use crate::cluster::{Description, Machine, Role};
 use crate::kernel::{Crash, Ending, Id, JobEnd, Kernel, Limit};
 
@@ -149,8 +149,13 @@ impl Service {
 
     /// Called with each line that it prints. An error is the end of the run.
     pub(super) fn check_line(&self, line: &str, cluster: &Description) -> Result<(), Stop> {
-        let Some(text) = cluster.fail_on.iter().find(|text| line.contains(*text)) else { return Ok(()) };
-        let (name, line) = (&self.role.name, quoted([line].into_iter()));
+        if cluster.fail_on.is_empty() {
+            return Ok(());
+        }
+        let plain = without_colours(line);
+        let is_printed = |text: &&String| line.contains(*text) || plain.contains(*text);
+        let Some(text) = cluster.fail_on.iter().find(is_printed) else { return Ok(()) };
+        let (name, line) = (&self.role.name, quoted([plain.as_str()].into_iter()));
         Err(Stop::Failure(format!("{name} prints {text:?}, which the file lists in fail_on{line}")))
     }
 

@@ -64,6 +64,13 @@ int main(int count, char **arguments) {
         while (!flag) rounds++;
         say("set after %ld rounds", rounds);
     }
+    // If each wait had to be learnt, this would take minutes.
+    for (int wait = 0; IS("counts-often") && wait < 200; wait++) {
+        flag = 0;
+        pthread_create(&thread, NULL, set_flag, NULL);
+        while (!flag) rounds++;
+        nap(1);
+    }
     if (IS("long-computation")) compute_for_seconds();
     if (IS("for-ever")) for (;;) {}
     if (IS("computation")) count_without_registers();

@@ -28,8 +28,17 @@ pub(super) struct Trace {
     pub(super) lines: Range<usize>,
     /// False if the program may have caught it, and only logged it.
     pub(super) is_fatal: bool,
-    /// True for a trace of Go, whose goroutines move between threads.
-    pub(super) is_of_go: bool,
+    pub(super) runtime: Runtime,
+}
+
+/// What has printed a trace, as far as that matters.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Runtime {
+    /// Its goroutines move between threads.
+    Go,
+    /// Nothing marks the end of its messages, or tells a logged exception from a fatal one.
+    Python,
+    Other,
 }
 
 impl Trace {

@@ -1,6 +1,6 @@
 //! The stack traces of Go, Rust, Python, Java and Node. In their lines, each tab has become a space.
 
-use super::{Trace, file_of, is_indented, starts_with_any};
+use super::{Runtime, Trace, file_of, is_indented, starts_with_any};
 use crate::kernel::Ending;
 use crate::stacks::as_legacy;
 
@@ -31,7 +31,10 @@ pub(in crate::server) fn last_trace(lines: &[&str], ending: Ending) -> Option<Tr
     if !matches!(ending, Ending::Code(1..) | ABORTED) {
         return None;
     }
-    let traces = [go, rust, python, java_or_node].into_iter().filter_map(|runtime| runtime(lines, ending));
+    let traces = [go, rust, python, |lines: &[&str], ending| {
+        java_or_node(lines, ending).or_else(|| thrown_in_node(lines, ending))
+    }];
+    let traces = traces.into_iter().filter_map(|runtime| runtime(lines, ending));
     let later_messages = |trace: &Trace| lines[trace.lines.end..].iter().filter(|line| !is_indented(line)).count();
     traces.filter(|trace| trace.is_fatal || later_messages(trace) <= LAST_MESSAGES).max_by_key(|trace| trace.lines.end)
 }
@@ -83,7 +86,7 @@ fn go(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: go_frame(&stack[origin..]),
         lines: head..first + stack.len(),
         is_fatal: matches!(ending, Ending::Code(2) | ABORTED) && !is_recovered,
-        is_of_go: true,
+        runtime: Runtime::Go,
     })
 }
 
@@ -123,7 +126,7 @@ fn rust(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: Some(function.unwrap_or_else(|| file_of(place).to_owned())),
         lines: head..end,
         is_fatal: ending == Ending::Code(101),
-        is_of_go: false,
+        runtime: Runtime::Other,
     })
 }
 
@@ -154,9 +157,8 @@ fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
         message: message.to_owned(),
         frame: frame.map(|(file, function)| format!("{function} ({})", file_of(file))),
         lines: head + last.saturating_sub(MESSAGE_LINES)..end,
-        // A message may have further lines.
-        is_fatal: ending == Ending::Code(1) && is_from_top && lines.len() - end < MESSAGE_LINES && !is_stop,
-        is_of_go: false,
+        is_fatal: ending == Ending::Code(1) && is_from_top && !is_stop,
+        runtime: Runtime::Python,
     })
 }
 
@@ -218,7 +220,21 @@ fn java_or_node(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: lines[first..].iter().map_while(|line| frame_after_at(line)).find_map(own_frame),
         lines: head..end_of_indented(lines, first),
         is_fatal: ending == Ending::Code(1) && is_uncaught,
-        is_of_go: false,
+        runtime: Runtime::Other,
+    })
+}
+
+/// Node can throw any value. It prints that below a caret, and ends with its version.
+fn thrown_in_node(lines: &[&str], ending: Ending) -> Option<Trace> {
+    let last = lines.len().checked_sub(1).filter(|last| lines[*last].starts_with("Node.js v"))?;
+    let is_caret = |line: &&str| line.trim_start().starts_with('^') && line.trim_matches([' ', '^']).is_empty();
+    let head = lines.iter().rposition(is_caret).map_or(last, |caret| caret + 1);
+    Some(Trace {
+        message: lines[head].to_owned(),
+        frame: lines[head + 1..].iter().map_while(|line| frame_after_at(line)).find_map(own_frame),
+        lines: head..lines.len(),
+        is_fatal: ending == Ending::Code(1),
+        runtime: Runtime::Other,
     })
 }
 

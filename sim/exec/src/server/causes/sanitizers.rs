@@ -44,7 +44,7 @@ pub(in crate::server) fn report(lines: &[&str]) -> Option<Trace> {
         let message = headline(first).filter(|_| is_certain || lines.last().is_some_and(|last| is_summary(last)))?;
         (message.to_owned(), if message.ends_with("data race") { racer(lines, c_frame) } else { c_frame(lines) })
     };
-    Some(Trace { message, frame, lines: 0..lines.len(), is_fatal: true, is_of_go: false })
+    Some(Trace { message, frame, lines: 0..lines.len(), is_fatal: true, runtime: super::Runtime::Other })
 }
 
 /// The name of the file and the message of a line such as `src/log.c:4:9: runtime error: division by zero`.

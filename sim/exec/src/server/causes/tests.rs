@@ -218,7 +218,7 @@ fn a_failed_assertion_is_told_from_other_failures() {
 fn labels_of_goroutines_and_further_lines_of_a_message_change_nothing() {
     for (file, code, name) in CRASHES {
         let text = match file {
-            "python" => printed(file) + "at index 3\n",
+            "python" => printed(file) + &"at index 3\n".repeat(30),
             _ => printed(file).replace("[running]:", "[running] {role: leader}:"),
         };
         let trace = last_trace(&lines(&text), Ending::Code(code)).expect(file);
@@ -246,4 +246,17 @@ fn each_trace_is_noticed_once() {
     let python = "Traceback (most recent call last):\n  File \"a.py\", line 9, in f\n    g()\nKeyError: 7\nserving\n";
     assert_eq!(messages(&python.repeat(2)), ["KeyError: 7"; 2]);
     assert_eq!(messages("peers:\n  n2\n  n3\nError: no leader\nit waits\n at least\ngoroutine 3 [select]:"), [""; 0]);
+}
+
+#[test]
+fn node_crashes_whatever_it_throws() {
+    for (thrown, name) in [
+        ("{ code: 5 }", "{ code: # }"),
+        ("plain\n(Use `node --trace-uncaught ...`)", "plain"),
+        ("Corrupt [Error]: no log\n    at apply (/src/store.js:1:38)", "Corrupt [Error]: no log, in apply (store.js)"),
+    ] {
+        let text = format!("/src/store.js:1\n  throw it\n  ^\n{thrown}\nNode.js v26.15.1");
+        let trace = last_trace(&lines(&text), Ending::Code(1)).expect(thrown);
+        assert_eq!((trace.name().as_str(), trace.is_fatal), (name, true));
+    }
 }

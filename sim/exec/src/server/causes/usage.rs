@@ -20,7 +20,7 @@ pub(in crate::server) fn error_before_usage(lines: &[&str]) -> Option<Trace> {
         // clap lists the missing arguments below its message.
         let list = lines[head + 1..usage].iter().take_while(|line| lines[head].ends_with(':') && is_indented(line));
         let message = list.fold(lines[head].to_owned(), |message, line| message + " " + line.trim());
-        Trace { message, frame: None, lines: head..usage, is_fatal: false, is_of_go: false }
+        Trace { message, frame: None, lines: head..usage, is_fatal: false, runtime: super::Runtime::Other }
     })
 }
 
