@@ -169,6 +169,10 @@ fn a_limit_of_time_replaces_the_default_number_of_seeds_if_some_request_is_serve
     assert_has(&fuzz(&project, "--time 1h --enough 101", 4), "100 from 0x0 on");
     describe(&project, "tire", LIGHT);
     assert_has(&fuzz(&project, "--time 1h --enough 101", 4), "101 from 0x0 on");
+    let without_clients = "nodes = 2\ntimeout = '100ms'\nraft = 'facts'\n\
+        command = 'sh -c \"echo raft-fact: leader term=1 :end; exec sleep 999\"'";
+    fs::write(project.folder.join("chatty.toml"), without_clients).expect("the folder is writable");
+    assert_has(&fuzz(&project, "--time 1h --enough 101", 1), "101 from 0x0 on");
 }
 
 #[test]

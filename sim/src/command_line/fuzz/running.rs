@@ -113,10 +113,13 @@ impl Fuzzer<'_> {
     }
 
     /// True if a campaign without a last seed has had the default number, and its real servers have served no request.
+    /// Servers without clients need only state facts.
     fn is_futile(&self, tally: &Tally) -> bool {
         let Self { args, reporter, .. } = self;
         let is_open = reporter.seeds.end == u64::MAX && !args.forever;
-        is_open && tally.requests.1 == 0 && tally.report.runs >= reporter.session.default_count
+        let has_facts = tally.report.totals.features.raft_facts.as_ref().is_some_and(|counts| counts.facts > 0);
+        let (asked, served) = tally.requests;
+        is_open && served == 0 && (asked > 0 || !has_facts) && tally.report.runs >= reporter.session.default_count
     }
 
     fn wants_more(&self, tally: &Tally) -> bool {
