@@ -14,7 +14,7 @@ use core::fmt::{Arguments, Write};
 use core::hash::{Hash, Hasher};
 
 use crate::{
-    AppendOutcome, Effect, Entry, LogIndex, LogPosition, LogWrite, Membership, Message, NodeId, Payload, Persist, Raft,
+    AppendOutcome, Effect, Entry, LogIndex, LogPosition, LogWrite, Membership, Message, NodeId, Persist, Raft,
     RoleName, Term,
 };
 
@@ -69,6 +69,14 @@ impl<P: Hash, R> Raft<P, R> {
                 lines.add(format_args!("handover term={}", request.term.0));
             }
             Effect::Persist(Persist { log: Some(write), .. }) => self.state_appended(write, &mut lines),
+            Effect::MembershipChanged { index, membership } if self.role() == RoleName::Leader => {
+                // The commit that allows this change has had no `Apply` yet if the leader's own disk lags.
+                let needed = self.memberships.index_before(*index).max(self.first_of_term()).min(self.commit_index);
+                if needed > self.last_applied {
+                    self.state_committed(needed, &mut lines);
+                }
+                lines.add_members(membership, *index);
+            }
             Effect::Apply { first, last } => self.state_applied(*first, *last, &mut lines),
             Effect::RestoreSnapshot(snapshot) => lines.add_snapshot(snapshot.last),
             _ => {}
@@ -95,16 +103,26 @@ impl<P: Hash, R> Raft<P, R> {
         for (index, entry) in (write.first.0..).zip(write.entries.iter()) {
             let (term, digest) = (entry.term.0, digest(entry));
             lines.add(format_args!("appended index={index} term={term} previous_term={previous} digest={digest:x}"));
-            if let (Payload::Membership(members), RoleName::Leader) = (&entry.payload, self.role()) {
-                lines.add_members(members, LogIndex(index));
-            }
             previous = term;
         }
     }
 
+    /// The index at which the entries of the current term begin, or will begin.
+    fn first_of_term(&self) -> LogIndex {
+        let bound = LogPosition { index: self.log().last_index(), term: Term(self.term().0.saturating_sub(1)) };
+        self.log().last_at_or_below(bound).map_or(self.log().base().index, |earlier| earlier.index.next())
+    }
+
+    fn state_committed(&self, index: LogIndex, lines: &mut Lines) {
+        if let Some(Term(term)) = self.log().term_at(index) {
+            lines.add(format_args!("committed index={} term={term} in_term={}", index.0, self.term().0));
+        }
+    }
+
     fn state_applied(&self, first: LogIndex, last: LogIndex, lines: &mut Lines) {
-        let Some(Term(term)) = self.log().term_at(last) else { return };
-        lines.add(format_args!("committed index={} term={term} in_term={}", last.0, self.term().0));
+        // If the own disk lags, `last` is less than what is committed. That must not look like the commit of Figure 8.
+        let own = Some(self.first_of_term()).filter(|own| *own <= self.commit_index);
+        self.state_committed(own.map_or(last, |own| own.max(last)), lines);
         for (index, entry) in (first.0..).zip(self.log().slice(first..=last)) {
             lines.add(format_args!("applied index={index} term={} digest={:x}", entry.term.0, digest(entry)));
         }

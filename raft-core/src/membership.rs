@@ -309,6 +309,11 @@ impl Memberships {
         &self.known[after.saturating_sub(1)].1
     }
 
+    /// The index of the last membership before `index`. 0 if none is known.
+    pub(crate) fn index_before(&self, index: LogIndex) -> LogIndex {
+        self.known.iter().map(|(from, _)| *from).rfind(|from| *from < index).unwrap_or_default()
+    }
+
     /// Those that may yet turn out to be the last one, where the log is committed up to `committed`: the one that holds
     /// there, and all after it.
     pub(crate) fn open_since(&self, committed: LogIndex) -> impl Iterator<Item = &Membership> {

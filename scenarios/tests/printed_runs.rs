@@ -1,8 +1,11 @@
 //! Runs of state machines become log files, whose lines are lost, late, repeated, cut, joined and merged. `check` must
 //! pass those of `raft-core`, and find the bugs of the Go program. `RAFT_SIM_SEEDS` sets the number of correct runs.
+//!
+//! Each run of `raft-core` is printed in two [styles](Style).
 
+use std::any::Any;
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -18,8 +21,21 @@ use sim::{Choice, Input, LogEntry, NodeId, Outputs, Scenario, Setup, Subject};
 
 use crate::shell::folder;
 
+/// Where the facts of a run come from.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Style {
+    /// This test derives them from the state after each step, and from the messages.
+    Derived,
+    /// `raft-core` words them itself, as for its real servers.
+    Own,
+}
+
+/// The facts of each server.
+type Logs = Vec<Vec<String>>;
+
 thread_local! {
-    static PRINTED: RefCell<[Vec<String>; sim::subject::MAX_NODES]> = RefCell::default();
+    /// By style and server.
+    static PRINTED: RefCell<[[Vec<String>; sim::subject::MAX_NODES]; 2]> = RefCell::default();
     /// The fields for the last entry of each server.
     static LAST: RefCell<[String; sim::subject::MAX_NODES]> = RefCell::default();
 }
@@ -34,7 +50,11 @@ fn state_members(node: NodeId, Membership { voters, outgoing, .. }: Membership, 
 }
 
 fn state(node: NodeId, fact: &str) {
-    PRINTED.with_borrow_mut(|all| all[usize::from(node.0)].push(format!("raft-fact: {fact} :end")));
+    print(Style::Derived, node, format!("raft-fact: {fact} :end"));
+}
+
+fn print(style: Style, node: NodeId, line: String) {
+    PRINTED.with_borrow_mut(|all| all[style as usize][usize::from(node.0)].push(line));
 }
 
 /// A Raft that prints its facts.
@@ -45,7 +65,13 @@ struct Printing<S> {
     has_started: bool,
 }
 
-impl<S: Subject> Printing<S> {
+impl<S: Subject + 'static> Printing<S> {
+    fn print_own_facts(&mut self) {
+        let Some(core) = (&mut self.raft as &mut dyn Any).downcast_mut::<RaftCore>() else { return };
+        let texts = core.take_facts();
+        texts.iter().flat_map(|text| text.lines()).for_each(|line| print(Style::Own, self.node, line.to_owned()));
+    }
+
     fn state_changes(&self, now: &Observation) {
         let (Self { raft, node, before, has_started }, term) = (self, now.term_and_vote.term);
         let term_at = |name: &str, index: u64| {
@@ -59,13 +85,12 @@ impl<S: Subject> Printing<S> {
         LAST.with_borrow_mut(|all| all[usize::from(node.0)].clone_from(&last));
         if !has_started {
             let vote = now.term_and_vote.voted_for.map_or("none".to_owned(), |vote| vote.to_string());
-            state(*node, &format!("started term={term} vote={vote} {last}"));
+            state(*node, &format!("started server={node} term={term} vote={vote} {last}"));
         }
         if (now.role, term) != (before.role, before.term_and_vote.term) {
-            now.membership
-                .into_iter()
-                .filter(|_| now.role == Role::Candidate)
-                .for_each(|it| state_members(*node, it, ""));
+            // A sole voter may campaign and win in one step.
+            let campaigns = now.role == Role::Candidate || now.role == Role::Leader && before.role != Role::Candidate;
+            now.membership.into_iter().filter(|_| campaigns).for_each(|it| state_members(*node, it, ""));
             state(*node, &format!("{:?} term={term} {last}", now.role));
         }
         // The Go program has no disk, so it sends each vote at once.
@@ -80,14 +105,30 @@ impl<S: Subject> Printing<S> {
             let previous = term_at("previous_term", index - 1);
             state(*node, &format!("appended index={index} term={term} {previous} digest={digest}"));
         }
-        for (index, entry) in entries(before.commit_index + 1, now.commit_index) {
-            state(*node, &format!("committed index={index} term={} in_term={term}", entry.term));
+        let state_commits = |from: u64, to: u64| {
+            for (index, entry) in entries(from, to) {
+                state(*node, &format!("committed index={index} term={} in_term={term}", entry.term));
+            }
+        };
+        // One step may commit a configuration, append the next, and commit more under that one.
+        let is_needed_for_change = |(index, entry): &(u64, LogEntry)| {
+            let previous_term = raft.log_entry(index - 1).map(|it| it.term).or(raft.snapshot_term());
+            let is_first_of_term = entry.term == term && previous_term < Some(term);
+            is_first_of_term || raft.log_membership(*index).is_some()
+        };
+        let mut stated = before.commit_index;
+        for (index, _) in entries(first_new, now.last_index).filter(|_| now.role == Role::Leader) {
+            let Some(members) = raft.log_membership(index) else { continue };
+            let earlier = entries(stated + 1, now.commit_index.min(index - 1));
+            if let Some((needed, _)) = earlier.filter(is_needed_for_change).last() {
+                state_commits(stated + 1, needed);
+                stated = needed;
+            }
+            state_members(*node, members, &format!("index={index}"));
         }
+        state_commits(stated + 1, now.commit_index);
         for (index, LogEntry { term, digest }) in entries(before.applied_index + 1, now.applied_index) {
             state(*node, &format!("applied index={index} term={term} digest={digest}"));
-        }
-        for (index, _) in entries(first_new, now.last_index).filter(|_| now.role == Role::Leader) {
-            raft.log_membership(index).into_iter().for_each(|it| state_members(*node, it, &format!("index={index}")));
         }
         if let Some(term) = raft.snapshot_term().filter(|_| now.snapshot_index > before.snapshot_index) {
             state(*node, &format!("snapshot index={} term={term}", now.snapshot_index));
@@ -95,7 +136,7 @@ impl<S: Subject> Printing<S> {
     }
 }
 
-impl<S: Subject> Subject for Printing<S> {
+impl<S: Subject + 'static> Subject for Printing<S> {
     type Settings = S::Settings;
     type Message = S::Message;
     type Command = S::Command;
@@ -108,11 +149,15 @@ impl<S: Subject> Subject for Printing<S> {
     const CHECKERS: &'static [sim::checkers::About] = S::CHECKERS;
 
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
-        Ok(Self { node: setup.node, raft: S::start(setup, disk)?, before: Observation::default(), has_started: false })
+        let (node, before) = (setup.node, Observation::default());
+        let mut started = Self { node, raft: S::start(setup, disk)?, before, has_started: false };
+        started.print_own_facts();
+        Ok(started)
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
         self.raft.step(now_ns, input.handed_on(), &mut PassedOn::<Self, _>::new(out));
+        self.print_own_facts();
     }
 
     fn observe(&mut self) -> Option<Observation> {
@@ -190,11 +235,15 @@ enum Layout {
 }
 
 /// The names and the lines of the files, for the `facts` of each server.
-fn files_of(facts: Vec<Vec<String>>, choice: &mut Choice) -> Vec<(String, Vec<String>)> {
+fn files_of(facts: Logs, choice: &mut Choice) -> Vec<(String, Vec<String>)> {
     let (layout, mut files) = (*choice.pick(&[Layout::FileForEach, Layout::Named, Layout::Prefixed]), Vec::new());
     for (node, mut facts) in (0..).map(NodeId).zip(facts) {
         if layout == Layout::Named {
-            facts.iter_mut().for_each(|fact| *fact = fact.replace(" :end", &format!(" server={node} :end")));
+            let started = facts.first().and_then(|fact| fact.split(' ').find(|word| word.starts_with("server=")));
+            let end = format!(" {} :end", started.unwrap_or_default());
+            for fact in facts.iter_mut().filter(|fact| !fact.contains(" server=")) {
+                *fact = fact.replace(" :end", &end);
+            }
         }
         let (text, prefix) =
             (damaged(facts, choice), if layout == Layout::Prefixed { format!("{node}  | ") } else { String::new() });
@@ -215,8 +264,8 @@ fn files_of(facts: Vec<Vec<String>>, choice: &mut Choice) -> Vec<(String, Vec<St
     vec![("all.log".to_owned(), merged)]
 }
 
-/// The facts of each server in the run of `seed`. No checker of the simulator ends that run.
-fn facts<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Vec<Vec<String>> {
+/// The facts of the run of `seed`, by style. No checker of the simulator ends that run.
+fn facts<S: Subject + 'static>(scenario: &Scenario<S>, seed: u64) -> [Logs; 2] {
     let plan = scenario.plan(seed);
     let all = sim::checkers::ALL.iter().chain(S::CHECKERS).map(|checker| checker.name);
     let off: Vec<_> = all.filter(|name| *name != "runaway").collect();
@@ -225,7 +274,7 @@ fn facts<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Vec<Vec<String>> {
     let mut run = sim::run::World::<Printing<S>>::new(printing.plan(seed), seed).expect("the plan is valid");
     run.run();
     assert!(run.failure().is_none() || S::NAME == KvstoreGo::NAME, "seed {seed}: {:?}", run.failure());
-    PRINTED.take().into_iter().take(run.plan().nodes.into()).collect()
+    PRINTED.take().map(|logs| logs.into_iter().take(run.plan().nodes.into()).collect())
 }
 
 /// What `check --json` says with these further `arguments`.
@@ -235,10 +284,10 @@ fn result_of(arguments: &[String], here: &Path) -> Value {
     serde_json::from_slice(&command.current_dir(here).output().expect("it starts").stdout).expect("it prints JSON")
 }
 
-/// The result for damaged logs of the run of `seed`.
-fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
+/// The result for `logs`, after damage that `seed` chooses.
+fn check_damaged(logs: Logs, seed: u64, here: &Path) -> Value {
     let (mut choice, mut names) = (Choices::new(!seed).plan(), Vec::new());
-    for (name, lines) in files_of(facts(scenario, seed), &mut choice) {
+    for (name, lines) in files_of(logs, &mut choice) {
         // The rotated part overlaps with the newest one.
         let ends = [(); 2].map(|()| choice.below(lines.len() as u64 + 1) as usize);
         let parts = [(&lines[ends[0].min(ends[1])..], name.clone()), (&lines[..ends[0].max(ends[1])], name + ".1")];
@@ -250,60 +299,53 @@ fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
     result_of(&names, here)
 }
 
-/// The result for whole logs of that run, with `--all-lines`.
-fn check_all_lines(scenario: &Scenario<RaftCore>, seed: u64, here: &Path) -> Value {
+/// The result for whole `logs`, with `--all-lines`. If disks `lose_logs` that were durable, an operator must say so.
+fn check_whole(logs: &Logs, lose_logs: bool, here: &Path) -> Value {
     let mut arguments = vec!["--all-lines".to_owned()];
-    // Some runs have disks that lose what was durable. An operator would have to say so.
-    let loses_logs = scenario.plan(seed).faults().any(|fault| fault.effect == sim::faults::Effect::LoseLog);
-    for (node, facts) in (0..).map(NodeId).zip(facts(scenario, seed)) {
-        let named = |fact: &String| {
-            let excuse = if loses_logs && fact.contains(" started ") { "raft-fact: wiped :end" } else { "" };
-            (excuse.to_owned() + fact).replace(" :end", &format!(" server={node} :end\n"))
+    for (node, facts) in (0..).map(NodeId).zip(logs) {
+        let line = |fact: &String| match lose_logs && fact.contains(" started ") {
+            true => format!("raft-fact: wiped :end\n{fact}\n"),
+            false => format!("{fact}\n"),
         };
-        fs::write(here.join(node.to_string()), facts.iter().map(named).collect::<String>()).expect("a file");
+        fs::write(here.join(node.to_string()), facts.iter().map(line).collect::<String>()).expect("a file");
         arguments.push(node.to_string());
     }
     result_of(&arguments, here)
 }
 
-/// No seed has a violation, and each of the counts with these `names` is above 0.
-fn assert_passes(check: fn(&Scenario<RaftCore>, u64, &Path) -> Value, here: &Path, names: &[&str]) {
-    let scenario = catalogue::find::<RaftCore>("swarm", None).expect("it exists");
-    let seeds = Environment::read().expect("valid variables").seeds_or(0..30);
-    let mut evidence = Vec::from_iter(names.iter().map(|name| (*name, 0)));
-    for seed in seeds.clone() {
-        let result = check(&scenario, seed, here);
-        assert!(result["violations"][0].is_null(), "seed {seed}: {result:#}");
-        evidence.iter_mut().for_each(|(name, sum)| *sum += result["raft_facts"][*name].as_u64().expect("a count"));
-    }
-    println!("{evidence:?}");
-    assert!(seeds.count() < 30 || evidence.iter().all(|(_, sum)| *sum > 0), "{evidence:?}");
-}
-
-#[test]
-fn damaged_logs_of_raft_core_raise_no_alarm() {
-    let names = [
-        "terms_with_leader",
-        "votes",
-        "compared_entries",
-        "leaders_after_commit",
-        "compared_commits",
-        "compared_votes",
-    ];
-    assert_passes(check, &folder("printed-raft-core"), &names);
-}
-
-#[test]
-fn whole_logs_of_raft_core_keep_the_rules_that_need_all_lines() {
-    let names = [
+/// The counts that show that each rule has had something to check, in damaged logs and in whole ones.
+const EVIDENCE: [[&str; 6]; 2] = [
+    ["terms_with_leader", "votes", "compared_entries", "leaders_after_commit", "compared_commits", "compared_votes"],
+    [
         "compared_terms",
         "checked_promises",
         "counted_elections",
         "counted_commits",
         "commits_of_leaders",
         "changes_of_members",
-    ];
-    assert_passes(check_all_lines, &folder("printed-whole"), &names);
+    ],
+];
+
+#[test]
+fn damaged_and_whole_logs_of_raft_core_raise_no_alarm() {
+    let (scenario, here) = (catalogue::find::<RaftCore>("swarm", None).expect("it exists"), folder("printed-core"));
+    let seeds = Environment::read().expect("valid variables").seeds_or(0..30);
+    let (mut evidence, mut alarms) = (BTreeMap::new(), Vec::new());
+    for seed in seeds.clone() {
+        let lose_logs = scenario.plan(seed).faults().any(|fault| fault.effect == sim::faults::Effect::LoseLog);
+        for (style, logs) in [Style::Derived, Style::Own].into_iter().zip(facts(&scenario, seed)) {
+            let whole = check_whole(&logs, lose_logs, &here);
+            for (result, names) in [check_damaged(logs, seed, &here), whole].iter().zip(EVIDENCE) {
+                alarms.extend(result["violations"].get(0).map(|first| format!("seed {seed}, {style:?}: {first}")));
+                for name in names {
+                    *evidence.entry((style, name)).or_insert(0) += result["raft_facts"][name].as_u64().expect(name);
+                }
+            }
+        }
+    }
+    println!("{evidence:?}");
+    assert!(alarms.is_empty(), "{}", alarms.join("\n"));
+    assert!(seeds.count() < 30 || evidence.values().all(|sum| *sum > 0), "{evidence:?}");
 }
 
 #[test]
@@ -312,7 +354,8 @@ fn each_rule_rejects_damaged_logs_of_the_go_program() {
     let mut left =
         BTreeSet::from(["election_safety", "one_vote", "log_matching", "leader_completeness", "state_machine_safety"]);
     let has_found_all = (0..300).any(|seed| {
-        for violation in check(&scenario, seed, &here)["violations"].as_array().expect("a list") {
+        let [logs, _] = facts(&scenario, seed);
+        for violation in check_damaged(logs, seed, &here)["violations"].as_array().expect("a list") {
             left.retain(|checker| violation["checker"] != *checker);
         }
         left.is_empty()

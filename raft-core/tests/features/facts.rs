@@ -2,7 +2,7 @@
 
 use crate::by_hand::effects::Effects;
 use crate::by_hand::lone_node::{LoneNode, node};
-use crate::by_hand::messages::{append, at, install_snapshot, request_vote, snapshot, vote};
+use crate::by_hand::messages::{accepted, add_voter, append, at, install_snapshot, request_vote, snapshot, vote};
 
 /// The facts of one step, without their markers.
 fn facts(node: &mut LoneNode, step: impl FnOnce(&mut LoneNode) -> Effects) -> Vec<String> {
@@ -42,6 +42,31 @@ fn entries_that_replace_others_are_stated_and_then_applied() {
     let stated = facts(&mut follower, |it| it.receive(2, append(4, at(3, 4), [], 2)));
     let expected = ["committed index=2 term=3 in_term=4", "applied index=1 term=1", "applied index=2 term=3"];
     assert_eq!(without_digests(&stated)[..3], expected);
+}
+
+#[test]
+fn a_leader_whose_disk_lags_states_the_commit_of_its_own_entry() {
+    let mut leader = node().of(5).term(5).log([1, 3]).candidate();
+    let term = leader.term();
+    for message in [vote(term), accepted(term, 3)] {
+        leader.receive(2, message.clone());
+        leader.receive(3, message);
+    }
+    let stated = facts(&mut leader, |it| it.receive(4, accepted(term, 3)));
+    let committed = format!("committed index=3 term={term} in_term={term}");
+    assert_eq!(without_digests(&stated), [&committed, "applied index=1 term=1", "applied index=2 term=3"]);
+}
+
+#[test]
+fn a_change_of_members_follows_the_commit_that_allows_it() {
+    let mut leader = node().candidate();
+    let term = leader.term();
+    leader.receive(2, vote(term));
+    leader.receive(2, accepted(term, 1));
+    assert!(facts(&mut leader, |it| it.receive(3, accepted(term, 1))).is_empty(), "its own disk lags");
+    let stated = facts(&mut leader, |it| it.change_membership(1, &[add_voter(4)]));
+    let committed = format!("committed index=1 term={term} in_term={term}");
+    assert_eq!(stated[..2], [&committed, "members voters=[1, 2, 3, 4] outgoing=[] index=2"]);
 }
 
 #[test]

@@ -180,6 +180,9 @@ impl RaftCore {
     /// Carries out the effects of a step in order, and gives the core the inputs that result from them.
     #[inline(always)]
     pub(super) fn carry_out_effects(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+        if self.facts.is_some() {
+            self.note_facts();
+        }
         // The frequent effects are read where they lie: a move would copy each several times.
         let mut place = 0;
         while let Some(effect) = self.effects.get_mut(place) {
@@ -226,6 +229,13 @@ impl RaftCore {
         }
         if !self.inputs.is_empty() {
             self.step_again(now, out);
+        }
+    }
+
+    #[cold]
+    fn note_facts(&mut self) {
+        if let Some(facts) = &mut self.facts {
+            facts.extend(self.effects.iter().filter_map(|effect| self.raft.facts_of(effect)));
         }
     }
 

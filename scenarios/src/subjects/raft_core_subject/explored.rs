@@ -58,6 +58,7 @@ impl Explorable for RaftCore {
             has_compacted: _,
             is_sticky: _,
             has_heard_term: _,
+            facts: _,
         } = self;
         raft.fingerprint(into);
         (applied, reads, staged, has_lost_entries, has_stopped).hash(into);

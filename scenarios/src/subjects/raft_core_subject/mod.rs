@@ -122,6 +122,8 @@ pub struct RaftCore {
     /// The invalid settings that the core has accepted at its start, until they are reported.
     wrong_start: Option<String>,
     audit: Option<Box<Audit>>,
+    /// The lines that a real server would have printed, once a test has [asked](Self::take_facts) for them.
+    facts: Option<Vec<String>>,
     /// The effects of the current step. Empty between steps.
     effects: Vec<Effect<Command>>,
     /// Inputs that result from carrying out effects. The core gets them within the same step.
@@ -221,6 +223,7 @@ impl Subject for RaftCore {
             habits,
             wrong_start,
             audit: Some(audit?),
+            facts: None,
             effects: Vec::new(),
             inputs: VecDeque::new(),
         })
@@ -474,6 +477,11 @@ impl RaftCore {
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.raft.role() == RoleName::Leader
+    }
+
+    /// The texts of [`Raft::facts_of`] since the last call. The first call gives [`Raft::facts_at_start`] instead.
+    pub fn take_facts(&mut self) -> Vec<String> {
+        self.facts.replace(Vec::new()).unwrap_or_else(|| vec![self.raft.facts_at_start()])
     }
 
     /// The map, with all entries that this node has applied.
