@@ -4,8 +4,12 @@
 //! moment, and votes are much rarer than entries. So each fault waits for a fact, and all kinds are equally likely.
 
 use super::allows;
-use sim_engine::base::{Choice, HostSet, Role};
-use sim_engine::model::plan::{Aim, Effect, FactKind, Fault, FaultClass, Moment, Plan, Step, Trigger, WriteError};
+use super::cuts::bridge_over;
+use super::faults::shuffled;
+use sim_engine::base::{Choice, HostSet, NodeId, Role};
+use sim_engine::model::plan::{
+    Aim, Effect, FactKind, Fault, FaultClass, Moment, Plan, Shape, Step, Trigger, WriteError,
+};
 
 const KINDS: [FactKind; 11] = [
     FactKind::Started,
@@ -25,12 +29,16 @@ const RUN_PPM: u32 = 500_000;
 /// They come in the first so many election timeouts, and at most one in every `APART` on average.
 const MAX_TIMEOUTS: u64 = 200;
 const APART: u64 = 2;
+/// How many of a million such plans also have contested elections, and the election timeouts from one to the next.
+const CONTESTS_PPM: u32 = 333_333;
+const CONTESTS_APART: usize = 4;
 
 /// May add crashes right after facts, and syncs that fail between two facts. `classes` are the faults that the scenario
-/// allows. `timeout_ns` is the longest election timeout.
+/// allows. The first hosts are its `servers`. `timeout_ns` is the longest election timeout.
 pub fn add_faults_around_facts<Settings>(
     plan: &mut Plan<Settings>,
     classes: &[FaultClass],
+    servers: u8,
     timeout_ns: u64,
     choice: &mut Choice,
 ) {
@@ -64,4 +72,30 @@ pub fn add_faults_around_facts<Settings>(
         };
         plan.steps.push(Step::new(at_ns, Some(Trigger { after_ns, ..trigger }), Fault::new(host, crash, down_ns)));
     }
+    if is_on(FaultClass::Bridge) && servers >= 3 && plan.nodes == plan.groups() && choice.chance_ppm(CONTESTS_PPM) {
+        for timeout in (0..timeouts).step_by(CONTESTS_APART) {
+            plan.steps.extend(contest(servers, crash, timeout * timeout_ns, (timeout_ns, round_trip_ns), choice));
+        }
+    }
+}
+
+/// An election in which two candidates of one term need the same voter, which restarts between their requests. Without
+/// the fact `started`, only that shows a forgotten vote.
+fn contest(
+    servers: u8,
+    crash: Effect,
+    at_ns: u64,
+    (timeout_ns, round_trip_ns): (u64, u64),
+    choice: &mut Choice,
+) -> [Step; 3] {
+    let order = shuffled(choice, &Vec::from_iter(NodeId::all(servers)));
+    // The first vote is that of a candidate for itself, unless the Raft does not state those.
+    let vote = Trigger::new(Moment::States { fact: FactKind::Voted }, Aim::Named);
+    let after_vote = Trigger { nth: *choice.pick(&[1, 2, 2]), after_ns: round_trip_ns >> choice.below(2), ..vote };
+    [
+        Step::at(at_ns, Fault::cut(Shape::Bridge, &bridge_over(&order), 2 * timeout_ns)),
+        // All are then followers, whose timers have started together.
+        Step::at(at_ns, Fault::new(HostSet::all(servers), crash, 0)),
+        Step::new(at_ns, Some(after_vote), Fault::new(order[0], crash, 0)),
+    ]
 }

@@ -21,3 +21,10 @@ pub(super) fn split(side: NodeSet, all: NodeSet) -> [NodeSet; MAX_NODES] {
         _ => NodeSet::default(),
     })
 }
+
+/// Cuts the nodes of `order` into two halves that are connected only through the first. Needs three nodes or more.
+pub(super) fn bridge_over(order: &[NodeId]) -> [NodeSet; MAX_NODES] {
+    let set_of = |nodes: &[NodeId]| nodes.iter().fold(NodeSet::default(), |set, node| set.with(*node));
+    let rest = &order[1..];
+    split(set_of(&rest[..rest.len() / 2]), set_of(rest))
+}

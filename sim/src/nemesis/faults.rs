@@ -1,6 +1,6 @@
 //! Draws the steps of a plan: faults that are injected at a given time, or by a trigger.
 
-use super::cuts::{link, split};
+use super::cuts::{bridge_over, link, split};
 use super::{Nemesis, Pace};
 use sim_engine::base::{Choice, MAX_NODES, NodeId, NodeSet};
 use sim_engine::model::plan::{
@@ -149,7 +149,9 @@ impl Draw {
                 Fault::new(from, Effect::OneWayPartition { to: to.into() }, lasts_ns)
             }
             FaultClass::Isolation => cut(Shape::Isolated, split(one(), all)),
-            FaultClass::Bridge => cut(Shape::Bridge, bridge(choice, nodes)),
+            FaultClass::Bridge => {
+                cut(Shape::Bridge, bridge_over(&shuffled(choice, &Vec::from_iter(NodeId::all(nodes)))))
+            }
             FaultClass::Ring => cut(Shape::Ring, ring(choice, nodes)),
             FaultClass::LinkCut => cut(Shape::Link, one_link(choice, nodes)),
             FaultClass::ScatteredCuts => cut(Shape::Scattered, scattered(choice, nodes)),
@@ -335,16 +337,6 @@ fn one_way(choice: &mut Choice, nodes: u8) -> (NodeSet, NodeSet) {
     (from, if to.is_empty() { others } else { to })
 }
 
-/// Cuts the cluster into two halves that are connected through one node only. Needs three nodes or more.
-fn bridge(choice: &mut Choice, nodes: u8) -> [NodeSet; MAX_NODES] {
-    let order = shuffled(choice, &NodeId::all(nodes).collect::<Vec<_>>());
-    let (between, rest) = order.split_first().map_or((NodeId(0), &order[..]), |(first, rest)| (*first, rest));
-    let half = rest[..rest.len() / 2].iter().fold(NodeSet::default(), |half, node| half.with(*node));
-    let mut deaf = split(half, NodeSet::all(nodes).without(between));
-    deaf[between.index()] = NodeSet::default();
-    deaf
-}
-
 /// Puts the nodes in a ring. Each hears only its nearest neighbours, as many as make a majority together with it.
 fn ring(choice: &mut Choice, nodes: u8) -> [NodeSet; MAX_NODES] {
     let order = shuffled(choice, &NodeId::all(nodes).collect::<Vec<_>>());
@@ -437,7 +429,7 @@ mod tests {
     fn across_a_bridge_two_halves_meet_in_one_node() {
         for seed in 0..50 {
             for nodes in 3..=7 {
-                let deaf = bridge(&mut Choices::new(seed).plan(), nodes);
+                let deaf = bridge_over(&shuffled(&mut Choices::new(seed).plan(), &Vec::from_iter(NodeId::all(nodes))));
                 let all = NodeSet::all(nodes);
                 let bridges: Vec<NodeId> =
                     NodeId::all(nodes).filter(|node| heard_by(&deaf, *node, nodes) == all).collect();

@@ -362,7 +362,7 @@ impl Cluster {
         // Only facts show who leads.
         let has_facts = self.0.raft.is_some();
         if has_facts && !is_dense && !self.0.has_upgrade() {
-            add_faults_around_facts(&mut plan, &classes, *timeout_ns, own);
+            add_faults_around_facts(&mut plan, &classes, self.0.nodes, *timeout_ns, own);
         }
         lost_disks.inspect(|losses| losses.add_to(&mut plan, *timeout_ns, own));
         plan.steps.retain(|timed| match timed.trigger().map(|trigger| trigger.moment) {

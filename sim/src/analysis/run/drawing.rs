@@ -134,7 +134,7 @@ impl RunSource {
     fn add_aimed_faults(&self, plan: &mut AnyPlan, choice: &mut Choice) {
         let Some(timeout_ns) = self.tempo_ns() else { return };
         if self.subject.options.has_raft_facts {
-            add_faults_around_facts(plan, &self.faults, timeout_ns, choice);
+            add_faults_around_facts(plan, &self.faults, self.servers(plan), timeout_ns, choice);
         }
         let has_knobs = self.has_fault_points == Some(true);
         AimedWrites { classes: &self.faults, kinds: self.subject.write_kinds, has_knobs, timeout_ns }

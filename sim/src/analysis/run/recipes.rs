@@ -136,7 +136,7 @@ impl RunSource {
         (row.recipe, row.room)
     }
 
-    fn servers(&self, plan: &AnyPlan) -> u8 {
+    pub(super) fn servers(&self, plan: &AnyPlan) -> u8 {
         plan.nodes.saturating_sub(self.subject.client_hosts)
     }
 
