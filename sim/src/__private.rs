@@ -21,6 +21,18 @@ pub fn draw_within<S: Subject>(inner: &Scenario<S>, choice: &mut Choice) -> Plan
     inner.erased().draw_within(choice).typed()
 }
 
+/// May add faults that wait for [a kind of write](crate::Disk::WRITE_KINDS), to a plan that no scenario of a nemesis has
+/// drawn. `timeout_ns` is the longest timeout of the protocol.
+pub fn aim_at_writes<S: Subject>(
+    plan: &mut Plan<S::Settings>,
+    classes: &[crate::FaultClass],
+    timeout_ns: u64,
+    choice: &mut Choice,
+) {
+    let kinds = <S::Disk as crate::Disk>::WRITE_KINDS;
+    crate::nemesis::AimedWrites { classes, kinds, has_knobs: false, timeout_ns }.add_to(plan, choice);
+}
+
 /// True if `S` is [paced](crate::Options::paced).
 #[must_use]
 pub const fn is_paced<S: Subject>() -> bool {

@@ -74,7 +74,13 @@ impl Family {
                 S::set_timeouts(&mut settings, timeouts);
             }
             let nodes = files.as_ref().map_or(drawn_nodes, cluster_files::nodes);
-            draw_plan::<S>(nemesis, choice, nodes, settings, has_upgrades && timeouts.is_none())
+            let mut plan = draw_plan::<S>(nemesis, choice, nodes, settings, has_upgrades && timeouts.is_none());
+            // A scenario with a focus has only the faults that it names.
+            if features.is_none() && guest.is_none() {
+                let timeout_ns = S::timeouts(&plan.settings).election_ms.1 * MS;
+                sim::__private::aim_at_writes::<S>(&mut plan, &nemesis.faults, timeout_ns, choice);
+            }
+            plan
         })
         .with_late_messages(&S::late_messages());
         if features.is_none() {

@@ -191,7 +191,7 @@ impl<S: Service> Disk for NodeDisk<S> {
         &[Vote, Append, Truncation, Snapshot, Compaction, Members, FileSync]
     };
 
-    fn is_of_kind(write: &Self::Write, kind: WriteKind) -> bool {
+    fn is_of_kind(&self, write: &Self::Write, kind: WriteKind) -> bool {
         kind == match write {
             Write::Vote(_) => WriteKind::Vote,
             Write::Append(records) if records.iter().any(|record| record.membership.is_some()) => WriteKind::Members,

@@ -6,8 +6,10 @@ use std::hash::Hash;
 use std::marker::PhantomData;
 
 use raft_core::driver::{Error, Storage};
+use sim::faults::WriteKind;
 use sim::subject::{LogEntry, TermAndVote};
 
+use crate::changes::Changes;
 use crate::log::LogCopy;
 use crate::members::sim_id;
 
@@ -33,11 +35,12 @@ pub struct Write<W> {
     write: W,
     /// The first entry that it may change. Only the storage knows, so this is 1 until the write is applied.
     log_from: Cell<Option<u64>>,
+    kinds: Changes,
 }
 
 impl<W> Write<W> {
-    pub(crate) fn new(write: W) -> Self {
-        Self { write, log_from: Cell::new(Some(1)) }
+    pub(crate) fn new(write: W, kinds: Changes) -> Self {
+        Self { write, log_from: Cell::new(Some(1)), kinds }
     }
 }
 
@@ -60,6 +63,12 @@ impl<S: Storage<P>, P: Clone + Hash> Disk<S, P> {
 
 impl<S: Storage<P, Write: Clone + Debug> + Clone + Default + Debug, P: Clone + Debug + Hash> sim::Disk for Disk<S, P> {
     type Write = Write<S::Write>;
+
+    const WRITE_KINDS: &'static [WriteKind] = WriteKind::OF_RAFT;
+
+    fn is_of_kind(&self, write: &Self::Write, kind: WriteKind) -> bool {
+        write.kinds.has(kind)
+    }
 
     /// The simulator reports a panic as a failure of the run.
     fn write(&mut self, write: &Self::Write) {

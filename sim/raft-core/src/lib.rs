@@ -32,6 +32,7 @@
 //!   out of `membership` or `snapshots` then.
 #![forbid(unsafe_code)]
 
+mod changes;
 mod disk;
 mod log;
 mod members;

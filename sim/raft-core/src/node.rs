@@ -18,6 +18,7 @@ use sim::subject::{
 };
 use sim::{Choice, Input, NodeId, Options, Outputs, Response, Setup, Subject};
 
+use crate::changes::Summary;
 use crate::disk::{Disk, Write};
 use crate::log::{LogCopy, command_digest, identify};
 use crate::members::{changes_between, core_id, membership, sim_id};
@@ -43,6 +44,8 @@ pub struct Node<A: Application> {
     /// A copy of its disk, which a subject can read only at its start.
     storage: StorageOf<A>,
     unfinished: VecDeque<<StorageOf<A> as Storage<CommandOf<A>>>::Write>,
+    /// The core at the last step that has started a write.
+    written: Summary,
     /// Empty between steps.
     actions: Vec<Action<A::Driver>>,
     /// By the id that the driver knows.
@@ -111,6 +114,7 @@ impl<A: Application> Node<A> {
         let event = self.event(input, out)?;
         self.driver.handle(now, event, &self.storage, &mut self.actions)?;
         self.actions.reverse();
+        let mut changes = None;
         while let Some(action) = self.actions.pop() {
             match action {
                 Action::Send(to, Message::InstallSnapshot(part)) if part.snapshot.size > A::SNAPSHOT_BYTES => {
@@ -127,7 +131,8 @@ impl<A: Application> Node<A> {
                 }
                 Action::Write(write) => {
                     self.unfinished.push_back(write.clone());
-                    out.write(Write::new(write));
+                    let changes = *changes.get_or_insert_with(|| self.written.update(self.driver.raft()));
+                    out.write(Write::new(write, changes));
                 }
                 Action::Reply(id, reply) => self.reply(id, reply, out)?,
                 _ => return Err("it asks for an action that this version of sim-raft-core does not know".into()),
@@ -246,6 +251,7 @@ impl<A: Application> Subject for Node<A> {
             return Err("Driver::start has changed its Config: make that change in Application::config too".to_owned());
         }
         let mut node = Self {
+            written: Summary::of(driver.raft()),
             driver,
             storage: disk.storage.clone(),
             unfinished: VecDeque::new(),

@@ -7,12 +7,13 @@ use kvstore_core::storage::{
     Batch, FileName, FileOperation, Files, MemoryFiles, Record, SECTOR, Stored, batch_in, recover, stored,
 };
 use raft_core::{Entries, Entry, LogIndex, LogWrite, Payload, Persist, Sequence};
+use sim::faults::WriteKind;
 use sim::subject::TermAndVote;
 use sim::{Choice, Disk, LogEntry};
 
 use super::greetings::REGISTRY_FILE;
 use super::{SEGMENT_BYTES, is_snapshot};
-use crate::subjects::raft_core_subject::sim_id;
+use crate::subjects::raft_core_subject::{sim_id, writes_log_as};
 
 /// A write that a server requests.
 #[derive(Clone, Debug)]
@@ -111,6 +112,18 @@ impl Disk for ByteDisk {
 
     const HAS_CACHE: bool = true;
     const HAS_COMPOUND_WRITES: bool = true;
+    const WRITE_KINDS: &'static [WriteKind] = WriteKind::OF_RAFT;
+
+    fn is_of_kind(&self, write: &Write, kind: WriteKind) -> bool {
+        let Write::Batch { records, .. } = write else { return kind == WriteKind::Compaction };
+        records.iter().any(|record| match record {
+            Record::TermAndVote(_) => kind == WriteKind::Vote,
+            Record::Entries { first, entries } => writes_log_as(kind, *first, entries, self.last_index()),
+            Record::SnapshotInstalled(_) => kind == WriteKind::Snapshot,
+            Record::SnapshotTaken { .. } => kind == WriteKind::Compaction,
+            Record::Checkpoint { .. } | Record::SnapshotPart(_) => false,
+        })
+    }
 
     /// A batch that begins a segment or ends a snapshot from the leader, or removes a segment.
     fn is_compound(write: &Write) -> bool {

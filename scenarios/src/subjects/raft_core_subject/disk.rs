@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use raft_core::{Entry, LogPosition, Payload, Persist, Restored, Snapshot, SnapshotWrite, Term};
+use raft_core::{Entry, LogIndex, LogPosition, Payload, Persist, Restored, Snapshot, SnapshotWrite, Term};
+use sim::faults::WriteKind;
 use sim::subject::{Blocks, TermAndVote};
 use sim::{Choice, Disk, LogEntry};
 
@@ -131,6 +132,17 @@ impl Disk for RaftDisk {
     type Write = Write;
 
     const HAS_COMPOUND_WRITES: bool = true;
+    const WRITE_KINDS: &'static [WriteKind] = WriteKind::OF_RAFT;
+
+    fn is_of_kind(&self, write: &Write, kind: WriteKind) -> bool {
+        let Write::Persist(write) = write else { return kind == WriteKind::Compaction };
+        match (kind, write.snapshot.as_deref()) {
+            (WriteKind::Vote, _) => write.term_and_vote.is_some(),
+            (WriteKind::Snapshot, Some(SnapshotWrite::Chunk { is_complete, .. })) => *is_complete,
+            (WriteKind::Compaction, Some(SnapshotWrite::Taken { .. })) => true,
+            _ => write.log.as_ref().is_some_and(|log| writes_log_as(kind, log.first, &log.entries, self.last_index())),
+        }
+    }
 
     /// A chunk that continues a snapshot from the leader, or a new term with entries, which may replace those of a
     /// deposed leader.
@@ -230,6 +242,16 @@ impl Disk for RaftDisk {
             Write::Persist(write) => write.log.as_ref().map(|log| log.first.0),
             Write::Snapshot(_) => None,
         }
+    }
+}
+
+/// True if it is a write of this `kind` to put `entries` at `first`, in a log that ends at `last_index`.
+pub(crate) fn writes_log_as<P>(kind: WriteKind, first: LogIndex, entries: &[Entry<P>], last_index: u64) -> bool {
+    match kind {
+        WriteKind::Append => !entries.is_empty(),
+        WriteKind::Truncation => first.0 <= last_index,
+        WriteKind::Members => entries.iter().any(|entry| matches!(entry.payload, Payload::Membership(_))),
+        _ => false,
     }
 }
 

@@ -57,7 +57,9 @@ pub(crate) use self::{
     messages::{binding_term, claim_in, describe_message, message_bytes, says_of_leader},
 };
 #[cfg(feature = "full")]
-pub(crate) use self::{leftovers::WORK_IN_PROGRESS, members::changes_between, plans::snapshot_catch_up_ns};
+pub(crate) use self::{
+    disk::writes_log_as, leftovers::WORK_IN_PROGRESS, members::changes_between, plans::snapshot_catch_up_ns,
+};
 use crate::kv::{Answer, Command, Map, ReadPath, Value, Verb};
 
 /// The bytes that a server keeps behind its snapshot if its settings allow any number of entries.

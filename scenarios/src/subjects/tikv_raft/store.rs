@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
+use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
+use sim::faults::WriteKind;
 use sim::subject::TermAndVote;
 use sim::{Disk, LogEntry};
 
@@ -67,6 +68,22 @@ impl Store {
 
 impl Disk for Store {
     type Write = Write;
+
+    const WRITE_KINDS: &'static [WriteKind] = WriteKind::OF_RAFT;
+
+    fn is_of_kind(&self, write: &Write, kind: WriteKind) -> bool {
+        let is_own = |image: &Arc<Image>| self.get(image.snapshot.get_metadata().index).is_some();
+        let vote = |state: &HardState| (state.term, state.vote);
+        match kind {
+            WriteKind::Vote => write.hard_state.as_ref().is_some_and(|new| vote(new) != vote(&self.hard_state)),
+            WriteKind::Append => !write.entries.is_empty(),
+            WriteKind::Truncation => write.entries.first().is_some_and(|first| first.index <= self.last()),
+            WriteKind::Snapshot => write.image.as_ref().is_some_and(|image| !is_own(image)),
+            WriteKind::Compaction => write.image.as_ref().is_some_and(is_own),
+            WriteKind::Members => write.entries.iter().any(|entry| entry.get_entry_type() != EntryType::EntryNormal),
+            _ => false,
+        }
+    }
 
     fn write(&mut self, write: &Write) {
         if let Some(hard_state) = &write.hard_state {

@@ -169,12 +169,9 @@ impl<W: Debug> Debug for Write<W> {
 impl<D: Disk> subject::Disk for Stored<D> {
     type Write = Write<D::Write>;
 
-    const WRITE_KINDS: &'static [WriteKind] = {
-        use WriteKind::{Append, Compaction, Members, Snapshot, Truncation, Vote};
-        &[Vote, Append, Truncation, Snapshot, Compaction, Members]
-    };
+    const WRITE_KINDS: &'static [WriteKind] = WriteKind::OF_RAFT;
 
-    fn is_of_kind(write: &Self::Write, kind: WriteKind) -> bool {
+    fn is_of_kind(&self, write: &Self::Write, kind: WriteKind) -> bool {
         write.kinds & kind.bit() != 0
     }
 

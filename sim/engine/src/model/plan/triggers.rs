@@ -136,6 +136,10 @@ pub enum WriteKind {
 }
 
 impl WriteKind {
+    /// The kinds that a Raft has.
+    pub const OF_RAFT: &[Self] =
+        &[Self::Vote, Self::Append, Self::Truncation, Self::Snapshot, Self::Compaction, Self::Members];
+
     /// The bit of this kind in a set of kinds.
     #[doc(hidden)]
     #[inline]

@@ -48,15 +48,16 @@ pub trait Disk: Clone + Default + Debug {
     ///
     /// The other interfaces have these kinds:
     ///
-    /// - `sim::raft`, and the adapters for openraft: a vote, an append, a truncation, a snapshot, a compaction, and a
-    ///   membership change.
+    /// - `sim::raft`, and the adapters for `raft-core` and openraft: a vote, an append, a truncation, a snapshot, a
+    ///   compaction, and a membership change.
     /// - Files of `sim::fs`: the sync of a file or a folder, and the first sync after a rename, a truncation or a
     ///   removal.
     /// - Real servers: system calls that are rare, that sync, or that cut or remove a file.
     const WRITE_KINDS: &'static [WriteKind] = &[];
 
-    /// True if `write` is of this `kind`, which is one of [`WRITE_KINDS`](Disk::WRITE_KINDS).
-    fn is_of_kind(write: &Self::Write, kind: WriteKind) -> bool {
+    /// True if `write` is of this `kind`, which is one of [`WRITE_KINDS`](Disk::WRITE_KINDS). It is called when the
+    /// write starts, so the disk has neither this write nor other unfinished ones.
+    fn is_of_kind(&self, write: &Self::Write, kind: WriteKind) -> bool {
         let _ = (write, kind);
         false
     }

@@ -134,7 +134,7 @@ impl Disk for Drive {
         &[Rename, Truncation, Removal, FileSync, FolderSync]
     };
 
-    fn is_of_kind(sync: &Sync, kind: WriteKind) -> bool {
+    fn is_of_kind(&self, sync: &Sync, kind: WriteKind) -> bool {
         sync.kinds & kind.bit() != 0
     }
 

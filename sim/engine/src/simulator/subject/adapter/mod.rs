@@ -104,7 +104,7 @@ pub trait AnyAdapter {
     fn drop_write(&mut self, write: Handle);
     fn file(&self, write: &Handle) -> Option<u8>;
     fn is_compound(&self, write: &Handle) -> bool;
-    fn is_of_kind(&self, write: &Handle, kind: WriteKind) -> bool;
+    fn is_of_kind(&self, node: NodeId, write: &Handle, kind: WriteKind) -> bool;
     /// Keeps a copy of the disk of `node`, in place of any earlier one.
     fn copy_disk(&mut self, node: NodeId);
     /// Gives `node` that copy if `is_copied`, and otherwise an empty disk.

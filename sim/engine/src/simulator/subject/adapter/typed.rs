@@ -370,8 +370,8 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         S::Disk::HAS_COMPOUND_WRITES && S::Disk::is_compound(self.writes.get(write))
     }
 
-    fn is_of_kind(&self, write: &Handle, kind: WriteKind) -> bool {
-        S::Disk::is_of_kind(self.writes.get(write), kind)
+    fn is_of_kind(&self, node: NodeId, write: &Handle, kind: WriteKind) -> bool {
+        self.disks[node.index()].is_of_kind(self.writes.get(write), kind)
     }
 
     fn copy_disk(&mut self, node: NodeId) {

@@ -184,7 +184,7 @@ impl Simulator {
         }
         if self.ambushes.awaited_writes != 0 {
             for &kind in self.cluster.subject.write_kinds {
-                if self.ambushes.awaited_writes & kind.bit() != 0 && adapter.is_of_kind(write, kind) {
+                if self.ambushes.awaited_writes & kind.bit() != 0 && adapter.is_of_kind(node, write, kind) {
                     self.trigger_faults(Moment::Writes { kind }, node, node);
                 }
             }
