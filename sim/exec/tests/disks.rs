@@ -1,6 +1,7 @@
-//! Reads that take time, and the shrinking of a loss after a failed sync.
+//! Reads that take time, the shrinking of a loss after a failed sync, and the way back after the loss of a disk.
 
 use sim::Scenario;
+use sim::faults::Effect;
 use sim::plan::Plan;
 use sim::run::run_plan;
 use sim::shrink::{Shrinking, shrink_seed};
@@ -49,4 +50,26 @@ fn shrinking_first_tries_a_failed_sync_with_the_power_failure_that_lost_its_writ
     let how = Shrinking { most_events: 1, jobs: 1, ..Shrinking::usual() };
     let shrunk = shrink_seed(&scenario, 1, &how).expect("the plan is valid").expect("the seed fails");
     assert_eq!(shrunk.tape.plan.steps.len(), 2, "{:?}", shrunk.tape.plan.steps);
+}
+
+#[test]
+fn a_server_that_has_lost_its_disk_runs_rejoin_and_must_work_again() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let failure_with = |rejoin: &str| {
+        let keys = format!("nodes = 3\nrejoin = \"{rejoin}\"");
+        let classes = "classes = ['empty_disk', 'partition']";
+        let scenario = edited("tests/servers/deployed.toml", &[("nodes = 1", &keys), ("classes = []", classes)]);
+        // Only n1 has data.
+        let spares_n1 = |plan: &Plan<_>| {
+            plan.faults().any(|it| matches!(it.effect, Effect::EmptyDisk { .. }) && !it.hosts.contains(sim::NodeId(0)))
+        };
+        let plan = (0..100).map(|seed| scenario.plan(seed)).find(spares_n1).expect("some plan loses such a disk");
+        run_plan::<Server>(&plan, 1).expect("it is valid").failure
+    };
+    let python = if std::path::Path::new("/usr/bin/python3").exists() { "/usr/bin/python3" } else { "python3" };
+    assert_eq!(failure_with(&format!("{python} {{dir}}/deployed.py plain")), None);
+    let failure = failure_with("sh -c 'echo it cannot rejoin; exit 1'").expect("one server never works again");
+    assert!(failure.checker == "liveness" && failure.detail.contains("it cannot rejoin"), "{failure:?}");
 }
