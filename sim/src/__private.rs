@@ -99,6 +99,11 @@ pub fn review_run_with(is_void: fn() -> bool) {
     RunContext::with(|context| context.review = Some(is_void));
 }
 
+/// Called when real time preempts a thread of the current run.
+pub fn note_preemption() {
+    RunContext::with(|context| context.is_preempted = true);
+}
+
 /// True if nobody waits for the result of the current run.
 #[must_use]
 pub fn is_abandoned() -> bool {

@@ -67,6 +67,20 @@ fn a_long_computation_has_a_stack_in_c_and_go() {
 }
 
 #[test]
+fn a_preempted_run_says_so_and_gets_neither_a_tape_nor_a_verdict_on_liveness() {
+    let Some(project) = Project::in_c() else { return };
+    let fuzz = |mistake: &str, code| {
+        project.describe(1, &format!("{mistake}+wait"), "longest_computation = '400ms'");
+        project.run(&format!("./raft-sim fuzz --cluster cluster.toml --count 1 --out out-{mistake}"), code)
+    };
+    assert_has(&fuzz("none", 0), "was preempted…may not replay");
+    assert_has(&fuzz("deadlock", 6), "no verdict on liveness…no tape");
+    assert_has(&fuzz("segfault", 4), "SIGSEGV…may not replay…no tape");
+    assert_has(&project.run("./raft-sim shrink 0 --cluster cluster.toml", 2), "gets no tape");
+    assert_eq!(project.run("find . -name tape.json -o -name original.json", 0).trim(), "");
+}
+
+#[test]
 fn optimised_cpp_and_rust_have_readable_names() {
     let Some(cpp) = Project::new("g++ -g -O2", "throwing.cpp") else { return };
     cpp.describe(1, "", "");

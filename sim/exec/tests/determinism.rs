@@ -59,6 +59,19 @@ fn a_loop_that_has_waited_once_is_known() {
 }
 
 #[test]
+fn a_wait_without_a_short_loop_is_preempted_and_an_endless_one_is_a_limit() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let program = CProgram { keys: "longest_computation = '50ms'", ..CProgram::compile("simulated/limits.c") };
+    let run = program.simulate_once("long-rounds", "", 0);
+    assert!(run.failure.contains("this run may not replay"), "{}", run.failure);
+    assert_eq!(run.output(), ["set"]);
+    let failure = program.simulate_once("long-rounds-for-ever", "", 0).failure;
+    assert!(failure.starts_with("simulator_limit: ") && failure.contains("without a system call"), "{failure}");
+}
+
+#[test]
 fn a_long_computation_takes_no_time_although_it_looks_like_a_spin() {
     if !sim_exec::is_available() {
         return;
@@ -94,6 +107,21 @@ fn a_busy_wait_takes_few_events_and_is_hardly_late() {
     // Its waits are short, so the memory of one covers three more. Without it, each of the 100 rounds has 1,000 polls.
     assert!(polls < 25 * 1_010 + 75 * 50, "{polls} polls in a loop that blocks now and then");
     assert_eq!(program.simulate("later", "", 0).output()[0], "1", "later work that polls has its full speed");
+}
+
+#[test]
+fn a_loop_that_sleeps_briefly_between_polls_rests_but_one_that_only_sleeps_keeps_its_pace() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let program = CProgram { least_ns: 5_000_000_000, ..CProgram::compile("simulated/busy.c") };
+    let mut world = program.world("poll-and-sleep", "", 0);
+    while world.step() {}
+    // The first 500 of its 2,850 rounds are simulated in full.
+    assert!(world.events() < 1_000, "{} events", world.events());
+    let late_ms: u64 = program.simulate("poll-and-sleep", "", 0).output()[0].parse().unwrap();
+    assert!(late_ms <= 2, "{late_ms} ms late");
+    assert_eq!(program.simulate("ticks", "", 0).output(), ["0"], "tenths of a second late");
 }
 
 #[test]

@@ -14,6 +14,7 @@ use super::session::{Session, processors};
 use super::tape_file::TapeFile;
 use super::watch::Watch;
 use crate::analysis::report::story::Story;
+use crate::analysis::run::MAY_NOT_REPLAY;
 use crate::analysis::run::{AnyWorld, RunReport};
 use crate::analysis::shrink::explain::{Explanation, Inquiry, Necessity, Stop, TurningPoint, Turns};
 use crate::analysis::shrink::folder::summary_of;
@@ -75,6 +76,9 @@ fn show(
     let Some(failure) = &report.failure else {
         return show_clean(session, args);
     };
+    if failure.is_preempted {
+        return Err(format!("{}: {MAY_NOT_REPLAY}, so it cannot be explained", args.seed_or_tape));
+    }
     if failure.kind == FailureKind::Divergence {
         return Err(format!(
             "{}: two runs of this seed differ, which must be mended first; this shows where: {}",

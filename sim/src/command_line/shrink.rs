@@ -15,6 +15,7 @@ use super::watch::Watch;
 use crate::analysis::report::nearby::{Search, counts_in_words, is_enough, test_in_words};
 use crate::analysis::report::story::Story;
 use crate::analysis::run::AnyScenario;
+use crate::analysis::run::MAY_NOT_REPLAY;
 use crate::analysis::shrink::claim::{Claim, keep_shorter};
 use crate::analysis::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
 use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to};
@@ -149,6 +150,9 @@ fn shrink_and_show(
     let Some(mut shrunk) = shrunk else {
         return Err(format!("{}: this run does not fail, so there is nothing to shrink", args.seed_or_tape));
     };
+    if shrunk.failure.is_preempted {
+        return Err(format!("{}: {MAY_NOT_REPLAY}, so it gets no tape", args.seed_or_tape));
+    }
     let seconds = started.elapsed().as_secs();
     if shrunk.is_cut || !watch.may_go_on() {
         let advice = if watch.is_interrupted() { "" } else { ": a longer --shrink-time may find a shorter run" };

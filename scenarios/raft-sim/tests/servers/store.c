@@ -1,5 +1,5 @@
 /* Registers over HTTP. The first machine has the values, and the others pass requests on to it.
-   Arguments: the id of the machine, and a mistake. Tests find lines by their comments. */
+   Arguments: the id of the machine, and a mistake, which "+wait" may follow. Tests find lines by their comments. */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -13,16 +13,21 @@
 static const char *mistake;
 static long values[64], writes;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static int is(const char *name) { return !strcmp(mistake, name); }
+static int is(const char *name) { return strcspn(mistake, "+") == strlen(name) && !strncmp(mistake, name, strlen(name)); }
+
+static volatile long naps, rounds;
 
 static void *idle(void *unused) {
     pthread_setname_np(pthread_self(), "idler");
-    for (;;) usleep(300000); /* idle */
+    for (;; naps++) usleep(300000); /* idle */
 }
 
 static void give_up(int number) { abort(); /* give_up */ }
 
 static void compact(void) {
+    /* A round has so many different instructions that the simulator must preempt this wait. */
+    for (long before = naps; strstr(mistake, "+wait") && naps == before;)
+        __asm__ volatile(".rept 20000; incq %0; .endr" : "+m"(rounds));
     if (is("segfault") || is("handled")) *(volatile int *)8 = 1; /* segfault */
     if (is("deadlock")) pthread_mutex_lock(&lock), pthread_mutex_lock(&lock); /* deadlock */
     if (is("panic")) dprintf(2, "panic: no room\n\ngoroutine 1 [running]:\nmain.f()\n\t/f.go:1 +0x1\n");

@@ -14,14 +14,16 @@ struct Stored {
     detail: String,
     event: u64,
     virtual_ms: u64,
+    #[serde(default)]
+    is_preempted: bool,
 }
 
 impl<'de> Deserialize<'de> for Failure {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let stored = Stored::deserialize(deserializer)?;
         let code = Signature::parse(&stored.signature).map_or_else(|| stored.code_by_text(), |parsed| parsed.codes[0]);
-        let Stored { kind, checker, signature, detail, event, virtual_ms } = stored;
-        Ok(Self { kind, checker, signature, detail, event, virtual_ms, code })
+        let Stored { kind, checker, signature, detail, event, virtual_ms, is_preempted } = stored;
+        Ok(Self { kind, checker, signature, detail, event, virtual_ms, is_preempted, code })
     }
 }
 

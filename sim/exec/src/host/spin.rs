@@ -1,8 +1,9 @@
 //! Runs a thread, and ends its turn if it spins without a system call.
 //!
-//! A thread that has run for long is stopped and stepped: the processor's trap flag stops it after each instruction. If its registers repeat, it is in a loop that changes nothing, so the
-//! number of rounds does not matter. It is then parked at the smallest state of the round, a place that does not depend on real
-//! time. Otherwise the caller learns an address in its loop. The thread goes on, and has noticed nothing.
+//! A thread that has run for long is stopped and stepped: the processor's trap flag stops it after each instruction. If
+//! its registers repeat, it is in a loop that changes nothing, so the number of rounds does not matter. It is then
+//! parked at the smallest state of the round, a place that does not depend on real time. Otherwise the caller learns an
+//! address in its loop. The thread goes on, and has noticed nothing.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -42,14 +43,14 @@ pub(crate) struct Sighting {
     pub(crate) persists: bool,
 }
 
-/// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked in a spin.
+/// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked.
 /// `expects_spin` changes only how soon a spin is noticed. `judge` is called with the thread stopped, after each look
-/// that finds no spin. One such look comes after `longest_ns` of CPU time.
+/// that finds no spin, and breaks to park it. One such look comes after `longest_ns` of CPU time.
 pub(crate) fn run(
     tracee: Tracee,
     signal: i32,
     (longest_ns, expects_spin): (u64, bool),
-    judge: &dyn Fn(Sighting) -> Result<(), Limit>,
+    judge: &dyn Fn(Sighting) -> Result<ControlFlow<()>, Limit>,
 ) -> Result<Option<Stop>, Limit> {
     let mut look_ns = longest_ns.min(if expects_spin { FIRST_LOOK_NS } else { FIRST_LOOK_WITHOUT_SPINS_NS });
     let (mut began_ns, mut last_address) = (None, None);
@@ -78,7 +79,9 @@ pub(crate) fn run(
                 Look::Works(address) => address,
             };
             let persists = std::mem::replace(&mut last_address, address) == address;
-            judge(Sighting { used_ns, address, persists })?;
+            if judge(Sighting { used_ns, address, persists })?.is_break() {
+                return Ok(None);
+            }
             let further = LOOKS_FOR_ADDRESS_NS.into_iter().chain([longest_ns]).filter(|at_ns| *at_ns > look_ns);
             look_ns = further.fold(4 * look_ns, u64::min);
             // The steps have used CPU time too.

@@ -13,7 +13,8 @@ use crate::host::{MAX_STACK_BYTES, STACK_BYTES};
 pub(super) const USER: u64 = 65_534;
 pub(super) const MEMORY_BYTES: u64 = 8 << 30;
 pub(super) const RELEASE: &str = "6.1.0";
-pub(super) const MAX_DESCRIPTORS: u64 = 16_384;
+/// OpenSearch forms no cluster with fewer.
+pub(super) const MAX_DESCRIPTORS: u64 = 65_536;
 
 impl Kernel {
     /// Answers the calls that ask for the machine's name, memory, processors, capabilities or entropy.

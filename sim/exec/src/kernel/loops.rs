@@ -12,12 +12,17 @@
 //!
 //! A loop that has waited once probably waits again, so its breakpoint stays. An interpreter does ordinary work at the
 //! same address. So a later use of the loop has only a few slices, and then runs without the breakpoint.
+//!
+//! A loop whose rounds are too long has no such address. Once it has outlasted `longest_computation`, real time
+//! preempts it, and from then on every long turn on its machine. Only such a run may not replay.
 
-use std::cell::Cell;
+use std::cell::{Cell, LazyCell};
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
-use sim::__private::{may_skip_busy_wait, review_run_with};
+use sim::__private::{may_skip_busy_wait, note_preemption, review_run_with};
 use sim::subject::servers::with_shared;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -37,6 +42,10 @@ const SLICES_OF_TRIAL: u64 = 160;
 const SLICES_OF_DOUBT: u64 = 64;
 /// A later use of a loop has so many slices, which last for 50 ms.
 const SLICES_OF_LATER_USE: u64 = 48;
+/// A preempted thread is parked for as long as it has run, but at most for this long.
+const LONGEST_PREEMPTION_NS: u64 = 20_000_000;
+/// It ends the run once it has made no call for so many times `longest_computation`.
+const ENDLESS: u64 = 2;
 /// The processor has so many breakpoints.
 const MAX_WATCHED: usize = 4;
 /// A thread that has run for this long is worth a note.
@@ -98,11 +107,18 @@ impl Loop {
         (*of_turn, *of_place, *count) = (guess.max(*of_turn), guess.max(*of_place), *count + 1);
     }
 
-    /// True if a trial has shown a computation in this turn, or only computations at this place.
-    fn probably_computes(&self) -> bool {
+    /// True if the run should begin again for a trial. The loop has taken `used_ns`, and the run before it `age_ns`.
+    ///
+    /// The trial of a computation repeats the run twice, and a large server has many long computations. So an unknown
+    /// loop must first cost about as much as the run before it.
+    fn deserves_trial(&self, used_ns: u64, age_ns: u64) -> bool {
         let Lessons { of_machines, of_places, .. } = &*lessons();
         let of_turn = of_machines.get(&self.machine).and_then(|turns| turns.get(&(self.turn, self.address)));
-        [of_turn, of_places.get(&(self.turn.program, self.address))].contains(&Some(&Guess::Computes))
+        match (of_turn, of_places.get(&(self.turn.program, self.address))) {
+            (Some(Guess::Computes), _) | (_, Some(Guess::Computes)) => false,
+            (_, Some(_)) => true,
+            (_, None) => 2 * used_ns >= age_ns,
+        }
     }
 
     /// Learns `guess`, and ends the run, which then begins again.
@@ -119,11 +135,20 @@ impl Loop {
 struct Attempt {
     is_void: bool,
     on_trial: Vec<Loop>,
+    began: Option<Instant>,
+}
+
+impl Attempt {
+    /// The real time since its first machine has started.
+    #[expect(clippy::disallowed_methods, reason = "it decides only how soon a loop is learnt")]
+    fn age_ns(&mut self) -> u64 {
+        self.began.get_or_insert_with(Instant::now).elapsed().as_nanos() as u64
+    }
 }
 
 /// Called when a run has ended. Returns true if it must begin again.
 fn review() -> bool {
-    let Attempt { is_void, on_trial } = with_shared(std::mem::take::<Attempt>);
+    let Attempt { is_void, on_trial, .. } = with_shared(std::mem::take::<Attempt>);
     // These have not shown that they wait. If one does, it will outlast `longest_computation`.
     on_trial.iter().filter(|_| !is_void).for_each(|open| open.learn(Guess::Computes));
     is_void || !on_trial.is_empty()
@@ -134,8 +159,18 @@ pub(super) struct Loops {
     /// Those whose turn has not come yet.
     ahead: BTreeMap<(Turn, u64), Guess>,
     watched: Vec<Watched>,
-    /// The place in `watched` of the loop whose slice has just ended.
-    parked: Cell<Option<usize>>,
+    parked: Cell<Option<Parked>>,
+    /// True once real time has preempted a thread.
+    preempts: Cell<bool>,
+}
+
+/// Why a thread that does not just spin is parked.
+#[derive(Clone, Copy)]
+enum Parked {
+    /// A slice of the loop at this place in `watched` has ended.
+    AfterSlice(usize),
+    /// Real time has preempted it, after so much CPU time.
+    Preempted { used_ns: u64 },
 }
 
 /// A loop with a breakpoint.
@@ -157,9 +192,10 @@ enum Phase {
 
 impl Loops {
     pub(super) fn of_machine(seed: u64) -> Self {
+        with_shared(|attempt: &mut Attempt| _ = attempt.age_ns());
         let mut ahead = lessons().of_machines.get(&seed).cloned().unwrap_or_default();
         ahead.retain(|_, guess| *guess != Guess::Computes);
-        Self { ahead, watched: Vec::new(), parked: Cell::new(None) }
+        Self { ahead, watched: Vec::new(), parked: Cell::new(None), preempts: Cell::new(false) }
     }
 }
 
@@ -209,7 +245,8 @@ impl Kernel {
     pub(crate) fn run_thread(&self, id: Id, mut signal: i32) -> Result<Option<Stop>, Limit> {
         let Thread { tracee, process, has_spun, .. } = self.threads[&id];
         let times = (self.hardware.longest_computation_ns, has_spun);
-        let run = |signal| host::run(tracee, signal, times, &|sighting| self.judge_long_turn(id, sighting));
+        let age_ns = LazyCell::new(|| with_shared(Attempt::age_ns));
+        let run = |signal| host::run(tracee, signal, times, &|sighting| self.judge_long_turn(id, sighting, *age_ns));
         let own = self.loops.watched.iter().enumerate().filter(|(_, watched)| watched.process == process);
         let own: Vec<(usize, &Watched)> = own.filter(|(_, watched)| watched.has_breakpoint()).collect();
         if own.is_empty() {
@@ -221,23 +258,32 @@ impl Kernel {
             let Some((place, watched)) = breakpoints.take_hit(stop)?.map(|hit| own[hit]) else { return Ok(stop) };
             watched.rounds.set(watched.rounds.get() + 1);
             if watched.rounds.get().is_multiple_of(ROUNDS) {
-                self.loops.parked.set(Some(place));
+                self.loops.parked.set(Some(Parked::AfterSlice(place)));
                 return Ok(None);
             }
         }
     }
 
-    /// An error ends the run.
-    fn judge_long_turn(&self, id: Id, Sighting { used_ns, address, persists }: Sighting) -> Result<(), Limit> {
+    /// Breaks to preempt the thread. An error ends the run. `age_ns` is that of the attempt at the turn's first look.
+    fn judge_long_turn(&self, id: Id, sighting: Sighting, age_ns: u64) -> Result<ControlFlow<()>, Limit> {
+        let Sighting { used_ns, address, persists } = sighting;
         let is_overdue = used_ns >= self.hardware.longest_computation_ns;
         match address.map(|address| self.loop_at(id, address)) {
+            _ if self.loops.preempts.get() => {}
             Some(found) if is_overdue => return Err(found.void_run(Guess::Waits)),
-            Some(found) if persists && !found.probably_computes() => return Err(found.void_run(Guess::Suspected)),
-            None if is_overdue => return Err(self.long_computation()),
+            Some(found) if persists && found.deserves_trial(used_ns, age_ns) => {
+                return Err(found.void_run(Guess::Suspected));
+            }
+            None if is_overdue => self.loops.preempts.set(true),
             _ if used_ns >= LONG_NS => self.note_slow(id, "has run for seconds without a system call"),
             _ => {}
         }
-        Ok(())
+        if !self.loops.preempts.get() {
+            return Ok(ControlFlow::Continue(()));
+        }
+        note_preemption();
+        self.loops.parked.set(Some(Parked::Preempted { used_ns }));
+        Ok(ControlFlow::Break(()))
     }
 
     fn long_computation(&self) -> Limit {
@@ -248,9 +294,20 @@ impl Kernel {
         ))
     }
 
-    /// Called when a thread is parked. Returns for how long, if a slice has ended.
-    pub(super) fn rest_in_loop(&self) -> Result<Option<u64>, Limit> {
-        let Some(watched) = self.loops.parked.take().map(|place| &self.loops.watched[place]) else { return Ok(None) };
+    /// Called when a thread is parked. Returns for how long, unless it just spins.
+    pub(super) fn rest_in_loop(&mut self, id: Id) -> Result<Option<u64>, Limit> {
+        match self.loops.parked.take() {
+            None => Ok(None),
+            Some(Parked::AfterSlice(place)) => self.rest_after_slice(&self.loops.watched[place]).map(Some),
+            Some(Parked::Preempted { used_ns }) => {
+                self.thread(id).preempted_ns += used_ns;
+                let is_endless = self.threads[&id].preempted_ns >= ENDLESS * self.hardware.longest_computation_ns;
+                if is_endless { Err(self.long_computation()) } else { Ok(Some(used_ns.min(LONGEST_PREEMPTION_NS))) }
+            }
+        }
+    }
+
+    fn rest_after_slice(&self, watched: &Watched) -> Result<u64, Limit> {
         let slices = watched.rounds.get() / ROUNDS;
         let is_on_trial = watched.phase == Phase::OnTrial;
         if is_on_trial && slices == 1 {
@@ -261,7 +318,7 @@ impl Kernel {
         match is_on_trial {
             true if slices > SLICES_OF_TRIAL => Err(watched.known.void_run(Guess::Computes)),
             _ if is_in_doubt => Err(self.long_computation()),
-            _ => Ok(Some(LONGEST_REST_NS.min(FIRST_REST_NS << (slices / SLICES_TO_DOUBLE).min(32)))),
+            _ => Ok(LONGEST_REST_NS.min(FIRST_REST_NS << (slices / SLICES_TO_DOUBLE).min(32))),
         }
     }
 

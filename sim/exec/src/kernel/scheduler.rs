@@ -46,6 +46,8 @@ pub(super) struct Thread {
     /// How often it was parked since its last call.
     pub(super) spins: u8,
     pub(super) has_spun: bool,
+    /// The CPU time of the turns since its last call that real time has ended.
+    pub(super) preempted_ns: u64,
     /// The number of its short sleeps since it has last read or written.
     pub(super) naps: u8,
     /// True if its current call has had to wait.
@@ -128,6 +130,7 @@ impl Thread {
             polls: Polls::default(),
             spins: 0,
             has_spun: false,
+            preempted_ns: 0,
             naps: 0,
             has_waited: false,
             held_until_ns: 0,
@@ -276,6 +279,7 @@ impl Kernel {
                     note_system_calls(1);
                     let thread = self.thread(id);
                     (thread.since_ns, thread.progress, thread.messages, thread.spins) = (since_ns, 0, 0, 0);
+                    thread.preempted_ns = 0;
                     self.show(id, Sight::Call);
                     return self.handle_call(id);
                 }
@@ -295,7 +299,7 @@ impl Kernel {
                 },
                 Some(Stop::Boundary | Stop::Cloned | Stop::Executed) => {}
                 None => {
-                    let rest_ns = self.rest_in_loop().map_err(|limit| self.with_stack(id, "computes", limit))?;
+                    let rest_ns = self.rest_in_loop(id).map_err(|limit| self.with_stack(id, "computes", limit))?;
                     let until_ns = self.now_ns + rest_ns.unwrap_or(SPIN_NS << self.thread(id).spins);
                     let thread = self.thread(id);
                     thread.has_spun = true;

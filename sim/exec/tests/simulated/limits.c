@@ -29,6 +29,11 @@ static void compute_for_seconds(void) {
     say("%ld ms", (clock_us(CLOCK_MONOTONIC) - began_us) / 1000);
 }
 
+// A round has so many different instructions that none of them identifies the loop.
+static void wait_in_long_rounds(void) {
+    while (!flag) __asm__ volatile(".rept 20000; incq %0; .endr" : "+m"(rounds));
+}
+
 // As code of the JVM does. A step over `popf` would leave the trap flag set.
 static void restore_flags(void) {
     for (long round = 0; round < 3000000; round++) {
@@ -71,6 +76,12 @@ int main(int count, char **arguments) {
         while (!flag) rounds++;
         nap(1);
     }
+    if (IS("long-rounds")) {
+        pthread_create(&thread, NULL, set_flag, NULL);
+        wait_in_long_rounds();
+        say("set");
+    }
+    if (IS("long-rounds-for-ever")) wait_in_long_rounds();
     if (IS("long-computation")) compute_for_seconds();
     if (IS("for-ever")) for (;;) {}
     if (IS("computation")) count_without_registers();

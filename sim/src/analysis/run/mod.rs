@@ -37,6 +37,7 @@ use sim_engine::model::plan::{Plan, PlanError};
 use sim_engine::simulator::checkers;
 use sim_engine::simulator::subject::Subject;
 use sim_engine::simulator::subject::adapter::{AnyPlan, SubjectInfo};
+use sim_engine::simulator::trace::advice::Advice;
 use sim_engine::simulator::world::playback::timetable::Timetable;
 
 pub use self::world::World;
@@ -59,6 +60,9 @@ pub struct RunReport {
     pub divergence: Option<Box<Divergence>>,
 }
 
+/// Why a [preempted](Failure::is_preempted) run has no tape.
+pub(crate) const MAY_NOT_REPLAY: &str = "real time has preempted a thread, and the run may not replay";
+
 impl RunReport {
     /// Collects the report of the finished run `world`.
     pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
@@ -66,6 +70,7 @@ impl RunReport {
         totals.features.advice = world.observer.advice(seed);
         totals.features.advice.extend(world.advice_on_repeated_work(seed));
         totals.features.advice.extend(world.advice_on_missed_milestone(seed));
+        totals.features.advice.extend(world.advice_on_preemption(seed));
         totals.features.raft_facts.iter_mut().for_each(|counts| counts.name_seed(seed));
         totals.features.evidence.skipped_puts = world.observer.skipped_puts();
         totals.features.evidence.runs_in_part =
@@ -78,6 +83,12 @@ impl RunReport {
             failure: world.failure().cloned(),
             divergence: None,
         }
+    }
+
+    /// True if real time has preempted a thread, so that a second run may differ.
+    pub(crate) fn is_preempted(&self) -> bool {
+        self.failure.iter().any(|failure| failure.is_preempted)
+            || self.totals.features.advice.iter().any(Advice::is_of_preemption)
     }
 }
 

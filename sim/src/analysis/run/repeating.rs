@@ -25,7 +25,7 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
     // A replay is the first run of its process, so it initialises statics (see below). It is always repeated, so that
     // it reports the same run as the campaign did.
     let is_replay = || IS_HERMETIC && Caller::current().is_replay;
-    if first.failure.is_none() && !is_sampled && !is_replay() || Interest::is_lost_here() {
+    if first.failure.is_none() && !is_sampled && !is_replay() || first.is_preempted() || Interest::is_lost_here() {
         return Ok(first);
     }
     let seed = first.seed;
@@ -39,8 +39,8 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
     let is_same_limit = matches!((&first.failure, &second.failure), (Some(first), Some(second))
         if first.class() == Class::Limit && first.signature == second.signature);
     // If the caller no longer waits for the result, the second run was cancelled, and differs for that reason.
-    if second == first || Interest::is_lost_here() || (grows || is_same_limit) && second.trace_hash == first.trace_hash
-    {
+    let must_differ = Interest::is_lost_here() || second.is_preempted();
+    if second == first || must_differ || (grows || is_same_limit) && second.trace_hash == first.trace_hash {
         return Ok(first);
     }
     // A lazily initialised static may draw entropy or keys for a hash map, and so change what its node draws

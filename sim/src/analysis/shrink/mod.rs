@@ -46,7 +46,7 @@ use crate::analysis::run;
 use crate::analysis::run::{AnyScenario, AnyWorld, Scenario};
 use crate::stored::tape::{AnyTape, CLEAN, Tape};
 use sim_engine::base::Choices;
-use sim_engine::model::findings::{Code, Failure, FailureKind};
+use sim_engine::model::findings::{Code, Failure};
 use sim_engine::model::plan::{Engine, Otherwise, Plan, PlanError};
 use sim_engine::simulator::subject::{AnyPlan, Subject, SubjectInfo};
 use sim_engine::simulator::world::Recording;
@@ -220,7 +220,7 @@ fn shrink_any(
     let Some(original) = record(tape)? else { return Ok(None) };
     let (failure, steps_before) = (original.failure.clone(), original.before_heal());
     let has_others = tape.decisions.otherwise != Otherwise::Nothing
-        && failure.kind != FailureKind::Divergence
+        && failure.repeats()
         && failure.code != Code::Grows
         && tape.subject().platform.has_further_runs;
     let plan = coarse::until_violation(&original).unwrap_or_else(|| original.plan.clone());
@@ -306,7 +306,7 @@ fn shrink_other(
 /// Shrinks `failing`, which is the run of `tape`.
 fn shrink_one(tape: &AnyTape, failing: FailingRun, scope: Scope<'_>, how: &Effort<'_>, work: &mut Work) -> AnyShrunk {
     // A run that is not the same each time cannot be shrunk.
-    let can_shrink = failing.failure.kind != FailureKind::Divergence;
+    let can_shrink = failing.failure.repeats();
     let how = Effort { budget: work.events_left, ..*how };
     let mut tries = Tries::new(&failing, scope.sizes, how);
     let before = failing.before_heal();

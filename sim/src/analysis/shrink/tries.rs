@@ -308,7 +308,7 @@ fn attempt(
         return Attempt { number, seed, events: 0, failing: None };
     };
     let events = Effort::work_of(counts_calls, &world);
-    let is_same = |failure: &Failure| failure.kind == kind && failure.signature == signature;
+    let is_same = |failure: &Failure| failure.kind == kind && failure.signature == signature && !failure.is_preempted;
     let failing = report.failure.filter(is_same).map(|failure| {
         let recording = world.take_recording();
         drop(world);

@@ -19,6 +19,7 @@ use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::adapter_hints::hints_at;
 use crate::analysis::report::conclusion::{Cause, Conclusion, Gap};
 use crate::analysis::report::ledger::{Ledger, unserved};
+use crate::analysis::run::MAY_NOT_REPLAY;
 use crate::analysis::run::{AnyScenario, RunReport, check_faults};
 use crate::analysis::shrink::claim::Claim;
 use crate::analysis::shrink::folder::{ORIGINAL_TAPE, write_tape};
@@ -243,6 +244,9 @@ impl<'a> Reporter<'a> {
 
     /// Writes the example of `group` as a tape, and returns its path.
     pub(super) fn save_original(&self, group: &Group) -> Result<PathBuf, String> {
+        if group.failure.is_preempted {
+            return Err(MAY_NOT_REPLAY.to_owned());
+        }
         let of_seed = || self.scenario.failing_tape(group.seed, &group.failure.signature).to_json();
         let Place { path: folder, warning } = self.place_of(group);
         // A campaign saves an example several times.

@@ -9,6 +9,7 @@ use super::report::Reporter;
 use super::tally::Group;
 use super::triage::DistinctFailure;
 use crate::analysis::report::nearby::{Search, counts_in_words, is_enough};
+use crate::analysis::run::MAY_NOT_REPLAY;
 use crate::analysis::shrink::claim::keep_shorter;
 use crate::analysis::shrink::folder::{
     DISKS, Original, TAPE, file_names, original_page, record_variations, summary_of, write_run,
@@ -35,7 +36,10 @@ pub(super) fn write_folders(
     for (_, way) in failures.iter_mut().filter(|(_, way)| way.other_plan) {
         way.shrunk = Some("not shrunk: its seed gives another run in this program".to_owned());
     }
-    failures.retain(|(_, way)| !way.other_plan);
+    for (_, way) in failures.iter_mut().filter(|(group, _)| group.failure.is_preempted) {
+        way.shrunk = Some(format!("no tape: {MAY_NOT_REPLAY}"));
+    }
+    failures.retain(|(group, way)| !way.other_plan && !group.failure.is_preempted);
     let mut problems = Vec::new();
     for (group, way) in &mut failures {
         match reporter.save_original(group) {

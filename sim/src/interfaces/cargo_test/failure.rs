@@ -7,6 +7,7 @@ use super::budget;
 use super::remembered::{Again, Check, Memory};
 use super::screen::Screen;
 use crate::analysis::report::nearby::{Search, counts_in_words};
+use crate::analysis::run::MAY_NOT_REPLAY;
 use crate::analysis::run::{AnyScenario, AnyWorld, RunReport};
 use crate::analysis::shrink::claim::{Claim, keep_shorter};
 use crate::analysis::shrink::folder::{
@@ -19,7 +20,7 @@ use crate::stored::tape::{AnyTape, Evidence};
 use crate::support::outputs::Place;
 use sim_engine::base::Environment;
 use sim_engine::base::environment::SHRINK;
-use sim_engine::model::findings::{Failure, FailureKind};
+use sim_engine::model::findings::Failure;
 use sim_engine::model::plan::Engine;
 use sim_engine::simulator::subject::SubjectInfo;
 use sim_engine::simulator::trace::lines_only_in;
@@ -60,7 +61,10 @@ pub(super) fn folder_of(
 }
 
 /// Writes the tape of a whole run into `folder`. Returns a line that says where it is.
-pub(super) fn save_original(tape: &AnyTape, folder: &Path) -> String {
+pub(super) fn save_original(tape: &AnyTape, failure: &Failure, folder: &Path) -> String {
+    if failure.is_preempted {
+        return format!("no tape: {MAY_NOT_REPLAY}");
+    }
     match write_tape(folder, ORIGINAL_TAPE, tape.to_json()) {
         Ok(file) => format!("tape:   {}", cargo_test::shown(&file)),
         Err(problem) => format!("warning: this run has no tape: {problem}"),
@@ -126,7 +130,7 @@ impl FailingSeed<'_> {
         let is_gravest = &|| failing_seeds().first() == Some(&seed);
         let (folder, mut warnings) = folder_of(scenario, seed, failure, environment);
         let original = scenario.failing_tape(seed, &failure.signature);
-        let saved = save_original(&original, &folder);
+        let saved = save_original(&original, failure, &folder);
         let budget = budget::for_shrinking(scenario.subject(), green);
         let known = again.filter(|_| Environment::shrinks().is_none());
         let (mut shrunk, stored) = match known.and_then(|again| Some((again, again.as_shrunk(failure)?))) {
@@ -136,7 +140,7 @@ impl FailingSeed<'_> {
             None => {
                 let memory = Memory::of(Check::Seeds(scenario), seed, &original, failure);
                 // If two runs of its seed differ, the run cannot be shrunk.
-                let shrunk = budget.filter(|_| failure.kind != FailureKind::Divergence).and_then(|budget| {
+                let shrunk = budget.filter(|_| failure.repeats()).and_then(|budget| {
                     announce(scenario, seed, failure, &saved);
                     shrink_any_seed(scenario, seed, &Effort { may_go_on: is_gravest, ..Effort::of(budget) }).ok()?
                 });
@@ -170,7 +174,7 @@ pub(crate) fn of_tape(
     let seed = whole.1.seed;
     let usual = cargo_test::run_folder(environment, tape.subject().name, &tape.label(), seed);
     let Place { path: folder, warning } = Claim::of_tape(&tape).folder(&usual);
-    let (saved, warnings) = (save_original(&tape, &folder), cargo_test::warning_line(warning));
+    let (saved, warnings) = (save_original(&tape, failure, &folder), cargo_test::warning_line(warning));
     let stored = Stored::Now(Box::new(Memory::of(Check::Seeds(scenario), seed, &tape, failure)));
     let budget = budget::for_shrinking(tape.subject(), green);
     let shrunk = budget.and_then(|budget| {
@@ -209,6 +213,10 @@ impl Saved<'_> {
         let known = if let Stored::Before(evidence, _) = &stored { Some(Evidence::clone(evidence)) } else { None };
         let store = |short| match stored {
             Stored::Before(_, line) => line,
+            Stored::Now(memory) if failure.is_preempted => {
+                memory.withdraw();
+                String::new()
+            }
             Stored::Now(memory) => memory.complete(short, others),
         };
         let (replay, failure) = (replay_command(seed), failure.clone());

@@ -29,7 +29,7 @@ pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) 
     let Some(failure) = &report.failure else { return Ok(report) };
     let (replay, (folder, warning)) = (replay_command(seed), folder_of(scenario, seed, failure, environment));
     let mut foot = format!("replay: {replay}{}\n{warning}", shrink_line(seed));
-    foot += &save_original(&scenario.failing_tape(seed, &failure.signature), &folder);
+    foot += &save_original(&scenario.failing_tape(seed, &failure.signature), failure, &folder);
     if let Ok(file) = write_original_text(&folder, &world, failure) {
         foot += &format!("\nmore:   {}", cargo_test::shown(&file));
     }

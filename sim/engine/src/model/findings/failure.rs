@@ -64,6 +64,9 @@ pub struct Failure {
     pub event: u64,
     /// The time of that event, in milliseconds of virtual time.
     pub virtual_ms: u64,
+    /// True if real time has preempted a thread of a real server. Such a run may not replay, and gets no tape.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_preempted: bool,
     /// The code of the finding. Match on this field, never on a text. It is not serialized, since the signature names
     /// it.
     #[serde(skip)]
@@ -87,7 +90,21 @@ impl Failure {
             detail,
             event,
             virtual_ms: at_ns / 1_000_000,
+            is_preempted: false,
             code,
+        }
+    }
+
+    /// False if a second run may differ. The run can then be neither shrunk nor explained.
+    #[doc(hidden)]
+    pub fn repeats(&self) -> bool {
+        self.kind != FailureKind::Divergence && !self.is_preempted
+    }
+
+    pub(crate) fn mark_as_preempted(&mut self) {
+        self.is_preempted = true;
+        if self.class() != Class::Limit {
+            self.add_line(&format!("\n{}", Finding::Preempted {}.text()));
         }
     }
 

@@ -638,6 +638,10 @@ findings! {
         SetAside { events: Number, ms: Number, requests: Number, lines: Lines }
             "the run is set aside, since it has far too many events\nIt has had {events} events and \
              {requests} requests in {ms} ms.{lines}\nIf that is normal for the servers, raise storm_after.",
+        Preempted {} "a thread was preempted after longest_computation, so this run may not replay",
+        StallsWhenPreempted { stall: Foreign }
+            "the run has no verdict on liveness, since a thread was preempted after longest_computation\nIf that \
+             thread only computes, raise the limit. The stall was this:\n{stall}",
         Abandoned { node: Host } "{node}: nobody waits for this run",
     }
 }

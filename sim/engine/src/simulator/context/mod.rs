@@ -63,6 +63,8 @@ pub struct RunContext {
     pub busy_waits: BusyWaits,
     /// Called when the run has ended. It returns true if the run must begin again.
     pub review: Option<fn() -> bool>,
+    /// True once real time has preempted a thread.
+    pub is_preempted: bool,
     /// The server that leads, by the facts in its log lines.
     pub stated_leader: Option<NodeId>,
     /// See `ask_for_obstacles`.

@@ -35,6 +35,12 @@ impl Advice {
         }
     }
 
+    /// True if it says that a run may not replay.
+    #[doc(hidden)]
+    pub fn is_of_preemption(&self) -> bool {
+        self.code == Code::Preempted.name()
+    }
+
     /// The text of the warning, without a final full stop. `place` names the runs that had it.
     pub fn in_words(&self, place: &str) -> String {
         let Self { checker, example, remedy, code, .. } = self;
@@ -44,6 +50,8 @@ impl Advice {
             "If that work is normal, raise storm_after"
         } else if code == Code::StalledBetweenRounds.name() {
             "If that happens in many runs, raise timeout"
+        } else if self.is_of_preemption() {
+            "If that thread only computes, raise the limit"
         } else if code == Code::PutCommittedTwice.name() {
             "That is safe only if the state machine skips the copy, and no run has shown that"
         } else if code == Code::DropsRelayedRead.name() || code == Code::NeverRests.name() {

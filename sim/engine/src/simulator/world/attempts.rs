@@ -1,9 +1,13 @@
 //! A run of real servers begins again if its machines have learnt something that they had to know from the start: where
 //! a thread waits in a loop. Only the last attempt counts, and callers see no other.
+//!
+//! If no attempt can make a wait exact, real time preempts its thread. The verdict of that run is then weaker.
 
 use crate::base::{Interest, NodeId};
+use crate::model::findings::{Class, Finding};
 use crate::simulator::context::RunContext;
 use crate::simulator::subject::AnyAdapter;
+use crate::simulator::trace::advice::Advice;
 use crate::simulator::world::Simulator;
 
 /// Why the event loop has returned.
@@ -30,6 +34,25 @@ impl Simulator {
         if self.cluster.plan.settings.deployment.is_some() {
             self.unstarted = Some(Box::new(self.clone()));
         }
+    }
+
+    /// Called when the run has ended. A broken rule or a crash counts even after a preemption, which Linux could have
+    /// made too. A stall does not, since the thread may only have been slow.
+    #[cold]
+    pub(super) fn doubt_if_preempted(&mut self) {
+        let Some(failure) = self.failure.as_mut().filter(|it| self.context.is_preempted && !it.is_preempted) else {
+            return;
+        };
+        if failure.class() == Class::Liveness {
+            let stall = Finding::StallsWhenPreempted { stall: std::mem::take(&mut failure.detail) };
+            self.fail_at(stall, self.trace.events, self.cluster.now_ns);
+        }
+        self.failure.iter_mut().for_each(|failure| failure.mark_as_preempted());
+    }
+
+    /// The warning of a run that has passed although it may not replay.
+    pub fn advice_on_preemption(&self, seed: u64) -> Option<Advice> {
+        (self.context.is_preempted && self.failure.is_none()).then(|| Advice::of(&Finding::Preempted {}, seed))
     }
 
     /// Takes the run back to its start. It pauses no sooner than it would have. Returns false if it cannot be repeated.

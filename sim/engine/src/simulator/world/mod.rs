@@ -257,7 +257,10 @@ impl Simulator {
             match self.attempt(adapter, pause) {
                 Attempt::Pauses => return true,
                 Attempt::IsVoid if self.begin_again(adapter) => {}
-                Attempt::IsVoid | Attempt::Ends => return false,
+                Attempt::IsVoid | Attempt::Ends => {
+                    self.doubt_if_preempted();
+                    return false;
+                }
             }
         }
     }
