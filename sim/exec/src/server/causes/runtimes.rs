@@ -32,7 +32,10 @@ pub(in crate::server) fn last_trace(lines: &[&str], ending: Ending) -> Option<Tr
         return None;
     }
     let traces = [go, rust, python, |lines: &[&str], ending| {
-        java_or_node(lines, ending).or_else(|| thrown_in_node(lines, ending))
+        let thrown = thrown_in_node(lines, ending);
+        // An exception above the caret was only logged.
+        let caret = thrown.as_ref().map(|it| it.lines.start).filter(|head| head + 1 < lines.len());
+        java_or_node(lines, ending).filter(|trace| Some(trace.lines.start) >= caret).or(thrown)
     }];
     let traces = traces.into_iter().filter_map(|runtime| runtime(lines, ending));
     let later_messages = |trace: &Trace| lines[trace.lines.end..].iter().filter(|line| !is_indented(line)).count();

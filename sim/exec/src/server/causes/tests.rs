@@ -255,7 +255,8 @@ fn node_crashes_whatever_it_throws() {
         ("plain\n(Use `node --trace-uncaught ...`)", "plain"),
         ("Corrupt [Error]: no log\n    at apply (/src/store.js:1:38)", "Corrupt [Error]: no log, in apply (store.js)"),
     ] {
-        let text = format!("/src/store.js:1\n  throw it\n  ^\n{thrown}\nNode.js v26.15.1");
+        let logged = "TypeError: survived\n    at load (/src/store.js:9:1)";
+        let text = format!("{logged}\n/src/store.js:1\n  throw it\n  ^\n{thrown}\nNode.js v26.15.1");
         let trace = last_trace(&lines(&text), Ending::Code(1)).expect(thrown);
         assert_eq!((trace.name().as_str(), trace.is_fatal), (name, true));
     }
