@@ -41,8 +41,23 @@ impl Holdings {
         }
     }
 
-    fn may_have(&self, term: u64, index: u64) -> bool {
-        self.is_unknown || self.last_indexes.range(term..).any(|(_, last)| *last >= index)
+    /// A log that reaches `index` in a later term may have the entry too, unless that term has an entry up to there.
+    fn may_have(&self, term: u64, index: u64, TermStarts(starts): &TermStarts) -> bool {
+        let conflicts = |later: u64| later > term && starts.get(&later).is_some_and(|start| *start <= index);
+        self.is_unknown || self.last_indexes.range(term..).any(|(later, last)| *last >= index && !conflicts(*later))
+    }
+}
+
+/// The lowest index at which any server has appended an entry of each term. Its leader had no older entry from there on.
+#[derive(Clone, Debug, Default)]
+pub(super) struct TermStarts(BTreeMap<u64, u64>);
+
+impl TermStarts {
+    pub(super) fn take(&mut self, fact: &Fact) {
+        if let (Kind::Appended, Some(term), Some(index)) = (fact.kind, fact.term, fact.index) {
+            let start = self.0.entry(term).or_insert(index);
+            *start = index.min(*start);
+        }
     }
 }
 
@@ -96,6 +111,7 @@ impl Ordered {
             members.is_none_or(|it| it.voters.all().iter().any(|place| self.roster.server_at(place) == Some(other)))
         };
         let mut others = self.servers.iter().filter(|(other, _)| **other != server && is_voter(**other));
-        self.commits.has_before(term, index) || others.all(|(_, other)| other.holdings.may_have(entry_term, index))
+        self.commits.has_before(term, index)
+            || others.all(|(_, other)| other.holdings.may_have(entry_term, index, &self.term_starts))
     }
 }

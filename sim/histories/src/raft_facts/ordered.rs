@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::commit_rule::{Advance, Holdings};
+use super::commit_rule::{Advance, Holdings, TermStarts};
 use super::fact::{Fact, Kind};
 use super::following::Following;
 use super::members::{Configuration, Roster};
@@ -89,6 +89,7 @@ pub(super) struct Ordered {
     pub(super) servers: BTreeMap<usize, Server>,
     pub(super) roster: Roster,
     pub(super) commits: Commits,
+    pub(super) term_starts: TermStarts,
     following: Following,
     /// What waits for the end of the input, since the lines of other servers may still come.
     pub(super) claims: Vec<Claim>,
@@ -109,6 +110,7 @@ impl Ordered {
         server.promises.take(line, &self.commits, results);
         server.support.take(fact);
         server.holdings.take(fact);
+        self.term_starts.take(fact);
         self.following.take(line);
         if !matches!(fact.kind, Kind::Committed | Kind::Applied | Kind::Snapshot | Kind::Members) {
             self.end_advance(line.server, lines, results);

@@ -55,6 +55,13 @@ fn each_rule_fails_once_enough_is_known_of_the_lines() {
         (All, "CLUSTER; COMMITTED; 1 committed index=3 term=2 in_term=2", "only {a} are known to have it"),
         (All, "CLUSTER; 2 acknowledged index=2 in_term=1; 1 committed index=2 term=2 in_term=2", "only {a}"),
         (All, "CLUSTER; 1 committed index=1 term=1 in_term=2; 1 appended index=2 term=2", "by counting replicas"),
+        // Figure 8: c has another entry there, of a later term.
+        (
+            All,
+            "CLUSTER; 3 appended index=1 term=2; 2 voted term=3 for=a; 1 follower term=3; 1 leader term=3; \
+             2 acknowledged index=1 term=1 in_term=3; 1 committed index=1 term=1 in_term=3; 1 appended index=2 term=3",
+            "by counting replicas",
+        ),
         // These need the moment of each line.
         (Timely, "CLUSTER; 3 leader term=3; 2 voted term=3 for=c", "votes only from {c}"),
         (Timely, "CLUSTER; COMMITTED; 1 started term=2 last_index=1", "n1 has counted towards the quorum for entry 2"),
@@ -95,6 +102,9 @@ fn what_a_correct_server_may_print_passes() {
         "CLUSTER; 3 committed index=1 term=1 in_term=1; 1 committed index=1 term=1 in_term=2; 1 follower term=3",
         "CLUSTER; 2 appended index=1 term=1; 3 appended index=1 term=1; 1 committed index=1 term=1 in_term=2; \
          1 follower term=3",
+        // The line of c for that entry is missing, but its next entry follows it.
+        "CLUSTER; 1 appended index=2 term=2; 2 appended index=1 term=1; 3 appended index=2 term=2; \
+         1 committed index=1 term=1 in_term=2; 1 follower term=3",
         // Both followers have it, so the leader need not.
         "CLUSTER; 3 acknowledged index=2 in_term=2; COMMITTED; 1 started term=2 last_index=1",
         "CLUSTER; COMMITTED; 1 members voters=[c d] outgoing=[a b c] index=3; 2 acknowledged index=3 in_term=2; \
