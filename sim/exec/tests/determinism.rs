@@ -110,17 +110,11 @@ fn a_busy_wait_takes_few_events_and_is_hardly_late() {
 }
 
 #[test]
-fn a_loop_that_sleeps_briefly_between_polls_rests_but_one_that_only_sleeps_keeps_its_pace() {
+fn a_loop_that_polls_and_counts_its_sleeps_keeps_its_pace() {
     if !sim_exec::is_available() {
         return;
     }
     let program = CProgram { least_ns: 5_000_000_000, ..CProgram::compile("simulated/busy.c") };
-    let mut world = program.world("poll-and-sleep", "", 0);
-    while world.step() {}
-    // The first 500 of its 2,850 rounds are simulated in full.
-    assert!(world.events() < 1_000, "{} events", world.events());
-    let late_ms: u64 = program.simulate("poll-and-sleep", "", 0).output()[0].parse().unwrap();
-    assert!(late_ms <= 2, "{late_ms} ms late");
     assert_eq!(program.simulate("ticks", "", 0).output(), ["0"], "tenths of a second late");
 }
 

@@ -4,8 +4,6 @@
 //! when it makes the same call from the same place again. A rest ends early if anything else has happened on the
 //! machine, so only the thread's own deadlines are late, by at most [one step](super::Hardware::busy_wait_step_ns).
 //!
-//! A loop that sleeps briefly after its polls rests in the same way, but only in place of that sleep.
-//!
 //! A thread that prints without ever waiting is probably in a loop of errors. It rests too, after every few lines.
 
 use std::collections::BTreeSet;
@@ -29,8 +27,6 @@ const FEW_POLLS: u32 = 32;
 const MEMORY_FACTOR: u64 = 8;
 /// The longest memory.
 const MEMORY_IN_STEPS: u64 = 100;
-/// After so many rounds in a row of a few polls and a short sleep, such sleeps of the thread grow.
-const IDLE_ROUNDS: u32 = 500;
 /// After a stall, a thread may make this many polls without a rest. It may have been working between them.
 const MAX_UNSKIPPED: u32 = 100_000;
 /// A thread may print so many lines without a wait. It then rests after every `LINES_OF_ROUND`, for at most so many
@@ -59,22 +55,10 @@ pub(super) struct Polls {
     activity: u64,
     /// Some registers at its last emulated instruction.
     at_instruction: [u64; 8],
-    /// Since when it has only polled and slept briefly, and for how many rounds. They stay at [`IDLE_ROUNDS`].
-    idle_since_ns: Option<u64>,
-    idle_rounds: u32,
     /// The lines that it has printed since it has last waited, without those of rounds that are over.
     lines: u32,
     /// When they reached [`MAX_LINES`].
     lines_since_ns: u64,
-}
-
-impl Polls {
-    /// False while a stall has put rests in doubt. The thread has then used up so many `polls` or lines.
-    fn may_rest(&mut self, polls: u32) -> bool {
-        let may_rest = self.unskipped >= MAX_UNSKIPPED || sim::__private::may_skip_busy_wait();
-        self.unskipped += if may_rest { 0 } else { polls };
-        may_rest
-    }
 }
 
 impl Kernel {
@@ -84,16 +68,9 @@ impl Kernel {
             clock_gettime, epoll_pwait, epoll_pwait2, epoll_wait, getrusage, gettimeofday, io_getevents, io_pgetevents,
             poll, ppoll, pselect6, rt_sigprocmask, sched_yield, select, time, times, wait4,
         };
-        let short_sleeps = call.since_ns + NAP_NS..call.since_ns + self.hardware.busy_wait_step_ns;
         let Some(polls) = self.threads.get_mut(&call.thread).map(|thread| &mut thread.polls) else { return };
         match (answer, call.number) {
             (Ok(Outcome::Waits(Wait { on: On::Sync { .. }, .. })), _) => polls.count = 0,
-            // A loop that only sleeps may be counting ticks.
-            (Ok(Outcome::Waits(Wait { on: On::Time, until_ns, .. })), _)
-                if short_sleeps.contains(until_ns) && (1..FEW_POLLS).contains(&polls.count) =>
-            {
-                return self.note_idle_round(call.thread);
-            }
             (Ok(Outcome::Waits(wait)), _) if wait.until_ns >= call.since_ns + NAP_NS => {
                 (polls.count, polls.is_busy, polls.lines) = (0, false, 0);
             }
@@ -109,23 +86,7 @@ impl Kernel {
             (Ok(Outcome::Waits(_)), _) | (_, rt_sigprocmask) => return,
             _ => polls.count = 0,
         }
-        polls.idle_since_ns = None;
         self.activity += 1;
-    }
-
-    /// Called when a thread sleeps briefly after a few polls.
-    fn note_idle_round(&mut self, id: Id) {
-        let (now_ns, activity, step_ns) = (self.now_ns, self.activity, self.hardware.busy_wait_step_ns);
-        let polls = &mut self.thread(id).polls;
-        (polls.count, polls.is_busy, polls.lines) = (0, false, 0);
-        let is_first = polls.idle_since_ns.is_none();
-        let idle_ns = now_ns - *polls.idle_since_ns.get_or_insert(now_ns);
-        if polls.idle_rounds < IDLE_ROUNDS {
-            polls.idle_rounds = if is_first { 1 } else { polls.idle_rounds + 1 };
-        } else if polls.may_rest(1) {
-            polls.activity = activity;
-            polls.rests_until_ns = now_ns + idle_ns.min(step_ns);
-        }
     }
 
     /// Called after a call in which a thread has printed `count` lines.
@@ -140,7 +101,8 @@ impl Kernel {
             return;
         }
         let round = std::mem::replace(&mut polls.lines, MAX_LINES) - MAX_LINES;
-        if step_ns == 0 || !polls.may_rest(round) {
+        if step_ns == 0 || polls.unskipped < MAX_UNSKIPPED && !sim::__private::may_skip_busy_wait() {
+            polls.unskipped = polls.unskipped.saturating_add(round);
             return;
         }
         (polls.rests_since_ns, polls.activity) = (Some(now_ns), activity);
@@ -187,7 +149,8 @@ impl Kernel {
         }
         let may_rest = polls.is_busy || polls.count >= FEW_POLLS && now_ns < polls.remembered_until_ns;
         if may_rest && (!polls.round.insert(place) || polls.round.len() > PATIENCE as usize) {
-            if !polls.may_rest(1) {
+            if polls.unskipped < MAX_UNSKIPPED && !sim::__private::may_skip_busy_wait() {
+                polls.unskipped += 1;
                 return;
             }
             polls.round = BTreeSet::from([place]);

@@ -48,8 +48,7 @@ int main(int count, char **arguments) {
     if (IS("yield")) while (!flag) QUIET(sched_yield);
     if (IS("read")) while (read(ends[0], buffer, 1) < 1) {}
     if (IS("poll")) while (poll(NULL, 0, 0) + poll(&(struct pollfd){ends[0], POLLIN}, 1, 0) == 0) {}
-    if (IS("poll-and-sleep")) while (poll(&(struct pollfd){ends[0], POLLIN}, 1, 0) == 0) usleep(1000);
-    for (int tick = 0; IS("ticks") && tick < 2850; tick++) usleep(1000);
+    for (int tick = 0; IS("ticks") && tick < 2850; tick++) poll(NULL, 0, 0), usleep(1000);
     if (IS("ticks")) return say("%ld", (clock_us(CLOCK_MONOTONIC) - due_us) / 100000), 0;
     say("%ld", (clock_us(CLOCK_MONOTONIC) - due_us) / 1000);
 }
