@@ -81,6 +81,13 @@ fn a_preempted_run_says_so_and_gets_neither_a_tape_nor_a_verdict_on_liveness() {
 }
 
 #[test]
+fn a_wait_with_a_long_inner_loop_is_preempted() {
+    let Some(project) = Project::in_c() else { return };
+    project.describe(1, "nested", "longest_computation = '400ms'");
+    assert_has(&project.run("./raft-sim fuzz --cluster cluster.toml --count 1", 0), "may not replay");
+}
+
+#[test]
 fn optimised_cpp_and_rust_have_readable_names() {
     let Some(cpp) = Project::new("g++ -g -O2", "throwing.cpp") else { return };
     cpp.describe(1, "", "");

@@ -28,6 +28,8 @@ static void compact(void) {
     /* A round has so many different instructions that the simulator must preempt this wait. */
     for (long before = naps; strstr(mistake, "+wait") && naps == before;)
         __asm__ volatile(".rept 20000; incq %0; .endr" : "+m"(rounds));
+    for (long before = naps; is("nested") && naps == before;)
+        for (int inner = 0; inner < 1000000; inner++) rounds++;
     if (is("segfault") || is("handled")) *(volatile int *)8 = 1; /* segfault */
     if (is("deadlock")) pthread_mutex_lock(&lock), pthread_mutex_lock(&lock); /* deadlock */
     if (is("panic")) dprintf(2, "panic: no room\n\ngoroutine 1 [running]:\nmain.f()\n\t/f.go:1 +0x1\n");

@@ -13,8 +13,9 @@
 //! A loop that has waited once probably waits again, so its breakpoint stays. An interpreter does ordinary work at the
 //! same address. So a later use of the loop has only a few slices, and then runs without the breakpoint.
 //!
-//! A loop whose rounds are too long has no such address. Once it has outlasted `longest_computation`, real time
-//! preempts it, and from then on every long turn on its machine. Only such a run may not replay.
+//! A loop whose rounds are too long has no such address, or only that of an inner loop. Once it has outlasted
+//! `longest_computation`, real time preempts it, and from then on every long turn on its machine. Only such a run may
+//! not replay.
 
 use std::cell::{Cell, LazyCell};
 use std::collections::BTreeMap;
@@ -58,6 +59,8 @@ enum Guess {
     Computes,
     /// It has ended in its trial, or has outlasted `longest_computation`.
     Waits,
+    /// As a wait, it has stalled the run. Its address may be that of a long inner loop.
+    NeedsPreemption,
 }
 
 /// One turn of a thread, in all runs that have made the same calls up to it.
@@ -231,6 +234,10 @@ impl Kernel {
         let turn = self.turn_of(id);
         while let Some((&key, &guess)) = self.loops.ahead.range((turn, 0)..=(turn, u64::MAX)).next() {
             self.loops.ahead.remove(&key);
+            if guess == Guess::NeedsPreemption {
+                self.loops.preempts.set(true);
+                continue;
+            }
             let (known, process) = (self.loop_at(id, key.1), self.threads[&id].process);
             let watched = &mut self.loops.watched;
             let is_full = watched.iter().filter(|other| other.process == process).count() >= MAX_WATCHED;
@@ -317,7 +324,8 @@ impl Kernel {
         let is_in_doubt = !may_skip_busy_wait() && slices >= SLICES_OF_DOUBT;
         match is_on_trial {
             true if slices > SLICES_OF_TRIAL => Err(watched.known.void_run(Guess::Computes)),
-            _ if is_in_doubt => Err(self.long_computation()),
+            true if is_in_doubt => Err(self.long_computation()),
+            false if is_in_doubt => Err(watched.known.void_run(Guess::NeedsPreemption)),
             _ => Ok(LONGEST_REST_NS.min(FIRST_REST_NS << (slices / SLICES_TO_DOUBLE).min(32))),
         }
     }
