@@ -9,9 +9,9 @@ pub use crate::support::whole::{Draft, write};
 pub use sim_engine::base::last_words::{names_disk_error, names_other_bug};
 pub use sim_engine::base::logs::{Heard, MachineFact};
 use sim_engine::base::{Choice, NodeId, RequestId};
-use sim_engine::model::plan::Plan;
+use sim_engine::model::plan::{FaultClass, Plan};
 use sim_engine::simulator::context::{RunContext, buggify};
-use sim_engine::simulator::subject::Subject;
+use sim_engine::simulator::subject::{Disk, Subject};
 pub use sim_histories::workload::{json_members, read_event, read_reply};
 
 /// For a scenario that draws its plans with another one: a plan of `inner`, whose seed comes from `choice`. Unlike
@@ -21,15 +21,15 @@ pub fn draw_within<S: Subject>(inner: &Scenario<S>, choice: &mut Choice) -> Plan
     inner.erased().draw_within(choice).typed()
 }
 
-/// May add faults that wait for [a kind of write](crate::Disk::WRITE_KINDS), to a plan that no scenario of a nemesis has
-/// drawn. `timeout_ns` is the longest timeout of the protocol.
+/// May add faults that wait for [a kind of write](crate::Disk::WRITE_KINDS), for a scenario that draws its own
+/// plans. `timeout_ns` is the longest timeout of the protocol.
 pub fn aim_at_writes<S: Subject>(
     plan: &mut Plan<S::Settings>,
-    classes: &[crate::FaultClass],
+    classes: &[FaultClass],
     timeout_ns: u64,
     choice: &mut Choice,
 ) {
-    let kinds = <S::Disk as crate::Disk>::WRITE_KINDS;
+    let kinds = <S::Disk as Disk>::WRITE_KINDS;
     crate::nemesis::AimedWrites { classes, kinds, has_knobs: false, timeout_ns }.add_to(plan, choice);
 }
 

@@ -119,4 +119,8 @@ bugs! {
     RepairsSnapshotAtStart,
     /// A leader appends an entry with each heartbeat.
     WritesWhenIdle,
+    /// A compaction renames the log with one write, and puts its rest back with the next. A start ignores that file.
+    IgnoresRenamedLog,
+    /// No mistake: the same, but a start reads it.
+    RecoversRenamedLog,
 }

@@ -122,6 +122,7 @@ pub(crate) enum Save<M> {
     Hard(u64, Option<Id>),
     Entries(u64, Vec<Entry>),
     Snapshot { snapshot: Snapshot<M>, keep_tail: bool },
+    RenameLog,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -130,11 +131,15 @@ pub(crate) struct Store<M> {
     pub(crate) vote: Option<Id>,
     pub(crate) snapshot: Snapshot<M>,
     pub(crate) log: Vec<Entry>,
+    /// It is the log again with the next write.
+    renamed: Vec<Entry>,
 }
 
 impl<M: Machine> Store<M> {
     pub(crate) fn save(&mut self, save: &Save<M>) {
+        self.log.append(&mut self.renamed);
         match save {
+            Save::RenameLog => self.renamed = std::mem::take(&mut self.log),
             Save::Hard(term, vote) => (self.term, self.vote) = (*term, *vote),
             Save::Entries(from, entries) => {
                 self.log.truncate((from - self.base() - 1) as usize);
@@ -254,6 +259,9 @@ impl<M: Machine> Raft<M> {
         now: u64,
         mut timeout: Box<dyn FnMut() -> u64>,
     ) -> Self {
+        if tuning.bug == Bug::RecoversRenamedLog {
+            store.log.append(&mut store.renamed);
+        }
         let is_outdated = store.log.first().is_some_and(|first| first.0 < store.snapshot.last.0);
         if is_outdated && tuning.bug == Bug::RepairsSnapshotAtStart {
             store.log.clear();
@@ -423,6 +431,9 @@ impl<M: Machine> Raft<M> {
         if self.commit - self.store.base() >= self.tuning.snapshot_every {
             let last = (self.store.term_at(self.commit).expect("a committed entry"), self.commit);
             let snapshot = Snapshot { last, config: Some(self.config_at(self.commit).1), state: self.machine.clone() };
+            if self.is(Bug::IgnoresRenamedLog) || self.is(Bug::RecoversRenamedLog) {
+                self.save(Save::RenameLog);
+            }
             self.save(Save::Snapshot { snapshot, keep_tail: true });
         }
     }
@@ -742,7 +753,7 @@ impl<M: Machine> Raft<M> {
         self.store.save(&save);
         let last = self.store.last().1;
         (self.config_index, self.config) = self.config_at(last);
-        self.saving.push_back((!matches!(save, Save::Hard(..))).then_some(last));
+        self.saving.push_back((!matches!(save, Save::Hard(..) | Save::RenameLog)).then_some(last));
         self.effects.push(Effect::Save(save));
     }
 

@@ -80,6 +80,30 @@ fn a_crash_between_those_writes_fails_a_classic_unless_the_start_repairs_the_log
 }
 
 #[test]
+fn entries_that_a_disk_does_not_show_are_durable_if_a_start_recovers_them() {
+    let [ignores, recovers] = [Bug::IgnoresRenamedLog, Bug::RecoversRenamedLog].map(|bug| {
+        // That checker believes the disk.
+        let scenario = scenario::<Server>(Nemesis::raft(), bug as usize).without(&["promises"]);
+        move |seed| run_seed(&scenario, seed).expect("a plan").failure.map(|failure| failure.checker)
+    });
+    let mut seeds = (0..300).filter(|seed| ignores(*seed).as_deref() == Some("durability"));
+    for _ in 0..2 {
+        assert_eq!(recovers(seeds.next().expect("a seed loses an entry")), None);
+    }
+}
+
+#[test]
+fn some_crashes_at_a_write_recur_just_after_the_restart() {
+    let crashes_twice = |plan: &&Plan<usize>| {
+        let crashes = plan.steps.iter().filter(|step| step.has(|effect| *effect == Effect::Crash));
+        let mut triggers = crashes.filter_map(|step| step.trigger());
+        triggers.any(|it| it.moment == Moment::DiskLooksWrong && (1..=2 * plan.disk.write_ns.1).contains(&it.after_ns))
+    };
+    let count = plans(Nemesis::raft()).iter().filter(crashes_twice).count();
+    assert!(count > 100, "{count} of 600 plans");
+}
+
+#[test]
 fn a_leader_that_writes_while_nobody_asks_gets_a_warning() {
     let warnings = |bug: Bug| {
         let scenario = scenario::<Server>(Nemesis::raft(), bug as usize);

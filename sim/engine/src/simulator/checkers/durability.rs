@@ -9,11 +9,15 @@
 //! contains one of the two.
 //!
 //! A server never loses a committed entry that it has. So a quorum that has the entry once has it for ever.
+//!
+//! Between two writes, a disk may hold an entry where its log does not show it, as in a snapshot that is not renamed
+//! yet. So before the checker fails a run, it starts copies of the nodes from their disks, and asks those.
 
+use super::restarts::AfterRestart;
 use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
-use crate::simulator::subject::{AnyDisk, DiskChange};
+use crate::simulator::subject::{AnyAdapter, AnyDisk, DiskChange};
 use crate::simulator::world::facts::Change;
 use crate::simulator::world::view::{CommittedLog, LoneCommit};
 use crate::simulator::world::{Checked, Cluster, Observer, Start};
@@ -38,13 +42,15 @@ pub(super) struct Durability {
     last: u64,
     /// The configuration by which the entry at `last` was committed.
     last_under: Membership,
+    /// True from a write after which too few disks show that entry, until the nodes have been asked.
+    is_in_doubt: bool,
 }
 
 impl Durability {
     /// A checker for a cluster of `nodes` nodes.
     #[cfg(test)]
     pub(super) fn new(nodes: u8) -> Self {
-        Self { held: PerNode::default(), nodes, last: 0, last_under: Membership::default() }
+        Self { held: PerNode::default(), nodes, last: 0, last_under: Membership::default(), is_in_doubt: false }
     }
 
     /// Called when the log on the disk of `node` has changed from the index `first` on. Checks that the last committed
@@ -167,6 +173,20 @@ fn not_durable(index: u64, membership: Membership, holding: NodeSet) -> Box<Find
 }
 
 impl Durability {
+    /// Called when too few disks show the entry at `index`. Counts what the nodes would recover from them.
+    #[cold]
+    fn add_what_starts_recover(&mut self, cluster: &Cluster, adapter: &dyn AnyAdapter, index: u64) {
+        for node in NodeId::all(self.nodes).filter(|_| !cluster.is_searched) {
+            // A start would also find cached writes, which are not durable.
+            if self.held[node] < index
+                && !adapter.disk(node).has_cached_writes()
+                && let Some(copy) = AfterRestart::of(cluster, adapter, node)
+            {
+                self.held[node] = self.held[node].max(copy.held);
+            }
+        }
+    }
+
     /// Checks that the entry which a node has just committed is on a quorum of the disks.
     #[inline(never)]
     fn check_decided_commit(&mut self, cluster: &Cluster, change: &Change) -> Checked {
@@ -183,7 +203,10 @@ impl Durability {
         }
         let has_just_started = before.membership.is_none() && now.membership.is_some();
         if !has_just_started {
-            return self.check_committed(now.commit_index, &under);
+            return self.check_committed(now.commit_index, &under).or_else(|_| {
+                self.add_what_starts_recover(cluster, change.adapter, now.commit_index);
+                self.check_committed(now.commit_index, &under)
+            });
         }
         // A crash may have hidden the step of the commit, and a membership change after it. So any configuration that
         // the node has had may have committed the entry.
@@ -204,10 +227,19 @@ impl Observer for Durability {
 
     #[inline(always)]
     fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Checked {
-        match change.log_from {
-            Some(first) => self.check_disk_changed(node, first, change.disk, &cluster.view.committed),
-            None => Ok(()),
+        if let Some(first) = change.log_from {
+            self.is_in_doubt |= self.check_disk_changed(node, first, change.disk, &cluster.view.committed).is_err();
         }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn write_stored(&mut self, cluster: &Cluster, adapter: &dyn AnyAdapter) -> Checked {
+        if !std::mem::take(&mut self.is_in_doubt) {
+            return Ok(());
+        }
+        self.add_what_starts_recover(cluster, adapter, self.last);
+        check_on_quorum(self.last, self.last_under, self.holders(self.last))
     }
 
     fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {

@@ -100,17 +100,17 @@ fn loses_memory(effect: &Effect) -> bool {
 }
 
 /// What a node would know if it had crashed just now.
-struct AfterRestart {
+pub(super) struct AfterRestart {
     term: u64,
     /// The last index of its log.
     last_index: u64,
     /// The last index up to which its log is the committed one.
-    held: u64,
+    pub(super) held: u64,
 }
 
 impl AfterRestart {
     /// Starts a copy of `node` from its disk, and reads its state. `None` if it does not start, or shows no log.
-    fn of(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> Option<Self> {
+    pub(super) fn of(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> Option<Self> {
         // The run goes on without the copy, so it must use up no random numbers or faults, and show no log lines.
         let _isolation = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
         let setup = cluster.setup(node, Choices::new(0).plan());

@@ -101,6 +101,8 @@ macro_rules! with_facts {
         vote_written(cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked;
         /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
         #[inline(always)] disk_changed(cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Checked;
+        /// Follows `disk_changed` after a write, when the nodes can be reached again.
+        #[inline(always)] write_stored(cluster: &Cluster, adapter: &dyn AnyAdapter) -> Checked;
         /// More of the entries that a node has [committed alone](Change::commits_alone) are durable on its `disk`.
         lone_commit_written(cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked;
         /// A crash has lost the lone commits that were not durable. The committed log now ends at `last`.

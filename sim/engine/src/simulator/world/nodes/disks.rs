@@ -9,7 +9,7 @@ use crate::simulator::context::RunContext;
 use crate::simulator::subject::{AnyAdapter, AnyInput, Handle};
 use crate::simulator::texts::{Caption, Note};
 use crate::simulator::trace::{STALLED_WRITE, Source, What};
-use crate::simulator::world::{Checked, FOR_GOOD, Simulator};
+use crate::simulator::world::{Checked, FOR_GOOD, Observer, Simulator};
 
 impl Simulator {
     // ---- Writes that start and complete ----
@@ -134,7 +134,8 @@ impl Simulator {
     /// Applies a write to the disk of `node`, where it is durable, and reports what has changed.
     #[inline(always)]
     pub(crate) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Checked {
-        self.observe_disk(node, adapter.store(node, write))
+        self.observe_disk(node, adapter.store(node, write))?;
+        self.observer.write_stored(&self.cluster, adapter)
     }
 
     /// Tells `node` that a write is durable although earlier ones are not. `index` is its position among the unfinished
