@@ -13,8 +13,6 @@ const RUN_PPM: u32 = 400_000;
 const IN_A_ROW: (u64, u64) = (1, 4);
 /// So many wrong disks of a run are followed by a crash.
 const WRONG_DISKS: u32 = 3;
-/// A second crash comes within the time of so many writes after the restart.
-const WRITES_OF_REPAIR: u64 = 2;
 
 /// What happens to a write.
 #[derive(Clone, Copy)]
@@ -109,21 +107,4 @@ pub(crate) fn add_crashes_at_wrong_disks<Settings>(plan: &mut Plan<Settings>, cl
             plan.steps.push(Step::new(0, Some(trigger), Fault::new(HostSet::all(1), Effect::Crash, 0)));
         }
     }
-}
-
-/// Lets some crashes at a write or at a wrong disk recur during the first writes after the restart, which may be those
-/// of a repair.
-pub(crate) fn add_crashes_in_repairs<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
-    let (write_ns, mut later) = (plan.disk.write_ns.1, Vec::new());
-    for step in &plan.steps {
-        if let (Some(&trigger), &[first]) = (step.trigger().as_ref(), step.faults())
-            && matches!(trigger.moment, Moment::Writes { .. } | Moment::DiskLooksWrong)
-            && first.effect == Effect::Crash
-            && choice.chance_ppm(500_000)
-        {
-            let after_ns = trigger.after_ns + first.for_ns + choice.within((1, WRITES_OF_REPAIR * write_ns));
-            later.push(Step::new(step.at_ns, Some(Trigger { after_ns, ..trigger }), Fault { for_ns: 0, ..first }));
-        }
-    }
-    plan.steps.extend(later);
 }

@@ -93,17 +93,6 @@ fn entries_that_a_disk_does_not_show_are_durable_if_a_start_recovers_them() {
 }
 
 #[test]
-fn some_crashes_at_a_write_recur_just_after_the_restart() {
-    let crashes_twice = |plan: &&Plan<usize>| {
-        let crashes = plan.steps.iter().filter(|step| step.has(|effect| *effect == Effect::Crash));
-        let mut triggers = crashes.filter_map(Step::trigger);
-        triggers.any(|it| it.moment == Moment::DiskLooksWrong && (1..=2 * plan.disk.write_ns.1).contains(&it.after_ns))
-    };
-    let count = plans(Nemesis::raft()).iter().filter(crashes_twice).count();
-    assert!(count > 100, "{count} of 600 plans");
-}
-
-#[test]
 fn a_leader_that_writes_while_nobody_asks_gets_a_warning() {
     let warnings = |bug: Bug| {
         let scenario = scenario::<Server>(Nemesis::raft(), bug as usize);

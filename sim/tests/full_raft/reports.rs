@@ -42,15 +42,14 @@ fn a_lost_snapshot_or_reply_is_shown_apart_from_the_heartbeats() {
         let has_loss = |report: &String| ["Install", "Ack"].map(|kind| count(report, STOPPED, &["──✗", kind])) == lost;
         let report = (0..20).map(|tenth| report(Bug::SnapshotNeverResent, 10 * tenth)).find(has_loss).expect("a loss");
         assert_eq!(count(&report, STOPPED, &["Install"]), 1, "{report}");
-        // A deposed leader may have lost one.
-        assert_eq!([STOPPED, CYCLE].map(|list| count(&report, list, &["──▶", "Ping"])), [0, 1], "{report}");
+        assert_eq!((count(&report, STOPPED, &["Ping"]), count(&report, CYCLE, &["Ping"])), (0, 1), "{report}");
     }
 }
 
 #[test]
 fn an_endless_exchange_is_shown_once() {
     // This mistake is rare, so the search begins at a seed that shows it.
-    let report = report(Bug::RejectsBelowSnapshot, 7_108);
+    let report = report(Bug::RejectsBelowSnapshot, 6_638);
     for kind in ["Append", "Nack", "Ping", "Pong"] {
         assert_eq!(count(&report, CYCLE, &["──▶", kind, "times)"]), 1, "{kind}: {report}");
     }

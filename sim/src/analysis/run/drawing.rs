@@ -10,8 +10,8 @@ use super::any_scenario::RunSource;
 use super::recipes::Room;
 use crate::nemesis::around_facts::add_faults_around_facts;
 use crate::nemesis::{
-    AimedErrors, AimedWrites, LostSnapshot, add_compound_crashes, add_crashes_at_wrong_disks, add_crashes_in_repairs,
-    add_fault_points, add_first_hold, add_held_tasks, add_last_cut, add_sync_crashes, hasten, services,
+    AimedErrors, AimedWrites, LostSnapshot, add_compound_crashes, add_crashes_at_wrong_disks, add_fault_points,
+    add_first_hold, add_held_tasks, add_last_cut, add_sync_crashes, hasten, services,
     shrink_knobs_of_first_fault_points, spread, vary_held_tasks,
 };
 use sim_engine::base::{Choice, Choices, HostSet, IS_HERMETIC};
@@ -141,7 +141,6 @@ impl RunSource {
             .add_to(plan, choice);
         if self.is_raft && self.subject.stores_votes() {
             add_crashes_at_wrong_disks(plan, &self.faults, choice);
-            add_crashes_in_repairs(plan, choice);
         }
     }
 
