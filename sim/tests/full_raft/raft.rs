@@ -753,7 +753,7 @@ impl<M: Machine> Raft<M> {
         self.store.save(&save);
         let last = self.store.last().1;
         (self.config_index, self.config) = self.config_at(last);
-        self.saving.push_back((!matches!(save, Save::Hard(..) | Save::RenameLog)).then_some(last));
+        self.saving.push_back((!matches!(save, Save::Hard(..))).then_some(last + self.store.renamed.len() as u64));
         self.effects.push(Effect::Save(save));
     }
 
