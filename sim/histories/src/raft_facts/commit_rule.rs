@@ -48,7 +48,7 @@ impl Holdings {
     }
 }
 
-/// The lowest index at which any server has appended an entry of each term. Its leader had no older entry from there on.
+/// For each term, the lowest index of an appended entry. Its leader had no older entry from there on.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TermStarts(BTreeMap<u64, u64>);
 
