@@ -170,25 +170,20 @@ fn three_bugs_of_a_raft_show_in_its_facts() {
     if !sim_exec::is_available() {
         return;
     }
-    let checkers = |bug: &str, seeds: usize| {
+    let found = |bug: &str, seeds: u64| {
         let text = fs::read_to_string("../../tests/three-ways/cluster.toml")
             .expect("it exists")
             .replace(" none\"", &format!(" {bug}\""));
         fs::create_dir_all(folder()).and_then(|()| fs::write(folder().join("three-ways.toml"), text)).expect("a file");
         let scenario = sim_exec::scenario(folder().join("three-ways.toml")).expect("it is valid");
-        let light = (0..).filter(|seed| scenario.plan(*seed).bursts.is_empty()).take(seeds);
-        Vec::from_iter(light)
+        let light = (0..).filter(|seed| scenario.plan(*seed).bursts.is_empty()).take(seeds as usize);
+        light
             .into_iter()
-            .filter_map(move |seed| sim::run_seed(&scenario, seed).expect("the plan is valid").failure)
+            .find_map(|seed| sim::run_seed(&scenario, seed).expect("the plan is valid").failure)
             .map(|it| it.checker)
     };
-    assert_eq!(checkers("none", 2).next(), None);
-    // In some runs, the harm of a bug shows before its own rule can be checked.
-    for (bug, rule) in [
-        ("ComparesTerms", "election_restriction"),
-        ("TruncatesAfterAppend", "promises"),
-        ("CommitsEarlierTerms", "commit_rule"),
-    ] {
-        assert!(checkers(bug, 50).any(|checker| checker == rule), "{bug}");
-    }
+    assert_eq!(found("none", 2), None);
+    assert_eq!(found("ComparesTerms", 50).as_deref(), Some("election_restriction"));
+    assert_eq!(found("TruncatesAfterAppend", 50).as_deref(), Some("promises"));
+    assert_eq!(found("CommitsEarlierTerms", 50).as_deref(), Some("commit_rule"));
 }

@@ -1,8 +1,11 @@
 //! A leader commits by counting replicas only entries of its own term (§5.4.2, Figure 8).
 //!
 //! A leader may state each index of one advance of its commit index. So an advance is judged by its last line, once the
-//! leader has stated something else. Two kinds of entries are exempt, and only all lines can rule them out: one that
-//! was committed in an earlier term, and one that all servers have.
+//! leader has stated something else. In the simulator, it fails at once if no quorum has acknowledged an entry of the
+//! leader's term, since no further line can then complete it.
+//!
+//! Two kinds of entries are exempt, and only all lines can rule them out: one that was committed in an earlier term,
+//! and one that all servers have.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,7 +94,11 @@ impl Ordered {
         results.counts.commits_of_leaders += 1;
         let advance = Advance { server: line.server, term, index, entry_term, quote: Arc::clone(line.quote) };
         let is_open = entry_term < term && (lines == Lines::All || !self.is_excused(&advance));
-        if let Some(server) = self.servers.get_mut(&line.server) {
+        let inherited = self.servers.get(&line.server).and_then(|server| server.process.leads.as_ref()?.inherited);
+        let first_own = index.max(inherited.unwrap_or(0)).saturating_add(1);
+        if is_open && lines == Lines::Timely && self.cannot_commit(line, (term, first_own)) {
+            advance.fail(results);
+        } else if let Some(server) = self.servers.get_mut(&line.server) {
             server.process.advance = is_open.then_some(advance);
         }
     }

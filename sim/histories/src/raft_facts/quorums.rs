@@ -116,29 +116,41 @@ impl Ordered {
         let is_stated = if index.is_some() { self.roster.has_acknowledgements } else { self.roster.knows_votes };
         let is_learned = index.is_some_and(|index| self.commits.has_before(term, index));
         let Some(latest) = members.first().filter(|_| is_stated && !is_learned) else { return false };
-        let supporters = |members: &Configuration, has_leader: bool| -> HostSet {
-            let supports = |server| match self.servers.get(&server) {
-                _ if server == claim.server => has_leader,
-                known => known.is_none_or(|known| known.support.gives(claim)),
-            };
-            members.voters.all().iter().filter(|place| self.roster.server_at(*place).is_none_or(supports)).collect()
-        };
         if latest.voters.all().iter().all(|place| self.roster.server_at(place).is_some()) {
             let counts = &mut results.counts;
             *if index.is_some() { &mut counts.counted_commits } else { &mut counts.counted_elections } += 1;
         }
-        let has_quorum = |has_leader| members.iter().any(|it| it.voters.is_quorum(supporters(it, has_leader)));
-        if has_quorum(true) {
-            return !has_quorum(false) && members.iter().all(|it| it.voters.all().len() > 1);
+        if self.has_quorum(claim, true) {
+            return !self.has_quorum(claim, false) && members.iter().all(|it| it.voters.all().len() > 1);
         }
         results.add([&latest.quote, quote], None, &|_, node| {
             let (voters, membership) =
-                (self.roster.shown(supporters(latest, true)), self.roster.shown_voters(latest.voters));
+                (self.roster.shown(self.supporters(claim, latest, true)), self.roster.shown_voters(latest.voters));
             match index {
                 Some(index) => Finding::TooFewAcknowledgements { node, term, index, holders: voters, membership },
                 None => Finding::TooFewVotesByName { node, term, voters, membership },
             }
         });
         false
+    }
+
+    /// True if it is known that no quorum has acknowledged `index` to the leader of `term` so far.
+    pub(super) fn cannot_commit(&self, line: Line<'_>, (term, index): (u64, u64)) -> bool {
+        let known = self.servers.get(&line.server).into_iter().flat_map(|server| &server.process.members);
+        let members = known.flatten().cloned().collect();
+        let claim = Claim { server: line.server, term, index: Some(index), members, quote: Arc::clone(line.quote) };
+        self.roster.has_acknowledgements && !claim.members.is_empty() && !self.has_quorum(&claim, true)
+    }
+
+    fn has_quorum(&self, claim: &Claim, has_leader: bool) -> bool {
+        claim.members.iter().any(|members| members.voters.is_quorum(self.supporters(claim, members, has_leader)))
+    }
+
+    fn supporters(&self, claim: &Claim, members: &Configuration, has_leader: bool) -> HostSet {
+        let supports = |server| match self.servers.get(&server) {
+            _ if server == claim.server => has_leader,
+            known => known.is_none_or(|known| known.support.gives(claim)),
+        };
+        members.voters.all().iter().filter(|place| self.roster.server_at(*place).is_none_or(supports)).collect()
     }
 }

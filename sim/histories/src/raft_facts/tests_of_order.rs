@@ -64,6 +64,17 @@ fn each_rule_fails_once_enough_is_known_of_the_lines() {
         ),
         // These need the moment of each line.
         (Timely, "CLUSTER; 3 leader term=3; 2 voted term=3 for=c", "votes only from {c}"),
+        (
+            Timely,
+            "CLUSTER; 2 acknowledged index=1 in_term=2; 1 committed index=1 term=1 in_term=2; 1 crashes",
+            "by counting replicas",
+        ),
+        (
+            Timely,
+            "CLUSTER; 1 appended index=2 term=2; 2 acknowledged index=1 in_term=2; 1 committed index=1 term=1 in_term=2; \
+             2 acknowledged index=2 in_term=2; 1 committed index=2 term=2 in_term=2",
+            "by counting replicas",
+        ),
         (Timely, "CLUSTER; COMMITTED; 1 started term=2 last_index=1", "n1 has counted towards the quorum for entry 2"),
     ] {
         for known in [Any, InOrder, All, Timely] {
@@ -99,6 +110,7 @@ fn what_a_correct_server_may_print_passes() {
         "CLUSTER; 2 acknowledged index=2 in_term=2; 1 committed index=1 term=1 in_term=2; \
          1 applied index=1; 1 committed index=2 term=2 in_term=2; 1 appended index=3 term=2",
         "CLUSTER; 1 committed index=1 term=1 in_term=2; 1 crashes; 1 follower term=2",
+        "CLUSTER; 2 acknowledged index=2 in_term=2; 1 committed index=1 term=1 in_term=2; 1 crashes",
         "CLUSTER; 3 committed index=1 term=1 in_term=1; 1 committed index=1 term=1 in_term=2; 1 follower term=3",
         "CLUSTER; 2 appended index=1 term=1; 3 appended index=1 term=1; 1 committed index=1 term=1 in_term=2; \
          1 follower term=3",
