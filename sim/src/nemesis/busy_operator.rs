@@ -4,10 +4,14 @@
 //! late apply. The usual operations are timeouts apart, and many find no leader. A plan with a busy operator also has
 //! fewer faults, small knobs, and fault points that fire as an operation begins.
 
+use super::allows;
 use super::fault_points::draw_calls;
 use super::operations::{draw_change, next_voters};
 use sim_engine::base::{Choice, HostSet, NodeId, NodeSet};
-use sim_engine::model::plan::{Effect, Fault, MAX_PLANNED, Operation, Plan, Step, TimedOperation};
+use sim_engine::model::plan::short_plan::ISOLATION;
+use sim_engine::model::plan::{
+    Aim, Effect, FactKind, Fault, FaultClass, MAX_PLANNED, Moment, Operation, Plan, Step, TimedOperation, Trigger,
+};
 
 /// The range of a plan's longest gap between two operations, as divisors of the longest election timeout: from 1/64 to
 /// 1/4 of it.
@@ -21,6 +25,40 @@ const FAULT_POINTS_PPM: u32 = 300_000;
 /// The chance that a requested configuration with fewer than three voters gets further ones, in ppm. With few voters,
 /// all of them are soon down.
 const REFILL_PPM: u32 = 700_000;
+/// The time from one fault that waits for a membership change to the next, in election timeouts.
+const AIMED_APART: usize = 4;
+/// Such faults come in the first so many election timeouts.
+const MAX_TIMEOUTS: u64 = 200;
+
+fn drop_most_faults<S>(plan: &mut Plan<S>, choice: &mut Choice) {
+    // Steps at time 0 stay, because fault points at time 0 may decide which knobs are small.
+    plan.retain_steps(&mut |step| step.at_ns == 0 || choice.chance_ppm(KEPT_FAULTS_PPM));
+}
+
+/// For a `Test`, whose operator is a host and not a part of the plan. Under the usual faults, few of its changes find a
+/// leader. So this drops most faults, and adds some that wait until a server states other members.
+pub(crate) fn aim_at_changes<S>(plan: &mut Plan<S>, classes: &[FaultClass], timeout_ns: u64, choice: &mut Choice) {
+    drop_most_faults(plan, choice);
+    let fixed = choice.fixed;
+    let is_on = |class| allows(classes, fixed, class) && allows(classes, fixed, FaultClass::Ambush);
+    let faults = [
+        // The change may be lost with its leader.
+        (FaultClass::Isolation, ISOLATION, Aim::There, 3 * timeout_ns),
+        // The next change meets one that is not committed.
+        (FaultClass::DiskStall, Effect::StallDisk, Aim::Followers, 4 * timeout_ns),
+        // The server must remember the change.
+        (FaultClass::Crash, Effect::Crash, Aim::There, timeout_ns / 4),
+    ];
+    let faults = Vec::from_iter(faults.into_iter().filter(|(class, ..)| is_on(*class)));
+    let timeouts = if faults.is_empty() { 0 } else { (plan.duration_ns / timeout_ns).min(MAX_TIMEOUTS) };
+    for timeout in (0..timeouts).step_by(AIMED_APART).skip(1) {
+        let (_, effect, aim, longest_ns) = *choice.pick(&faults);
+        let after_ns = if effect == Effect::Crash { choice.within((0, longest_ns)) } else { 0 };
+        let trigger = Trigger { after_ns, ..Trigger::new(Moment::States { fact: FactKind::Members }, aim) };
+        let fault = Fault::new(HostSet::all(1), effect, choice.within((longest_ns / 2, longest_ns)));
+        plan.steps.push(Step::new(timeout * timeout_ns, Some(trigger), fault));
+    }
+}
 
 /// Replaces the operations of `plan` by many more of the same classes. `timeout_ns` is the longest election timeout.
 pub(crate) fn add_busy_operator<S>(plan: &mut Plan<S>, timeout_ns: u64, has_fault_points: bool, choice: &mut Choice) {
@@ -30,8 +68,7 @@ pub(crate) fn add_busy_operator<S>(plan: &mut Plan<S>, timeout_ns: u64, has_faul
         (true, _) => *choice.pick(&TRANSFERS_PPM),
         _ => 1_000_000,
     };
-    // Steps at time 0 stay, because fault points at time 0 may decide which knobs are small.
-    plan.retain_steps(&mut |step| step.at_ns == 0 || choice.chance_ppm(KEPT_FAULTS_PPM));
+    drop_most_faults(plan, choice);
     if has_fault_points {
         let groups = choice.below(u64::MAX) | choice.below(u64::MAX);
         plan.small_knobs |= groups;

@@ -28,7 +28,7 @@ mod surroundings;
 
 pub(crate) use aimed_errors::AimedErrors;
 pub(crate) use aimed_writes::{AimedWrites, add_crashes_at_wrong_disks};
-pub(crate) use busy_operator::add_busy_operator;
+pub(crate) use busy_operator::{add_busy_operator, aim_at_changes};
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
 pub(crate) use fault_points::{add_fault_points, shrink_knobs_of_first_fault_points};
 use faults::{Draw, draw_faults, is_frequent};

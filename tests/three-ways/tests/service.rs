@@ -5,6 +5,7 @@ mod server;
 
 use std::io;
 
+use sim::plan::Recipe;
 use sim::script::{Change, host_count};
 use sim::{Nemesis, Test, fs, net};
 use three_ways::{Bug, LONGEST_TIMEOUT};
@@ -88,6 +89,17 @@ fn three_bugs_are_found() {
     let found = bugs.map(|bug| cluster(Some(bug)).expect_failure(1_000).checker);
     assert_eq!(found[1..], ["election_restriction", "commit_rule"]);
     assert!(["promises", "monotonic_term"].contains(&found[0].as_str()), "{found:?}");
+}
+
+#[test]
+fn the_operator_gets_changes_through_and_so_finds_their_bugs() {
+    let bugs = [Bug::RemovedLeaderCounts, Bug::ChangesDuringChange, Bug::RestartsWithOldMembers];
+    let checkers = bugs.map(|bug| {
+        let scenario = cluster(Some(bug)).scenario("changes");
+        let mut busy = (0..).filter(|seed| scenario.plan(*seed).recipe == Some(Recipe::BusyOperator)).take(10);
+        busy.find_map(|seed| sim::run_seed(&scenario, seed).expect("the plan is valid").failure).map(|it| it.checker)
+    });
+    assert_eq!(checkers, ["durability", "membership", "membership"].map(|name| Some(name.to_owned())));
 }
 
 #[test]

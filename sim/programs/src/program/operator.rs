@@ -31,6 +31,8 @@ struct Operator<'a> {
     /// The voters that it has asked for, and those of them that have certainly joined.
     wanted: Vec<u8>,
     certain: Vec<u8>,
+    /// The hosts for which a removal has failed. It may still take effect at any time.
+    endangered: Vec<u8>,
 }
 
 impl Operator<'_> {
@@ -52,15 +54,26 @@ impl Operator<'_> {
 
     /// Never returns.
     async fn change_at_random(&mut self, hosts: u8) {
+        let mut failed = Vec::new();
         loop {
             // A change right after one that has failed may meet that one, or a leader that has just won.
             let longest_ns = self.timeout.as_nanos() as u64 * [0, 1, 4][self.node.random(0..3) as usize];
             self.node.sleep(self.timeout / 16 + Duration::from_nanos(self.node.random(0..longest_ns + 1))).await;
-            let host = self.node.random(1..u64::from(hosts) + 1) as u8;
-            let is_certain = self.certain.contains(&host);
-            let is_needed = is_certain && self.certain.len() <= FEWEST_VOTERS;
-            if !is_needed {
-                _ = self.ask(host, !is_certain).await;
+            let may_change = |host: &u8| !self.certain.contains(host) || self.certain.len() > FEWEST_VOTERS;
+            let possible = Vec::from_iter((1..=hosts).filter(may_change));
+            let Some(&host) = possible.get(self.node.random(0..possible.len().max(1) as u64) as usize) else {
+                continue;
+            };
+            // After a failed call, either change may be the one that changes something.
+            let joins = match failed.contains(&host) {
+                true => self.node.random(0..2) == 0,
+                false => !self.certain.contains(&host),
+            };
+            let has_failed = self.ask(host, joins).await.is_err();
+            failed.retain(|other| *other != host);
+            failed.extend(has_failed.then_some(host));
+            if has_failed && !joins && !self.endangered.contains(&host) {
+                self.endangered.push(host);
             }
         }
     }
@@ -69,8 +82,8 @@ impl Operator<'_> {
 /// Changes the members among the hosts of `role` until the faults end, and then adds all of them.
 pub(super) async fn operate(node: &Node<System>, role: &str, change: &dyn Start<Change>, timeout: Duration) {
     let hosts = host_count(role);
-    let mut operator =
-        Operator { node, change, timeout, wanted: (1..=hosts).collect(), certain: (1..=hosts).collect() };
+    let all = Vec::from_iter(1..=hosts);
+    let mut operator = Operator { node, change, timeout, wanted: all.clone(), certain: all, endangered: Vec::new() };
     node.show(|shown| shown.0 = Some("it has not added all servers yet".to_owned()));
     {
         let (mut faults_end, mut changes) = (pin!(may_go_on()), pin!(operator.change_at_random(hosts)));
@@ -82,11 +95,17 @@ pub(super) async fn operate(node: &Node<System>, role: &str, change: &dyn Start<
     }
     // Those that are certain come last: a removal that has timed out may still take effect.
     let (certain, others): (Vec<u8>, Vec<u8>) = (1..=hosts).partition(|host| operator.certain.contains(host));
-    for host in others.into_iter().chain(certain) {
-        while let Err(problem) = operator.ask(host, true).await {
-            node.show(|shown| shown.0 = Some(problem));
-            node.sleep(timeout / 4).await;
+    let (mut due, mut pause) = ([others, certain].concat(), timeout);
+    while !due.is_empty() {
+        for host in due {
+            while let Err(problem) = operator.ask(host, true).await {
+                node.show(|shown| shown.0 = Some(problem));
+                node.sleep(timeout / 4).await;
+            }
         }
+        node.show(|shown| shown.0 = None);
+        node.sleep(pause).await;
+        // A lost request is sent again after ever longer pauses too.
+        (due, pause) = (operator.endangered.clone(), 2 * pause);
     }
-    node.show(|shown| shown.0 = None);
 }

@@ -3,7 +3,9 @@
 use super::any_scenario::RunSource;
 use crate::nemesis::lost_disks::LostDisks;
 use crate::nemesis::short_plans::ShortPlans;
-use crate::nemesis::{add_busy_operator, lengthen, make_burst_run, make_long_absence, make_race_run, services};
+use crate::nemesis::{
+    add_busy_operator, aim_at_changes, lengthen, make_burst_run, make_long_absence, make_race_run, services,
+};
 use sim_engine::base::{Choice, NodeSet};
 use sim_engine::model::plan::{Clients, FaultClass, Recipe};
 use sim_engine::simulator::subject::AnyPlan;
@@ -29,7 +31,7 @@ struct Row {
 }
 
 /// `docs/checkers.md` has this table for users.
-const TABLE: [Row; 8] = [
+const TABLE: [Row; 9] = [
     Row { recipe: Recipe::Swarm, weight: 1_000, room: Room::ForAll, suits: |_, _| true, apply: |_, _, _| {} },
     Row {
         recipe: Recipe::ShortPlans,
@@ -54,6 +56,16 @@ const TABLE: [Row; 8] = [
         apply: |source, plan, choice| {
             add_busy_operator(plan, source.timeouts_ns(plan).1, source.has_fault_points == Some(true), choice);
         },
+    },
+    Row {
+        recipe: Recipe::BusyOperator,
+        weight: 1_000,
+        // Crashes around all facts and writes would leave no leader in office for long enough.
+        room: Room::InsideProcesses,
+        suits: |source, plan| {
+            source.tempo_ns().is_some() && source.subject.options.has_busy_operator && plan.settings.layout().is_some()
+        },
+        apply: |source, plan, choice| aim_at_changes(plan, &source.faults, source.timeouts_ns(plan).1, choice),
     },
     Row {
         recipe: Recipe::LongAbsence,

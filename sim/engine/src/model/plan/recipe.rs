@@ -17,8 +17,11 @@ pub enum Recipe {
     /// features at once, such as a membership change during a snapshot transfer.
     ///
     /// These runs have fewer faults, so that they mostly have a leader. Each knob is small in three of four such runs,
-    /// and calls of `buggify` return true as the operator's requests begin. Only tests with `sim::raft` have these
-    /// runs, and property tests do not.
+    /// and calls of `buggify` return true as the operator's requests begin. Only tests with `sim::raft` or with
+    /// the operator of a `Test` have these runs, and property tests do not.
+    ///
+    /// The operator of a `Test` asks as often as in other runs. Some faults wait for the fact `members`. They crash or
+    /// isolate the server that has stated it, or stall the disks of the followers.
     BusyOperator,
     /// A follower misses thousands of entries.
     LongAbsence,

@@ -224,7 +224,8 @@ impl Test {
     ///
     /// While the faults last, it asks at random times to remove a server or to add it again, and leaves at least two.
     /// Then it adds each server, which must succeed before the recovery deadline. `change` must return `Ok` once the
-    /// [`Change`] is committed, or was made before. An error means that the outcome is unknown.
+    /// [`Change`] is committed, or was made before. An error means that the outcome is unknown. A removal that has
+    /// failed may still take effect later, so the operator keeps adding that server, at growing intervals.
     ///
     /// ```
     /// # async fn serve(_: u8) -> std::io::Result<()> { Ok(()) }
@@ -243,6 +244,7 @@ impl Test {
     ) -> Self {
         let change = Arc::new(async move |asked| change(asked).await.map_err(Error::of_host));
         let code = Code::Operator(change, self.role(role).name.clone(), Duration::ZERO);
+        self.options.has_busy_operator = true;
         self.with_role(OPERATOR, vec![(OPERATOR.to_owned(), code)])
     }
 
