@@ -82,8 +82,7 @@ fn a_crash_between_those_writes_fails_a_classic_unless_the_start_repairs_the_log
 #[test]
 fn entries_that_a_disk_does_not_show_are_durable_if_a_start_recovers_them() {
     let [ignores, recovers] = [Bug::IgnoresRenamedLog, Bug::RecoversRenamedLog].map(|bug| {
-        // That checker believes the disk.
-        let scenario = scenario::<Server>(Nemesis::raft(), bug as usize).without(&["promises"]);
+        let scenario = scenario::<Server>(Nemesis::raft(), bug as usize);
         move |seed| run_seed(&scenario, seed).expect("a plan").failure.map(|failure| failure.checker)
     });
     let mut seeds = (0..300).filter(|seed| ignores(*seed).as_deref() == Some("durability"));

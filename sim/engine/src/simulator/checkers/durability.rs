@@ -13,7 +13,7 @@
 //! Between two writes, a disk may hold an entry where its log does not show it, as in a snapshot that is not renamed
 //! yet. So before the checker fails a run, it starts copies of the nodes from their disks, and asks those.
 
-use super::restarts::AfterRestart;
+use super::restarts::{AfterRestart, start_shows_what_is_durable};
 use super::{Definition, Part};
 use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::model::findings::Finding;
@@ -42,7 +42,7 @@ pub(super) struct Durability {
     last: u64,
     /// The configuration by which the entry at `last` was committed.
     last_under: Membership,
-    /// True from a write after which too few disks show that entry, until the nodes have been asked.
+    /// True from a change after which too few disks show that entry, until the nodes have been asked.
     is_in_doubt: bool,
 }
 
@@ -176,10 +176,9 @@ impl Durability {
     /// Called when too few disks show the entry at `index`. Counts what the nodes would recover from them.
     #[cold]
     fn add_what_starts_recover(&mut self, cluster: &Cluster, adapter: &dyn AnyAdapter, index: u64) {
-        for node in NodeId::all(self.nodes).filter(|_| !cluster.is_searched) {
-            // A start would also find cached writes, which are not durable.
+        for node in NodeId::all(self.nodes) {
             if self.held[node] < index
-                && !adapter.disk(node).has_cached_writes()
+                && start_shows_what_is_durable(cluster, adapter, node)
                 && let Some(copy) = AfterRestart::of(cluster, adapter, node)
             {
                 self.held[node] = self.held[node].max(copy.held);
@@ -203,10 +202,7 @@ impl Durability {
         }
         let has_just_started = before.membership.is_none() && now.membership.is_some();
         if !has_just_started {
-            return self.check_committed(now.commit_index, &under).or_else(|_| {
-                self.add_what_starts_recover(cluster, change.adapter, now.commit_index);
-                self.check_committed(now.commit_index, &under)
-            });
+            return self.check_recoverable(cluster, change, &under);
         }
         // A crash may have hidden the step of the commit, and a membership change after it. So any configuration that
         // the node has had may have committed the entry.
@@ -215,7 +211,17 @@ impl Durability {
         let mut under = vec![latest];
         under.extend(logged);
         under.extend(configurations.base(change.node));
-        self.check_committed(now.commit_index, &under)
+        self.check_recoverable(cluster, change, &under)
+    }
+
+    /// Like [`check_committed`](Self::check_committed), but also counts what starts would recover.
+    #[inline(always)]
+    fn check_recoverable(&mut self, cluster: &Cluster, change: &Change, under: &[Membership]) -> Checked {
+        let index = change.now.commit_index;
+        self.check_committed(index, under).or_else(|_| {
+            self.add_what_starts_recover(cluster, change.adapter, index);
+            self.check_committed(index, under)
+        })
     }
 }
 
@@ -234,7 +240,7 @@ impl Observer for Durability {
     }
 
     #[inline(always)]
-    fn write_stored(&mut self, cluster: &Cluster, adapter: &dyn AnyAdapter) -> Checked {
+    fn after_disk_changed(&mut self, cluster: &Cluster, adapter: &dyn AnyAdapter) -> Checked {
         if !std::mem::take(&mut self.is_in_doubt) {
             return Ok(());
         }

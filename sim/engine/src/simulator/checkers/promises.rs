@@ -3,12 +3,16 @@
 //!
 //! A candidate may ask for votes while it writes its term, or while it writes its last entry, but not both. After a
 //! crash it could campaign in the same term with a shorter log, and count the votes that the longer one has won.
+//!
+//! Between two writes, a disk may hold more than it shows. So before a broken promise fails a run, a copy of the node
+//! is started from its disk. The promise is kept if the copy has what was promised.
 
+use super::restarts::{ask_copy, start_shows_what_is_durable};
 use super::{Definition, Part};
 use crate::base::NodeId;
 use crate::model::findings::Finding;
 use crate::simulator::subject::{
-    AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskState, LogEntry, Promise, TermAndVote,
+    AnyAdapter, AnyDisk, AnyNode, Candidacy, Claim, DiskState, LogEntry, Observation, Promise, TermAndVote,
 };
 use crate::simulator::world::{Checked, Cluster, Observer};
 
@@ -24,8 +28,10 @@ pub(super) const DEFINITIONS: &[Definition] = &[Definition::new(
 .uses(&[Part::Disks])
 .needs_all_entries()];
 
-/// Checks that a crash cannot take back what `node` has promised in a message. `disk` is its disk when it sent the
-/// message. For an acknowledgement, `entry` is the entry that the node's log has in memory at the acknowledged index,
+/// Checks that a crash cannot take back what `node` has promised in a message. `state` and `entry_at` show its disk
+/// when it sent the message.
+///
+/// For an acknowledgement, `entry` is the entry that the node's log has in memory at the acknowledged index,
 /// and `term_now` is the node's term in memory. `latest_led` is the latest term that is known to have had a leader.
 ///
 /// # Errors
@@ -36,9 +42,9 @@ pub(super) fn check_promise(
     promise: Promise,
     entry: Option<LogEntry>,
     (term_now, latest_led): (u64, u64),
-    disk: &dyn AnyDisk,
+    (state, entry_at): (DiskState, impl Fn(u64) -> Option<LogEntry>),
 ) -> Checked {
-    let DiskState { term_and_vote, last_index, snapshot_index } = disk.state();
+    let DiskState { term_and_vote, last_index, snapshot_index } = state;
     let Some(durable) = term_and_vote else { return Ok(()) };
     match promise {
         Promise::Vote { term, candidate } => {
@@ -57,14 +63,14 @@ pub(super) fn check_promise(
             };
             let is_acknowledged = |held: LogEntry| is_superseded || Some(held) == entry;
             // By Log Matching, the entry at `index` implies all entries before it. So does a snapshot.
-            let is_held = index <= snapshot_index || disk.entry(index).is_some_and(is_acknowledged);
+            let is_held = index <= snapshot_index || entry_at(index).is_some_and(is_acknowledged);
             // Once the disk is in a later term too, it may have followed that leader and lack the entry. That does no
             // harm: if the entry were committed, that leader would have it.
             let follows_later_leader = durable.term > term && is_superseded;
             if (durable.term >= term && is_held) || follows_later_leader {
                 return Ok(());
             }
-            let held = if index > snapshot_index && entry.is_some() { disk.entry(index) } else { None };
+            let held = if index > snapshot_index && entry.is_some() { entry_at(index) } else { None };
             let disk = match held.filter(|held| !is_acknowledged(*held)) {
                 Some(held) => {
                     Finding::DiskHasOtherEntry { durable: durable.term, last: last_index, index, held: held.term }
@@ -74,6 +80,28 @@ pub(super) fn check_promise(
             Err(Finding::AcknowledgedNotDurable { node, index, term, disk: disk.boxed() }.boxed())
         }
     }
+}
+
+/// Checks a promise against the disk of `node`, and if that fails, against what a start recovers from it.
+#[inline(always)]
+fn check_kept(
+    (cluster, adapter): (&Cluster, &dyn AnyAdapter),
+    node: NodeId,
+    promise: Promise,
+    entry: Option<LogEntry>,
+    term_now: u64,
+) -> Checked {
+    let (disk, terms) = (adapter.disk(node), (term_now, cluster.view.latest_led));
+    check_promise(node, promise, entry, terms, (disk.state(), |index| disk.entry(index))).or_else(|broken| {
+        let keeps = |copy: &mut dyn AnyNode| {
+            let Observation { term_and_vote, last_index, snapshot_index, .. } = copy.observe()?;
+            let state = DiskState { term_and_vote: Some(term_and_vote), last_index, snapshot_index };
+            check_promise(node, promise, entry, terms, (state, |index| copy.log_entry(index))).ok()
+        };
+        let is_recovered =
+            start_shows_what_is_durable(cluster, adapter, node) && ask_copy(cluster, adapter, node, &keeps).is_some();
+        if is_recovered { Ok(()) } else { Err(broken) }
+    })
 }
 
 /// The checker. It remembers nothing.
@@ -89,7 +117,7 @@ impl Observer for Checker {
         term: u64,
         index: u64,
         subject: &dyn AnyNode,
-        disk: &dyn AnyDisk,
+        adapter: &dyn AnyAdapter,
     ) -> Checked {
         // If a snapshot has replaced the entry in memory, the disk may still hold it. It is the committed one.
         let entry = match index {
@@ -100,7 +128,7 @@ impl Observer for Checker {
         // The view does not have the result of this step yet. If the step has written a later term, the disk shows it.
         let view = &cluster.view.nodes[node];
         let term_now = view.seen.term_and_vote.term.max(view.durable.term);
-        check_promise(node, promise, entry, (term_now, cluster.view.latest_led), disk)
+        check_kept((cluster, adapter), node, promise, entry, term_now)
     }
 
     fn asks_for_votes(&mut self, node: NodeId, candidacy: Candidacy, disk: &dyn AnyDisk) -> Checked {
@@ -118,6 +146,6 @@ impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(promise) = claim else { return Ok(()) };
         let term_now = cluster.seen(node).term_and_vote.term;
-        check_promise(node, promise, None, (term_now, cluster.view.latest_led), adapter.disk(node))
+        check_kept((cluster, adapter), node, promise, None, term_now)
     }
 }

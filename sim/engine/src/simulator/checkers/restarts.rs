@@ -99,6 +99,28 @@ fn loses_memory(effect: &Effect) -> bool {
     matches!(effect, Effect::Crash | Effect::CrashTogether { .. } | Effect::Kill)
 }
 
+/// False if a start would also find cached writes, or if the run is a search, which cannot start copies.
+pub(super) fn start_shows_what_is_durable(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
+    !cluster.is_searched && !adapter.disk(node).has_cached_writes()
+}
+
+/// Starts a copy of `node` from its disk, and passes it to `ask`. `None` if it does not start.
+pub(super) fn ask_copy<T>(
+    cluster: &Cluster,
+    adapter: &dyn AnyAdapter,
+    node: NodeId,
+    ask: &dyn Fn(&mut dyn AnyNode) -> Option<T>,
+) -> Option<T> {
+    // The run goes on without the copy, so it must use up no random numbers or faults, and show no log lines.
+    let _isolation = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
+    let setup = cluster.setup(node, Choices::new(0).plan());
+    let mut copy = Some(adapter.start_copy(setup).ok()?);
+    let answer = copy.as_deref_mut().and_then(|copy| ask(copy));
+    // Drop the copy here, so that a panic in its destructor does not end the run.
+    ignore_panic(&mut || copy = None);
+    answer
+}
+
 /// What a node would know if it had crashed just now.
 pub(super) struct AfterRestart {
     term: u64,
@@ -111,14 +133,7 @@ pub(super) struct AfterRestart {
 impl AfterRestart {
     /// Starts a copy of `node` from its disk, and reads its state. `None` if it does not start, or shows no log.
     pub(super) fn of(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> Option<Self> {
-        // The run goes on without the copy, so it must use up no random numbers or faults, and show no log lines.
-        let _isolation = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
-        let setup = cluster.setup(node, Choices::new(0).plan());
-        let mut copy = Some(adapter.start_copy(setup).ok()?);
-        let known = copy.as_deref_mut().and_then(|copy| Self::read_from(cluster, copy));
-        // Drop the copy here, so that a panic in its destructor does not end the run.
-        ignore_panic(&mut || copy = None);
-        known
+        ask_copy(cluster, adapter, node, &|copy| Self::read_from(cluster, copy))
     }
 
     /// Compares the log of `copy` with the committed log. `None` if it shows no state.

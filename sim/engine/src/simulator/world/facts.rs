@@ -45,7 +45,7 @@ macro_rules! with_facts {
         /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the
         /// node's next write completes.
         #[inline(always)]
-        acknowledged(cluster: &Cluster, node: NodeId, term: u64, index: u64, subject: &dyn AnyNode, disk: &dyn AnyDisk) -> Checked;
+        acknowledged(cluster: &Cluster, node: NodeId, term: u64, index: u64, subject: &dyn AnyNode, adapter: &dyn AnyAdapter) -> Checked;
         /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's
         /// next write completes.
         claimed(cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked;
@@ -101,8 +101,8 @@ macro_rules! with_facts {
         vote_written(cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked;
         /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
         #[inline(always)] disk_changed(cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Checked;
-        /// Follows `disk_changed` after a write, when the nodes can be reached again.
-        #[inline(always)] write_stored(cluster: &Cluster, adapter: &dyn AnyAdapter) -> Checked;
+        /// Follows `disk_changed`, when the nodes can be reached again.
+        #[inline(always)] after_disk_changed(cluster: &Cluster, adapter: &dyn AnyAdapter) -> Checked;
         /// More of the entries that a node has [committed alone](Change::commits_alone) are durable on its `disk`.
         lone_commit_written(cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked;
         /// A crash has lost the lone commits that were not durable. The committed log now ends at `last`.

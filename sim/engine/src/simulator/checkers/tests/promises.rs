@@ -6,7 +6,7 @@ use super::{N1, N2, N3, assert_rejected};
 use crate::base::NodeId;
 use crate::model::findings::{Checked, Finding};
 use crate::simulator::checkers::promises::check_promise;
-use crate::simulator::subject::{LogEntry, Promise};
+use crate::simulator::subject::{AnyDisk, LogEntry, Promise};
 
 const NAME: &str = "promises";
 
@@ -27,7 +27,7 @@ fn acknowledged(promise: Promise, memory: &[u64], disk: &PaperDisk) -> Checked {
 
 /// `node` sends `promise` while its memory has `entry` and `term_now`. No leader of any term is known.
 fn made(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64, disk: &PaperDisk) -> Checked {
-    check_promise(node, promise, entry, (term_now, 0), disk)
+    check_promise(node, promise, entry, (term_now, 0), (disk.state(), |index| disk.entry(index)))
 }
 
 /// The finding if n2 acknowledges `index` in `term`. `disk` says what its disk has instead.

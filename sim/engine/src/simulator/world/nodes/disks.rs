@@ -135,7 +135,7 @@ impl Simulator {
     #[inline(always)]
     pub(crate) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Checked {
         self.observe_disk(node, adapter.store(node, write))?;
-        self.observer.write_stored(&self.cluster, adapter)
+        self.observer.after_disk_changed(&self.cluster, adapter)
     }
 
     /// Tells `node` that a write is durable although earlier ones are not. `index` is its position among the unfinished

@@ -487,6 +487,7 @@ impl Simulator {
         let view = &mut self.cluster.view.nodes[node];
         view.lost_log_in = Some(view.durable.term);
         let disk = adapter.disk(node);
-        self.observe_disk(node, DiskChange { disk, state: disk.state(), log_from: Some(kept + 1) })
+        self.observe_disk(node, DiskChange { disk, state: disk.state(), log_from: Some(kept + 1) })?;
+        self.observer.after_disk_changed(&self.cluster, adapter)
     }
 }

@@ -362,7 +362,7 @@ impl Simulator {
     fn report_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked {
         for &claim in &self.unfinished.claims {
             if let Claim::Promises(Promise::Log { term, index }) = claim {
-                self.observer.acknowledged(&self.cluster, node, term, index, subject, adapter.disk(node))?;
+                self.observer.acknowledged(&self.cluster, node, term, index, subject, adapter)?;
                 self.cluster.view.nodes[node].acknowledged.made(term, index);
             } else {
                 self.observer.claimed(&self.cluster, node, claim, adapter)?;
