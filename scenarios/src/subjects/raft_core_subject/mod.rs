@@ -165,6 +165,7 @@ impl Subject for RaftCore {
         .paced()
         .reads_when_idle()
         .progresses_under_load()
+        .promotes_by_rounds()
         .with_limits()
         .leads_only_by_durable_votes();
 

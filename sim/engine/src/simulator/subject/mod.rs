@@ -192,6 +192,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | [`is_confirmed_read`](Self::is_confirmed_read) | a leader answers a read only after a quorum has answered a message that it sent after the read came (`read_confirmation`) |
 /// | [`Options::ends_requests`](crate::Options::ends_requests) | every request and every operation comes to an end (`liveness`) |
 /// | [`Options::progresses_under_load`](crate::Options::progresses_under_load) | followers catch up and transfers succeed while a client writes all the time (`liveness`) |
+/// | [`Options::promotes_by_rounds`](crate::Options::promotes_by_rounds) | a lone voter promotes a learner under such load too |
 /// | [`Options::reads_when_idle`](crate::Options::reads_when_idle), [`is_confirmed_read`](Self::is_confirmed_read) | a new leader answers reads before anybody writes (`liveness`) |
 ///
 /// ## Settings and reports

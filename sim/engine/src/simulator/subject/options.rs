@@ -48,6 +48,7 @@ pub struct Options {
     #[doc(hidden)]
     pub is_paced: bool,
     pub(crate) progresses_under_load: bool,
+    pub(crate) promotes_by_rounds: bool,
     #[doc(hidden)]
     pub writes_may_overtake: bool,
     pub(crate) applies_only_durable: bool,
@@ -56,7 +57,8 @@ pub struct Options {
     /// False if a node may restart its election timer on any input other than its deadline.
     #[doc(hidden)]
     pub has_exact_timer: bool,
-    /// True if some plans have a busy operator, who asks for many more operations than usual.
+    /// True if some plans have a busy operator, who gets many more operations done than usual. The operator of a `Test`
+    /// sets it too.
     #[doc(hidden)]
     pub has_busy_operator: bool,
     /// The message type of snapshots, as an index into `MESSAGE_KINDS`. If it is set, some plans lose a snapshot.
@@ -138,6 +140,7 @@ impl Options {
             reads_when_idle: false,
             is_paced: false,
             progresses_under_load: false,
+            promotes_by_rounds: false,
             writes_may_overtake: false,
             applies_only_durable: false,
             leads_only_by_durable_votes: false,
@@ -342,6 +345,15 @@ impl Options {
     #[must_use]
     pub const fn progresses_under_load(self) -> Self {
         Self { progresses_under_load: true, ..self }
+    }
+
+    /// Declares that a leader promotes a learner once a round of catching up is short (dissertation §4.2.1). With
+    /// [`progresses_under_load`](Self::progresses_under_load), even a lone voter must then promote one while a client
+    /// writes all the time. By default it need not: many Rafts wait until a learner has all committed entries, and
+    /// under load a lone voter always has more.
+    #[must_use]
+    pub const fn promotes_by_rounds(self) -> Self {
+        Self { promotes_by_rounds: true, ..self }
     }
 
     /// Writes may complete in another order than they were started, as writes to independent files or sectors do. The

@@ -72,7 +72,8 @@ impl Simulator {
         // Many Rafts promote a learner that has all committed entries. Under load, a lone voter always has more.
         let is_lone = self.current_leader().is_some_and(|leader| self.cluster.membership_of(leader).voters.len() == 1);
         let client = self.add_client();
-        let is_idle = is_lone || self.draw_other_load(Draw::LoadAtPromotion);
+        let may_wait = is_lone && !self.cluster.subject.options.promotes_by_rounds;
+        let is_idle = may_wait || self.draw_other_load(Draw::LoadAtPromotion);
         let newcomer = Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, short_rounds: 0 };
         if !is_idle {
             self.send_busy_write(adapter, &newcomer, client);
