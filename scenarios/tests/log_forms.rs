@@ -65,6 +65,35 @@ fn equal_tests_of_two_go_packages_are_two_tests() {
     }
 }
 
+#[test]
+fn the_tests_of_google_test_are_known() {
+    let test = |name: &str, lines: &str| format!("[ RUN      ] Raft.{name}; {lines}; [       OK ] Raft.{name} (1 ms)");
+    expect_tests_apart("forms-gtest", &|one, other| format!("{}; {}", test("A", one), test("B", other)));
+}
+
+#[test]
+fn a_subtest_of_go_may_share_the_cluster_of_its_parent() {
+    let (one, other) = (cluster(1), cluster(2));
+    let shared = format!("=== RUN   TestA; {one}; === RUN   TestA/b/c; {other}");
+    expect_advice_to_decide("forms-subtests", "facts", &shared, 0);
+    let rows: &[(&[&str], _, _)] = &[
+        (&[&format!("x: {shared}")], 6, "x:4 begins a subtest"),
+        (&[&format!("x: === RUN   TestA; {one}; {other}; === RUN   TestA/b; {one}")], 1, "two leaders"),
+        (&[&format!("x: === RUN   TestA; === RUN   TestA/b; {one}; === RUN   TestA/c; {other}")], 0, "in 2 tests"),
+    ];
+    expect_of_folders("forms-subtests", "facts", rows);
+}
+
+#[test]
+fn two_processes_in_syslog_are_one_server_unless_they_take_turns() {
+    let [healthy, broken] = healthy_and_broken("Jan  4 12:00:00 box raftd[10#]: %");
+    expect_advice_to_decide("forms-processes", "facts", &healthy, 0);
+    expect_advice_to_decide("forms-processes", "facts", &format!("{healthy}; {broken}"), 1);
+    let restarted = healthy.rsplit_once("; ").expect("it has three lines").0;
+    let files = [&*format!("x: {restarted}"), "y: <follower term=2>"];
+    expect_of_folders("forms-processes", "facts", &[(&files, 1, "after voting for a")]);
+}
+
 const STAMPS: [&str; 6] = [
     "2027-01-04T12:00:00.1234567Z ",
     "2027-01-04T12:00:00.123456Z 01O ",
@@ -269,7 +298,7 @@ fn an_unknown_prefix_gets_the_pattern_for_its_servers() {
 fn an_unknown_runner_gets_the_pattern_for_its_tests() {
     let (one, other) = (cluster(1), cluster(2));
     for heading in [
-        "[ RUN      ] Raft.Elects",
+        "[ RUN ] Raft.Elects",
         "Test (2A): election ...",
         "RaftTest: elects()",
         "### elects",
@@ -293,6 +322,7 @@ fn an_unknown_runner_gets_the_pattern_for_its_tests() {
             1,
             "two leaders",
         ),
+        (&[&format!("x: {one}; {other}; PASS")], 6, "x:5 tells of several"),
         (&[&format!("x: {one}; {other}; # tests 2")], 6, "x:5 tells of several"),
         (&[&format!("x: {one}; {other}; Tests run: 2, Failures: 0")], 6, "x:5 tells of several"),
         (&[&format!("x: running 1 test; {one}; {other}")], 1, "two leaders"),

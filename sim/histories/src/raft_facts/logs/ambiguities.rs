@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use regex_lite::{Regex, escape};
 
+use super::prefixes::process_of_syslog;
 use super::signs::Sign;
 use super::words::{Word, is_end_of_time, is_level, is_location, is_of_thread, is_time, letters, names_a_test, words};
 use super::{Cluster, Statement};
@@ -27,6 +28,8 @@ const WITHIN_SERVERS: [&str; 12] =
     ["worker", "pool", "task", "pid", "req", "conn", "client", "peer", "from", "candidate", "term", "index"];
 
 const OR_ONE_TEXT: &str = "If not, give such a pattern that finds the same text in all lines";
+const OR_NAME_IT: &str = "If not, name the server with server=ID in a fact, or with such a pattern";
+const OTHERWISE: &str = "If there is only one cluster, give such a pattern that matches no line";
 const UNKNOWN_SERVERS: &str = "servers. Give each server a file of its own, or find the server of each line with \
     --pattern 'server=REGEX'";
 
@@ -89,12 +92,14 @@ impl InCluster<'_> {
     pub fn of(&self, contradiction: &Contradiction) -> Option<String> {
         let ([one, other], checker) = (&contradiction.quotes, contradiction.finding.checker());
         let lines = [&self.labelled(one)?, &self.labelled(other)?];
-        let are_tests_known = self.cluster.title().is_some()
-            || self.all.patterns.has_own(Kind::Cluster)
-            || self.all.patterns.has_own(Kind::NewCluster);
-        let of_tests = || other_tests(lines).or_else(|| self.boundary(one, other)).or_else(|| self.other_runs(lines));
-        let why = (!OF_ANY_SERVERS.contains(&checker)).then(|| other_servers(lines, false)).flatten();
-        let why = why.or_else(|| other_groups(lines)).or_else(|| (!are_tests_known).then(of_tests).flatten())?;
+        let has_pattern = self.all.patterns.has_own(Kind::Cluster) || self.all.patterns.has_own(Kind::NewCluster);
+        let of_tests = || match self.cluster.title() {
+            Some(_) => self.subtest(one, other),
+            None => other_tests(lines).or_else(|| self.boundary(one, other)).or_else(|| self.other_runs(lines)),
+        };
+        let of_servers = || self.other_processes(one, other).or_else(|| other_servers(lines, false));
+        let why = (!OF_ANY_SERVERS.contains(&checker)).then(of_servers).flatten();
+        let why = why.or_else(|| other_groups(lines)).or_else(|| (!has_pattern).then(of_tests).flatten())?;
         Some(format!("{} and {} break {checker}, unless they are of two {why}", one.shown_place(), other.shown_place()))
     }
 
@@ -107,6 +112,7 @@ impl InCluster<'_> {
         let first = Some(Arc::clone(first)).filter(|first| first.text != quote.text)?;
         // A library logs each win once, so even another time is a sign.
         let why = other_servers([&self.labelled(&first)?, &self.labelled(quote)?], true);
+        let why = self.other_processes(&first, quote).or(why);
         let why = why.or_else(|| fact.is_of_library.then(|| UNKNOWN_SERVERS.to_owned()))?;
         let (first, second) = (first.shown_place(), quote.shown_place());
         Some(format!("{first} and {second} both win term {term}, and may be of two {why}"))
@@ -140,8 +146,36 @@ impl InCluster<'_> {
         Some(format!("tests: {advice}. {OR_ONE_TEXT}"))
     }
 
+    /// Syslog names a host and a program. Two of its processes are one server that has restarted, unless they take turns.
+    fn other_processes(&self, one: &Quote, other: &Quote) -> Option<String> {
+        let ids = [process_of_syslog(&one.text)?, process_of_syslog(&other.text)?];
+        if ids[0] == ids[1] || !is_unnamed(one) || one.speaker.server != other.speaker.server {
+            return None;
+        }
+        let own = self.cluster.statements().filter(|it| it.quote.speaker.source == one.speaker.source);
+        let (mut turns, mut last) = (0, None);
+        let mut of_both = own.filter_map(|it| process_of_syslog(&it.quote.text)).filter(|id| ids.contains(id));
+        of_both.find(|id| {
+            turns += u8::from(last.replace(*id) != Some(*id));
+            turns > 2
+        })?;
+        Some(format!(
+            "servers: the processes {} and {} print at the same time. If so, add --pattern \
+             'server=\\[(?<server>\\d+)\\]: '. {OR_NAME_IT}",
+            ids[0], ids[1]
+        ))
+    }
+
+    fn subtest(&self, one: &Quote, other: &Quote) -> Option<String> {
+        let (Place::Line(file, one), Place::Line(_, other)) = (&one.place, &other.place) else { return None };
+        let line = self.cluster.span.first_subtest.filter(|line| line <= one.max(other))?;
+        Some(format!(
+            "clusters: {file}:{line} begins a subtest. If each has its own cluster, add --pattern \
+             'new-cluster==== RUN'. {OTHERWISE}"
+        ))
+    }
+
     fn boundary(&self, one: &Quote, other: &Quote) -> Option<String> {
-        const OTHERWISE: &str = "If there is only one cluster, give such a pattern that matches no line";
         let (Place::Line(file, one), Place::Line(other_file, other)) = (&one.place, &other.place) else { return None };
         let signs = self.all.signs.get(file).filter(|_| file == other_file && one != other)?;
         Some(match signs.boundaries.range(one.min(other)..one.max(other)).next_back() {
@@ -203,7 +237,7 @@ fn other_servers(lines @ [one, other]: [&Labelled<'_>; 2], is_any_word: bool) ->
     let is_only_source = speaker.sources.as_ref().is_some_and(|all| all.len() == 1);
     let is_any_word = is_any_word || is_only_source && are_alike;
     let advice = advice("server", lines, &are_ids).or_else(|| advice("server", lines, &|_, _| is_any_word))?;
-    Some(format!("servers: {advice}. If not, name the server with server=ID in a fact, or with such a pattern"))
+    Some(format!("servers: {advice}. {OR_NAME_IT}"))
 }
 
 fn is_name_of_server(key: &str) -> bool {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::encoding::Content;
-use super::marks::TestMark;
+use super::marks::{self, TestMark};
 use super::speakers::Sources;
 use super::spool::{Line, Spool};
 use crate::raft_facts::{Fact, Kind};
@@ -19,6 +19,8 @@ pub(super) struct Span {
     pub(super) title: Option<String>,
     /// Offsets in the spool. They may also cover marks.
     pub(super) ranges: Vec<Range<u64>>,
+    /// The line at which its first subtest begins. That may use the cluster of its parent, or one of its own.
+    pub(super) first_subtest: Option<u64>,
 }
 
 /// The ids of clusters that libraries have printed, by source and by the offset of their line.
@@ -179,6 +181,8 @@ struct Splitter<'a> {
     spread: Spread,
     numbers: BTreeMap<Key, usize>,
     spans: Vec<Span>,
+    /// The first cluster of each test that has facts.
+    of_tests: BTreeMap<Mark, usize>,
     ids: Ids,
     /// The offset of the last mark that counts.
     last_mark: u64,
@@ -189,8 +193,9 @@ impl Splitter<'_> {
     fn note(&mut self, line: &Line, content: &Content, offset: u64) -> bool {
         let sources = self.streams.sources;
         let mark = self.streams.mark_in(line, content).filter(|(mark, _)| self.spread.counts(mark, sources.count()));
+        let mark = mark.map(|(mark, _)| self.parent_with_facts(line, &mark).unwrap_or(mark));
         let state = self.streams.of(line);
-        if let Some((mark, _)) = mark {
+        if let Some(mark) = mark {
             let kind = mark.kind as usize;
             (state.marks[kind], self.last_mark) = (Some((offset, mark)), offset);
         }
@@ -205,13 +210,25 @@ impl Splitter<'_> {
         !matches!(fact.kind, Kind::Cluster | Kind::NewCluster)
     }
 
+    /// If a test has facts before its subtest `mark`, they may share a cluster. So their facts are compared.
+    fn parent_with_facts(&mut self, line: &Line, mark: &Mark) -> Option<Mark> {
+        let occurrences = &self.streams.of(line).occurrences;
+        let (parent, cluster) = marks::parents(&mark.name).find_map(|name| {
+            let parent = Mark { occurrence: *occurrences.get(&(mark.kind, name.clone()))?, name, ..*mark };
+            self.of_tests.get_key_value(&parent)
+        })?;
+        self.spans[*cluster].first_subtest.get_or_insert(line.number);
+        Some(parent.clone())
+    }
+
     /// The number of the cluster of the fact at `offset`.
     fn cluster_of(&mut self, line: &Line, offset: u64) -> usize {
         if let Some((_, cluster)) = self.streams.of(line).cluster.filter(|(since, _)| *since > self.last_mark) {
             return cluster;
         }
         let cluster = *self.numbers.entry(self.streams.key_of(line)).or_insert_with_key(|key| {
-            self.spans.push(Span { title: key.title(), ranges: Vec::new() });
+            key.test.iter().for_each(|test| _ = self.of_tests.entry(test.clone()).or_insert(self.spans.len()));
+            self.spans.push(Span { title: key.title(), ranges: Vec::new(), first_subtest: None });
             self.spans.len() - 1
         });
         self.streams.of(line).cluster = Some((offset, cluster));
@@ -221,11 +238,11 @@ impl Splitter<'_> {
 
 pub(super) fn split(spool: &Spool, kept: &[Range<u64>], sources: &Sources) -> (Vec<Span>, Ids) {
     if !spool.has_marks {
-        return (vec![Span { title: None, ranges: kept.to_vec() }], Ids::default());
+        return (vec![Span { title: None, ranges: kept.to_vec(), first_subtest: None }], Ids::default());
     }
     let spread = Spread::of(spool, kept, sources);
-    let (numbers, spans, ids, last_mark) = Default::default();
-    let mut splitter = Splitter { streams: Streams::new(sources), spread, numbers, spans, ids, last_mark };
+    let (numbers, spans, of_tests, ids, last_mark) = Default::default();
+    let mut splitter = Splitter { streams: Streams::new(sources), spread, numbers, spans, of_tests, ids, last_mark };
     // `open` has the cluster of the last fact, and the end of the last line. Its range may grow across marks.
     let (mut cursor, mut open) = (spool.read(kept), None);
     while let Some(line) = cursor.next() {

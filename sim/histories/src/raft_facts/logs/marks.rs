@@ -11,8 +11,20 @@ pub(super) enum TestMark {
 }
 
 /// Each line with a [`test_mark`] has one of these texts, unless the mark matters only for a fact in the same line.
-pub(super) const LITERALS: &[&str] =
-    &["test", "Test", ".py::", " ... ", "=== ", " stdout ----", "ok  \t", "FAIL\t", "stdout | ", "stderr | "];
+pub(super) const LITERALS: &[&str] = &[
+    "test",
+    "Test",
+    ".py::",
+    " ... ",
+    "=== ",
+    " stdout ----",
+    "ok  \t",
+    "FAIL\t",
+    "stdout | ",
+    "stderr | ",
+    GOOGLE_TEST,
+];
+const GOOGLE_TEST: &str = "[ RUN      ] ";
 
 /// `line` has no prefix and no stamp. `is_cargo` says that its file has had a line by which `cargo test` begins.
 pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
@@ -29,6 +41,7 @@ pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
     }
     of_go(line)
         .or_else(|| of_vitest(line))
+        .or_else(|| Some(TestMark::Begins(short(line.strip_prefix(GOOGLE_TEST)?.trim_end()))))
         .or_else(|| Some(TestMark::Begins(short(of_rust(line, *is_cargo).or_else(|| of_python(line))?))))
 }
 
@@ -68,6 +81,12 @@ fn of_go(line: &str) -> Option<TestMark> {
         ("CONT" | "NAME", name) => Some(TestMark::GoesOn(short(name.trim()))),
         _ => None,
     }
+}
+
+/// The tests of Go that `name` is a subtest of, from the outermost on.
+pub(super) fn parents(name: &str) -> impl Iterator<Item = String> {
+    let (test, package) = name.split_at(name.find(" of ").unwrap_or(name.len()));
+    test.match_indices('/').map(move |(end, _)| format!("{}{package}", &test[..end]))
 }
 
 pub(super) fn ends_package_of_go(line: &str) -> bool {
@@ -144,6 +163,7 @@ mod tests {
             (r#"{"Action": "run", "Package": "x/a", "Test": "TestA"}"#, begins("TestA of x/a")),
             ("_ RaftTests.test_a[b c] _", begins("RaftTests.test_a[b c]")),
             ("______ test_a ______", begins("test_a")),
+            ("[ RUN      ] Raft.Elects", begins("Raft.Elects")),
             ("stderr | raft.spec.ts > raft > a b", goes_on("raft.spec.ts > raft > a b")),
         ] {
             assert!(LITERALS.iter().any(|literal| line.contains(literal)), "{line}");

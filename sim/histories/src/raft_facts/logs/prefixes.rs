@@ -136,6 +136,12 @@ fn of_syslog(line: &str) -> Option<(Cow<'_, str>, &str)> {
     (has_time && is_server()).then(|| (format!("{host}/{program}").into(), rest))
 }
 
+/// The 12 in `Jan 04 12:00:00 host etcd[12]: `.
+pub(super) fn process_of_syslog(line: &str) -> Option<u32> {
+    let prefix = &line[..line.len() - of_syslog(line)?.1.len()];
+    prefix.strip_suffix("]: ")?.rsplit_once('[')?.1.parse().ok()
+}
+
 /// `Jan  4 12:00:00`, `Mon 2027-01-04 12:00:00 UTC` or `2027-01-04T12:00:00+01:00`.
 fn ends_with_time_of_syslog(text: &str) -> bool {
     let mut words = text.split_ascii_whitespace().rev();

@@ -59,7 +59,8 @@ pub(super) fn begins_with_sign(line: &[u8]) -> Option<&[u8]> {
 
 /// `line` has no prefix, no stamp and no fact. A word that `last_fact` has too belongs to the form of all lines.
 pub(super) fn sign(line: &str, last_fact: &str) -> Option<Sign> {
-    let (mut pattern, mut is_several) = (None, ends_package_of_go(line));
+    // A test program of Go that runs by itself prints only one word for all its tests.
+    let (mut pattern, mut is_several) = (None, ends_package_of_go(line) || matches!(line, "PASS" | "FAIL"));
     for word in words(line) {
         is_several |= counts_tests(word, line);
         pattern = pattern.or_else(|| pattern_for(word, line).filter(|_| !last_fact.contains(word.text)));
