@@ -221,6 +221,9 @@ fn tracebacks_are_counted_and_fail_a_run_on_request() {
     assert_has(&project.run("./raft-sim merge shards", 0), "tracebacks … times: KeyError: #");
     describe(&project, "raise", &format!("fail_on = ['KeyError']\n{LIGHT}"));
     assert_has(&fuzz(&project, "--count 1", 4), "the server prints \"KeyError\"…fail_on…| KeyError: ");
+    // This line never ends.
+    describe(&project, "mumble", &format!("fail_on = ['KeyError']\n{LIGHT}"));
+    assert_has(&fuzz(&project, "--count 1", 4), "the server prints \"KeyError\"");
     describe(&project, "raise", &format!("fail_on = ['']\n{LIGHT}"));
     assert_has(&fuzz(&project, "--count 1", 2), "fail_on: each element must be one line");
 }

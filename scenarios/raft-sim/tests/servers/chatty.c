@@ -110,6 +110,8 @@ int main(int count, char **words) {
         if (has("lie")) values[key] = 990000099;
         if (is_forgetful) memset(values, 0, sizeof values);
         if (has("raise")) dprintf(2, "Traceback (most recent call last):\n  File \"a.py\", line 9\nKeyError: %ld\n", key);
+        static int has_mumbled;
+        if (has("mumble") && !has_mumbled++) dprintf(2, "KeyError: %ld", key);
         while (has("babble")) dprintf(2, "KeyError: %ld\n", key);
         dprintf(client, "HTTP/1.1 %d X\r\nConnection: close\r\n\r\n%ld", values[key] ? 200 : 404, values[key]);
         close(client);

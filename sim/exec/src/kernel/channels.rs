@@ -1,5 +1,6 @@
 //! Bytes between the processes of a machine and its owner: pipes, Unix sockets, and the standard streams of jobs.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 use nix::errno::Errno;
@@ -236,6 +237,14 @@ impl Kernel {
             Printed::LogFile => Notice::Logged { job, text, is_cut },
             _ => Notice::Line { job, is_error: to == Printed::Errors, text, is_cut },
         });
+    }
+
+    /// The lines that `job` has begun, and not ended yet.
+    pub(crate) fn unfinished_lines(&self, job: Id) -> impl Iterator<Item = Cow<'_, str>> {
+        let lines = self.jobs.get(&job).into_iter().flat_map(|job| {
+            [Printed::Output, Printed::Errors, Printed::LogFile].map(|to| &job.unfinished[to as usize])
+        });
+        lines.map(|line| String::from_utf8_lossy(line))
     }
 
     /// Ends the last lines of a job.

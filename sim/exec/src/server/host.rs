@@ -313,7 +313,10 @@ impl Host {
         }
         self.raft_lines.note_ends(&self.services);
         self.note_work_of_commands();
-        self.services.iter_mut().try_for_each(|service| service.check_for_report(self.kernel.now_ns()))?;
+        for service in &mut self.services {
+            service.check_unfinished_lines(&self.kernel, &self.place.cluster.0)?;
+            service.check_for_report(self.kernel.now_ns())?;
+        }
         if self.other_reports_due_ns().is_some_and(|at_ns| at_ns <= self.kernel.now_ns()) {
             self.report().map_or(Ok(()), |report| Err(Stop::Failure(report)))?;
         }

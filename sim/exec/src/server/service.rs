@@ -159,6 +159,14 @@ impl Service {
         Err(Stop::Failure(format!("{name} prints {text:?}, which the file lists in fail_on{line}")))
     }
 
+    /// Called after each step, since the end of a line may never come.
+    pub(super) fn check_unfinished_lines(&self, kernel: &Kernel, cluster: &Description) -> Result<(), Stop> {
+        let job = self.job.filter(|_| !cluster.fail_on.is_empty());
+        job.into_iter()
+            .flat_map(|job| kernel.unfinished_lines(job))
+            .try_for_each(|line| self.check_line(&line, cluster))
+    }
+
     /// Called after each step. An error is the report of a sanitizer.
     pub(super) fn check_for_report(&mut self, now_ns: u64) -> Result<(), Stop> {
         if self.output.reports.deadline_ns().is_some_and(|at_ns| at_ns <= now_ns) {
