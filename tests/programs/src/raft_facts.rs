@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
-use sim::faults::{Moment, Step};
+use sim::faults::{Aim, Effect, FactKind, Moment, Step};
 use sim::fs::blocking::File;
 use sim::script::PerRun;
 use sim::trace::{Change, Length, Slice, timeline};
@@ -210,4 +210,17 @@ fn a_long_name_above_a_lane_is_marked_as_cut() {
     let (world, _) = sim::run::record_seed(&crashing_servers().scenario("lanes"), 1).unwrap();
     let text = timeline(world.plan().nodes, world.records(), &Slice::default(), Length::Full);
     assert!(text.contains(" …er-1 …er-2 …er-3 "), "{text}");
+}
+
+#[test]
+fn some_runs_restart_the_voter_that_two_candidates_need() {
+    let test = Test::new().hosts("db", 3, async |_| io::Result::Ok(())).faults(Nemesis::raft()).raft_facts();
+    let scenario = test.eventually("idle", async || Ok(())).scenario("contests");
+    let waits_for_vote = |step: &Step| {
+        let vote = Moment::States { fact: FactKind::Voted };
+        step.has(|effect| *effect == Effect::Crash)
+            && step.trigger().is_some_and(|trigger| trigger.moment == vote && trigger.aim == Aim::Named)
+    };
+    let count = (0..300).filter(|seed| scenario.plan(*seed).steps.iter().any(waits_for_vote)).count();
+    assert!((20..100).contains(&count), "{count} of 300 plans");
 }
