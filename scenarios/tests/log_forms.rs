@@ -76,6 +76,9 @@ fn a_subtest_of_go_may_share_the_cluster_of_its_parent() {
     let (one, other) = (cluster(1), cluster(2));
     let shared = format!("=== RUN   TestA; {one}; === RUN   TestA/b/c; {other}");
     expect_advice_to_decide("forms-subtests", "facts", &shared, 0);
+    let parallel = format!("=== RUN   TestA; {one}; === RUN   TestA/b; === RUN   TestA/c; {other}; === CONT  TestA/b");
+    expect_advice_to_decide("forms-subtests", "facts", &format!("{parallel}; {one}"), 0);
+    expect_advice_to_decide("forms-subtests", "facts", &format!("{shared}; {one}"), 1);
     let rows: &[(&[&str], _, _)] = &[
         (&[&format!("x: {shared}")], 6, "x:4 begins a subtest"),
         (&[&format!("x: === RUN   TestA; {one}; {other}; === RUN   TestA/b; {one}")], 1, "two leaders"),
@@ -87,7 +90,8 @@ fn a_subtest_of_go_may_share_the_cluster_of_its_parent() {
 #[test]
 fn two_processes_in_syslog_are_one_server_unless_they_take_turns() {
     let [healthy, broken] = healthy_and_broken("Jan  4 12:00:00 box raftd[10#]: %");
-    expect_advice_to_decide("forms-processes", "facts", &healthy, 0);
+    let elsewhere = "Jan  4 12:00:00 other raftd[101]: <voted term=1 for=c>";
+    expect_advice_to_decide("forms-processes", "facts", &format!("{healthy}; {elsewhere}"), 0);
     expect_advice_to_decide("forms-processes", "facts", &format!("{healthy}; {broken}"), 1);
     let restarted = healthy.rsplit_once("; ").expect("it has three lines").0;
     let files = [&*format!("x: {restarted}"), "y: <follower term=2>"];

@@ -114,9 +114,10 @@ pub(super) fn ask_copy<T>(
     // The run goes on without the copy, so it must use up no random numbers or faults, and show no log lines.
     let _isolation = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
     let setup = cluster.setup(node, Choices::new(0).plan());
-    let mut copy = Some(adapter.start_copy(setup).ok()?);
-    let answer = copy.as_deref_mut().and_then(|copy| ask(copy));
+    let mut copy = adapter.start_copy(setup).ok()?;
+    let answer = ask(&mut *copy);
     // Drop the copy here, so that a panic in its destructor does not end the run.
+    let mut copy = Some(copy);
     ignore_panic(&mut || copy = None);
     answer
 }

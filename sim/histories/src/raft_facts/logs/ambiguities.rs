@@ -28,6 +28,10 @@ const WITHIN_SERVERS: [&str; 12] =
     ["worker", "pool", "task", "pid", "req", "conn", "client", "peer", "from", "candidate", "term", "index"];
 
 const OR_ONE_TEXT: &str = "If not, give such a pattern that finds the same text in all lines";
+/// The patterns that make a server of each process in syslog, and a cluster of each test or subtest of Go.
+const EACH_PROCESS: &str = r"server=(?<server>\S+ \S+\[\d+\]): ";
+const EACH_TEST: &str = r#"cluster=(?:=== [A-Z]+ +|"Test":")(?<cluster>[^\s"]+)"#;
+
 const OR_NAME_IT: &str = "If not, name the server with server=ID in a fact, or with such a pattern";
 const OTHERWISE: &str = "If there is only one cluster, give such a pattern that matches no line";
 const UNKNOWN_SERVERS: &str = "servers. Give each server a file of its own, or find the server of each line with \
@@ -160,8 +164,8 @@ impl InCluster<'_> {
             turns > 2
         })?;
         Some(format!(
-            "servers: the processes {} and {} print at the same time. If so, add --pattern \
-             'server=\\[(?<server>\\d+)\\]: '. {OR_NAME_IT}",
+            "servers: the processes {} and {} print at the same time. If so, add --pattern '{EACH_PROCESS}'. \
+             {OR_NAME_IT}",
             ids[0], ids[1]
         ))
     }
@@ -170,8 +174,8 @@ impl InCluster<'_> {
         let (Place::Line(file, one), Place::Line(_, other)) = (&one.place, &other.place) else { return None };
         let line = self.cluster.span.first_subtest.filter(|line| line <= one.max(other))?;
         Some(format!(
-            "clusters: {file}:{line} begins a subtest. If each has its own cluster, add --pattern \
-             'new-cluster==== RUN'. {OTHERWISE}"
+            "clusters: {file}:{line} begins a subtest. If each has its own cluster, add --pattern '{EACH_TEST}'. \
+             {OTHERWISE}"
         ))
     }
 

@@ -41,7 +41,7 @@ pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
     }
     of_go(line)
         .or_else(|| of_vitest(line))
-        .or_else(|| Some(TestMark::Begins(short(line.strip_prefix(GOOGLE_TEST)?.trim_end()))))
+        .or_else(|| Some(TestMark::Begins(short(line.split_once(GOOGLE_TEST)?.1.trim_end()))))
         .or_else(|| Some(TestMark::Begins(short(of_rust(line, *is_cargo).or_else(|| of_python(line))?))))
 }
 
@@ -163,7 +163,7 @@ mod tests {
             (r#"{"Action": "run", "Package": "x/a", "Test": "TestA"}"#, begins("TestA of x/a")),
             ("_ RaftTests.test_a[b c] _", begins("RaftTests.test_a[b c]")),
             ("______ test_a ______", begins("test_a")),
-            ("[ RUN      ] Raft.Elects", begins("Raft.Elects")),
+            ("done[ RUN      ] Raft.Elects", begins("Raft.Elects")),
             ("stderr | raft.spec.ts > raft > a b", goes_on("raft.spec.ts > raft > a b")),
         ] {
             assert!(LITERALS.iter().any(|literal| line.contains(literal)), "{line}");
