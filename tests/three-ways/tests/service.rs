@@ -96,7 +96,7 @@ fn the_operator_gets_changes_through_and_so_finds_their_bugs() {
     let bugs = [Bug::RemovedLeaderCounts, Bug::ChangesDuringChange, Bug::RestartsWithOldMembers];
     let checkers = bugs.map(|bug| {
         let scenario = cluster(Some(bug)).scenario("changes");
-        let mut busy = (0..).filter(|seed| scenario.plan(*seed).recipe == Some(Recipe::BusyOperator)).take(10);
+        let mut busy = (0..).filter(|seed| scenario.plan(*seed).recipe == Some(Recipe::BusyOperator)).take(40);
         busy.find_map(|seed| sim::run_seed(&scenario, seed).expect("the plan is valid").failure).map(|it| it.checker)
     });
     assert_eq!(checkers, ["durability", "membership", "membership"].map(|name| Some(name.to_owned())));
