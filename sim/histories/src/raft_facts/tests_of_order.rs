@@ -71,8 +71,9 @@ fn each_rule_fails_once_enough_is_known_of_the_lines() {
         ),
         (
             Timely,
-            "CLUSTER; 1 appended index=2 term=2; 2 acknowledged index=1 in_term=2; 1 committed index=1 term=1 in_term=2; \
-             2 acknowledged index=2 in_term=2; 1 committed index=2 term=2 in_term=2",
+            "CLUSTER; 1 appended index=2 term=2; 2 acknowledged index=1 in_term=2; \
+             1 committed index=1 term=1 in_term=2; 2 acknowledged index=2 in_term=2; \
+             1 committed index=2 term=2 in_term=2",
             "by counting replicas",
         ),
         (Timely, "CLUSTER; COMMITTED; 1 started term=2 last_index=1", "n1 has counted towards the quorum for entry 2"),

@@ -6,6 +6,7 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use regex_lite::{Regex, escape};
@@ -61,7 +62,11 @@ pub struct InCluster<'a> {
     wins: BTreeMap<(usize, Option<String>, u64), Arc<Quote>>,
     /// The first words of lines that several servers print with several kinds of facts, as they would a test's name.
     shared_words: OnceCell<BTreeSet<String>>,
+    processes: OnceCell<Processes>,
 }
+
+/// From the first statement of each process in syslog to its last, by its source and its id.
+type Processes = BTreeMap<(usize, u32), Range<usize>>;
 
 /// A line with a fact, and the words in it that are no part of that fact.
 struct Labelled<'a> {
@@ -87,7 +92,13 @@ impl Ambiguities {
     }
 
     pub fn in_cluster<'a>(&'a self, cluster: Cluster<'a>) -> InCluster<'a> {
-        InCluster { all: self, cluster, wins: BTreeMap::new(), shared_words: OnceCell::new() }
+        InCluster {
+            all: self,
+            cluster,
+            wins: BTreeMap::new(),
+            shared_words: OnceCell::new(),
+            processes: OnceCell::new(),
+        }
     }
 }
 
@@ -150,19 +161,15 @@ impl InCluster<'_> {
         Some(format!("tests: {advice}. {OR_ONE_TEXT}"))
     }
 
-    /// Syslog names a host and a program. Two of its processes are one server that has restarted, unless they take turns.
+    /// Syslog names a host and a program. Two of its processes are one restarted server, unless they take turns.
     fn other_processes(&self, one: &Quote, other: &Quote) -> Option<String> {
         let ids = [process_of_syslog(&one.text)?, process_of_syslog(&other.text)?];
         if ids[0] == ids[1] || !is_unnamed(one) || one.speaker.server != other.speaker.server {
             return None;
         }
-        let own = self.cluster.statements().filter(|it| it.quote.speaker.source == one.speaker.source);
-        let (mut turns, mut last) = (0, None);
-        let mut of_both = own.filter_map(|it| process_of_syslog(&it.quote.text)).filter(|id| ids.contains(id));
-        of_both.find(|id| {
-            turns += u8::from(last.replace(*id) != Some(*id));
-            turns > 2
-        })?;
+        let all = self.processes.get_or_init(|| processes(self.cluster));
+        let [own, others] = ids.map(|id| all.get(&(one.speaker.source, id)));
+        own.zip(others).filter(|(own, others)| own.start < others.end && others.start < own.end)?;
         Some(format!(
             "servers: the processes {} and {} print at the same time. If so, add --pattern '{EACH_PROCESS}'. \
              {OR_NAME_IT}",
@@ -209,6 +216,16 @@ fn shared_first_words(cluster: Cluster<'_>) -> BTreeSet<String> {
         }
     }
     all.into_iter().filter(|(_, (_, differ))| *differ == (true, true)).map(|(word, _)| word).collect()
+}
+
+fn processes(cluster: Cluster<'_>) -> Processes {
+    let mut all = Processes::new();
+    for (number, Statement { quote, .. }) in cluster.statements().enumerate() {
+        if let Some(id) = process_of_syslog(&quote.text) {
+            all.entry((quote.speaker.source, id)).or_insert(number..number).end = number + 1;
+        }
+    }
+    all
 }
 
 fn is_within_server(word: &str) -> bool {
