@@ -66,9 +66,9 @@ fn equal_tests_of_two_go_packages_are_two_tests() {
 }
 
 #[test]
-fn the_tests_of_google_test_are_known() {
-    let test = |name: &str, lines: &str| format!("[ RUN      ] Raft.{name}; {lines}; [       OK ] Raft.{name} (1 ms)");
-    expect_tests_apart("forms-gtest", &|one, other| format!("{}; {}", test("A", one), test("B", other)));
+fn the_tests_of_google_test_may_share_the_cluster_of_their_suite() {
+    let lines = format!("x: {}; [ RUN      ] Raft.A; {}; [       OK ] Raft.A (1 ms)", cluster(1), cluster(2));
+    expect_of_folders("forms-gtest", "facts", &[(&[&lines], 6, "--pattern 'new-cluster=")]);
 }
 
 #[test]
@@ -302,7 +302,7 @@ fn an_unknown_prefix_gets_the_pattern_for_its_servers() {
 fn an_unknown_runner_gets_the_pattern_for_its_tests() {
     let (one, other) = (cluster(1), cluster(2));
     for heading in [
-        "[ RUN ] Raft.Elects",
+        "[ RUN      ] Raft.Elects",
         "Test (2A): election ...",
         "RaftTest: elects()",
         "### elects",

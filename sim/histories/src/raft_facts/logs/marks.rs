@@ -11,20 +11,8 @@ pub(super) enum TestMark {
 }
 
 /// Each line with a [`test_mark`] has one of these texts, unless the mark matters only for a fact in the same line.
-pub(super) const LITERALS: &[&str] = &[
-    "test",
-    "Test",
-    ".py::",
-    " ... ",
-    "=== ",
-    " stdout ----",
-    "ok  \t",
-    "FAIL\t",
-    "stdout | ",
-    "stderr | ",
-    GOOGLE_TEST,
-];
-const GOOGLE_TEST: &str = "[ RUN      ] ";
+pub(super) const LITERALS: &[&str] =
+    &["test", "Test", ".py::", " ... ", "=== ", " stdout ----", "ok  \t", "FAIL\t", "stdout | ", "stderr | "];
 
 /// `line` has no prefix and no stamp. `is_cargo` says that its file has had a line by which `cargo test` begins.
 pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
@@ -41,7 +29,6 @@ pub(super) fn test_mark(line: &str, is_cargo: &mut bool) -> Option<TestMark> {
     }
     of_go(line)
         .or_else(|| of_vitest(line))
-        .or_else(|| Some(TestMark::Begins(short(line.split_once(GOOGLE_TEST)?.1.trim_end()))))
         .or_else(|| Some(TestMark::Begins(short(of_rust(line, *is_cargo).or_else(|| of_python(line))?))))
 }
 
@@ -163,7 +150,6 @@ mod tests {
             (r#"{"Action": "run", "Package": "x/a", "Test": "TestA"}"#, begins("TestA of x/a")),
             ("_ RaftTests.test_a[b c] _", begins("RaftTests.test_a[b c]")),
             ("______ test_a ______", begins("test_a")),
-            ("done[ RUN      ] Raft.Elects", begins("Raft.Elects")),
             ("stderr | raft.spec.ts > raft > a b", goes_on("raft.spec.ts > raft > a b")),
         ] {
             assert!(LITERALS.iter().any(|literal| line.contains(literal)), "{line}");
