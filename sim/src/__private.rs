@@ -1,6 +1,7 @@
 //! What only the other crates of raft-sim call. It is no promise: any version may change or remove it.
 
 use crate::analysis::run::Scenario;
+pub use crate::analysis::run::recipes::draw_recipe;
 pub use crate::nemesis::{around_facts::add_faults_around_facts, lost_disks::LostDisks, short_plans::ShortPlans};
 pub use crate::support::checksums::checksum;
 pub use crate::support::outputs::{Reason, named_file, new_folder};

@@ -5,7 +5,7 @@ use std::fs;
 
 use sim::Scenario;
 use sim::faults::{Action, CallTrigger, Calls, Effect, Fault, Step};
-use sim::plan::{Clients, Plan};
+use sim::plan::{Clients, Plan, Recipe};
 use sim::run::record_seed;
 use sim::shrink::{Shrinking, shrink_seed, shrink_tape, write_folder};
 use sim::subject::{HostSet, NodeSet};
@@ -47,6 +47,28 @@ fn most_seeds_are_dense_and_the_others_are_those_of_a_light_file() {
     let others: Vec<u64> = (0..200).filter(|seed| !is_dense(&mixed.plan(*seed))).collect();
     assert!((30..70).contains(&others.len()), "{others:?}");
     assert!(others.iter().all(|seed| mixed.plan(*seed).steps == light.plan(*seed).steps));
+}
+
+#[test]
+fn real_servers_draw_their_recipes_by_the_weights_of_the_table() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let recipes = [Recipe::Swarm, Recipe::ShortPlans, Recipe::LostDisk, Recipe::Dense];
+    let all = [1_000, 2_200, 1_500, 3_000];
+    for (runs, weights) in [("mixed", all), ("light", [1_000, 2_200, 1_500, 0]), ("dense", [0, 0, 1_500, 3_000])] {
+        let faults = format!("[faults]\nruns = '{runs}'\nwith = ['old_disk']\n[workload]");
+        let edits = [("nodes = 1", "nodes = 3\nraft = 'facts'"), ("[workload]", faults.as_str())];
+        let scenario = edited("tests/servers/deployed.toml", &edits);
+        // One seed for each ten of the weights.
+        let seeds = weights.iter().sum::<u64>() / 10;
+        let drawn = Vec::from_iter((0..seeds).filter_map(|seed| scenario.plan(seed).recipe));
+        for (recipe, weight) in recipes.into_iter().zip(weights) {
+            let (count, expected) = (drawn.iter().filter(|it| **it == recipe).count() as u64, weight / 10);
+            // Three standard deviations.
+            assert!(count.abs_diff(expected) <= 3 * expected.isqrt(), "{runs}: {count} runs of {recipe:?}");
+        }
+    }
 }
 
 #[test]

@@ -3,9 +3,9 @@
 //! A server that forgets a vote does harm only if it crashes before its next write. Random times seldom hit that
 //! moment, and votes are much rarer than entries. So each fault waits for a fact, and all kinds are equally likely.
 
-use super::allows;
 use super::cuts::bridge_over;
 use super::faults::shuffled;
+use super::{aimed_timeouts, allows};
 use sim_engine::base::{Choice, HostSet, NodeId, Role};
 use sim_engine::model::plan::{
     Aim, Effect, FactKind, Fault, FaultClass, Moment, Plan, Shape, Step, Trigger, WriteError,
@@ -26,8 +26,7 @@ const KINDS: [FactKind; 11] = [
 ];
 /// How many of a million plans get such faults.
 const RUN_PPM: u32 = 500_000;
-/// They come in the first so many election timeouts, and at most one in every `APART` on average.
-const MAX_TIMEOUTS: u64 = 200;
+/// On average, at most one of them comes in so many election timeouts.
 const APART: u64 = 2;
 /// How many of a million such plans also have contested elections, and the election timeouts from one to the next.
 const CONTESTS_PPM: u32 = 333_333;
@@ -50,7 +49,7 @@ pub fn add_faults_around_facts<Settings>(
         return;
     }
     plan.disk.loses |= is_on(FaultClass::LostWrite);
-    let (host, timeouts) = (HostSet::all(1), (plan.duration_ns / timeout_ns).clamp(1, MAX_TIMEOUTS));
+    let (host, timeouts) = (HostSet::all(1), aimed_timeouts(plan, timeout_ns).max(1));
     let round_trip_ns = 2 * plan.network.latency_ns.1;
     let fails_syncs = is_on(FaultClass::IoError) && choice.below(3) == 0;
     for _ in 0..choice.within((1, timeouts.div_ceil(APART))) {

@@ -4,9 +4,9 @@
 //! late apply. The usual operations are timeouts apart, and many find no leader. A plan with a busy operator also has
 //! fewer faults, small knobs, and fault points that fire as an operation begins.
 
-use super::allows;
 use super::fault_points::draw_calls;
 use super::operations::{draw_change, next_voters};
+use super::{aimed_timeouts, allows};
 use sim_engine::base::{Choice, HostSet, NodeId, NodeSet};
 use sim_engine::model::plan::short_plan::ISOLATION;
 use sim_engine::model::plan::{
@@ -27,8 +27,6 @@ const FAULT_POINTS_PPM: u32 = 300_000;
 const REFILL_PPM: u32 = 700_000;
 /// The time from one fault that waits for a membership change to the next, in election timeouts.
 const AIMED_APART: usize = 4;
-/// Such faults come in the first so many election timeouts.
-const MAX_TIMEOUTS: u64 = 200;
 
 fn drop_most_faults<S>(plan: &mut Plan<S>, choice: &mut Choice) {
     // Steps at time 0 stay, because fault points at time 0 may decide which knobs are small.
@@ -50,7 +48,7 @@ pub(crate) fn aim_at_changes<S>(plan: &mut Plan<S>, classes: &[FaultClass], time
         (FaultClass::Crash, Effect::Crash, Aim::There, timeout_ns / 4),
     ];
     let faults = Vec::from_iter(faults.into_iter().filter(|(class, ..)| is_on(*class)));
-    let timeouts = if faults.is_empty() { 0 } else { (plan.duration_ns / timeout_ns).min(MAX_TIMEOUTS) };
+    let timeouts = if faults.is_empty() { 0 } else { aimed_timeouts(plan, timeout_ns) };
     for timeout in (0..timeouts).step_by(AIMED_APART).skip(1) {
         let (_, effect, aim, longest_ns) = *choice.pick(&faults);
         let after_ns = if effect == Effect::Crash { choice.within((0, longest_ns)) } else { 0 };

@@ -6,7 +6,7 @@
 use super::allows;
 use super::faults::shuffled;
 use sim_engine::base::{Choice, Fixed, HostSet, NodeId, NodeSet};
-use sim_engine::model::plan::{Effect, Fault, FaultClass, LONGEST_NS, Plan, Recipe, Step};
+use sim_engine::model::plan::{Effect, Fault, FaultClass, LONGEST_NS, Plan, Step};
 
 /// The length of each phase of such a run, in timeouts. It has four.
 const PHASE: u64 = 6;
@@ -33,7 +33,7 @@ impl LostDisks {
     /// Replaces the faults of `plan`. `timeout_ns` is the longest election timeout.
     pub fn add_to<Settings>(&self, plan: &mut Plan<Settings>, timeout_ns: u64, choice: &mut Choice) {
         let phase_ns = (PHASE * timeout_ns).min(LONGEST_NS / 4);
-        (plan.recipe, plan.duration_ns) = (Some(Recipe::LostDisk), 4 * phase_ns);
+        plan.duration_ns = 4 * phase_ns;
         (plan.members, plan.network) = (NodeSet::all(plan.nodes), plan.network.calm());
         plan.links.clear();
         plan.operations.clear();

@@ -60,6 +60,11 @@ pub(crate) fn allows(classes: &[FaultClass], fixed: Fixed, class: FaultClass) ->
     classes.contains(&class) && fixed.classes().is_none_or(|chosen| chosen.contains(&class))
 }
 
+/// The election timeouts at the start of `plan` that get aimed faults. After them, a long run keeps its usual faults.
+fn aimed_timeouts<Settings>(plan: &Plan<Settings>, timeout_ns: u64) -> u64 {
+    (plan.duration_ns / timeout_ns).min(200)
+}
+
 /// Draws plans from seeds: which faults a run has, how many nodes and clients, and what operators ask for.
 ///
 /// Start from [`Nemesis::plain`] and change the fields that your test is about. Fields that end with `_ppm` say in how

@@ -4,11 +4,11 @@
 //! of its predecessor, which then returns for the next election. Independent random faults seldom form this sequence,
 //! and services and real servers make too few runs to hit it by chance.
 
-use super::allows;
 use super::held_tasks::{longest_hold_ns, small};
+use super::{aimed_timeouts, allows};
 use sim_engine::base::{Choice, Fixed, HostSet};
 use sim_engine::model::plan::short_plan::{ISOLATION, Scale};
-use sim_engine::model::plan::{Action, Clients, Effect, Fault, FaultClass, Plan, Recipe, Step, Trigger};
+use sim_engine::model::plan::{Action, Clients, Effect, Fault, FaultClass, Plan, Step, Trigger};
 
 /// The chance that such a run keeps one of its other faults, in ppm.
 const KEPT_PPM: u32 = 125_000;
@@ -17,8 +17,6 @@ const IMPATIENT_PPM: u32 = 250_000;
 const HELD_PPM: u32 = 500_000;
 /// The number of task holds when a deposed leader returns.
 const HOLDS: u32 = 16;
-/// Short plans cover at most this many election timeouts. After that, a longer run keeps its usual faults.
-const MAX_TIMEOUTS: u64 = 200;
 /// The time from one short plan to the next, in election timeouts, for real servers and for services. A usual run of
 /// real servers has room for one plan. The races of a service need many tries, and its steps can be shrunk one by one,
 /// so its plans follow each other without a pause.
@@ -72,8 +70,7 @@ impl ShortPlans {
 
     /// Replaces most faults of `plan`. `timeout_ns` is the longest election timeout.
     pub fn add_to<Settings>(&self, plan: &mut Plan<Settings>, timeout_ns: u64, choice: &mut Choice) {
-        let timeouts = (plan.duration_ns / timeout_ns).min(MAX_TIMEOUTS);
-        plan.recipe = Some(Recipe::ShortPlans);
+        let timeouts = aimed_timeouts(plan, timeout_ns);
         let has_victims = |effect: &Effect| effect.has_hosts() || effect.closes_links();
         plan.retain_steps(&mut |step| {
             let is_in_the_way = step.at_ns < timeouts * timeout_ns && step.has(has_victims);

@@ -97,8 +97,8 @@ fn the_operator_gets_changes_through_and_so_finds_their_bugs() {
     let checkers = bugs.map(|bug| {
         // Options that are set later must not take these runs away.
         let scenario = cluster(Some(bug)).options(sim::Options::new()).scenario("changes");
-        let mut busy = (0..1_000).filter(|seed| scenario.plan(*seed).recipe == Some(Recipe::BusyOperator)).take(40);
-        busy.find_map(|seed| sim::run_seed(&scenario, seed).expect("the plan is valid").failure).map(|it| it.checker)
+        let mut calm = (0..1_000).filter(|seed| scenario.plan(*seed).recipe == Some(Recipe::ChangingMembers)).take(40);
+        calm.find_map(|seed| sim::run_seed(&scenario, seed).expect("the plan is valid").failure).map(|it| it.checker)
     });
     assert_eq!(checkers, ["durability", "membership", "membership"].map(|name| Some(name.to_owned())));
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use sim::__private::{LostDisks, ShortPlans, add_faults_around_facts};
+use sim::__private::{LostDisks, ShortPlans, add_faults_around_facts, draw_recipe};
 use sim::choices::Choices;
 use sim::faults::{Effect, Fault, Moment, Step, WriteError};
 use sim::plan::{DiskPlan, Network, Plan, Recipe, RecoveryPhase};
@@ -20,9 +20,6 @@ const WARM_UP_IN_TIMEOUTS: u64 = 4;
 const DURATION_IN_TIMEOUTS: u64 = 16;
 /// Of so many classes or fewer, every run has all.
 const FEW_CLASSES: usize = 4;
-/// How many of a million runs of a Raft have short plans, and how many lose disks if the file asks for that.
-const SHORT_PLANS_PPM: u32 = 500_000;
-const LOST_DISKS_PPM: u32 = 200_000;
 const SHORTEST_SYNC_NS: (u64, u64) = (1, 500_000);
 /// The latencies of the network and the disks in the set-up.
 const SET_UP_LATENCY_NS: (u64, u64) = (100_000, 500_000);
@@ -290,11 +287,19 @@ impl Description {
         classes
     }
 
-    /// Such runs are light, and would leave out most upgrades.
-    fn draw_short_plans(&self, choice: &mut Choice) -> Option<ShortPlans> {
-        let is_wanted = self.raft.is_some() && self.faults.runs() != Runs::Dense && !self.has_upgrade();
-        let plans = is_wanted.then(|| ShortPlans::of(&self.fault_classes(), self.nodes, choice.fixed)).flatten();
-        plans.filter(|_| choice.chance_ppm(SHORT_PLANS_PPM))
+    /// The recipes that suit a run with this start. The flags say what the fault classes and the nodes allow.
+    fn recipes(&self, can_depose: bool, can_lose_disks: bool) -> Vec<Recipe> {
+        let may_be_dense = self.faults.runs() != Runs::Light && self.workload.has_clients();
+        let may_be_light = self.faults.runs() != Runs::Dense || !may_be_dense;
+        let rows = [
+            (Recipe::Swarm, may_be_light),
+            // Short plans would leave out most upgrades.
+            (Recipe::ShortPlans, can_depose && may_be_light && self.raft.is_some() && !self.has_upgrade()),
+            // In a first start, no server may know the cluster yet.
+            (Recipe::LostDisk, can_lose_disks && self.start != Start::First),
+            (Recipe::Dense, may_be_dense),
+        ];
+        rows.into_iter().filter_map(|(recipe, suits)| suits.then_some(recipe)).collect()
     }
 
     /// True if the nemesis draws its faults for groups of machines.
@@ -322,15 +327,13 @@ impl Cluster {
         let Description { faults, workload, timeout: Span(timeout_ns), .. } = &*self.0;
         // A light run is the same whether others are dense or not.
         let own = &mut Choices::new(choice.clone().below(u64::MAX)).plan();
-        let short_plans = self.0.draw_short_plans(choice);
-        let is_dense = faults.runs().is_dense(own) && short_plans.is_none() && workload.has_clients();
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
-        // In a first start, no server may know the cluster yet.
-        let lost_disks = LostDisks::of(&self.0.fault_classes(), self.0.nodes, choice.fixed)
-            .filter(|_| settings.0.start != Start::First && own.chance_ppm(LOST_DISKS_PPM));
-        let is_dense = is_dense && lost_disks.is_none();
         let (mut classes, clients) =
             (self.0.fault_classes(), u64::from(workload.clients()) * u64::from(workload.has_clients()));
+        let short_plans = ShortPlans::of(&classes, self.0.nodes, choice.fixed);
+        let lost_disks = LostDisks::of(&classes, self.0.nodes, choice.fixed);
+        let recipe = draw_recipe(&settings.0.recipes(short_plans.is_some(), lost_disks.is_some()), own);
+        let is_dense = recipe == Recipe::Dense;
         let is_upgrade = |class: &FaultClass| *class == FaultClass::RollingUpgrade && self.0.has_upgrade();
         if let Some(few) =
             (is_dense && classes.len() > FEW_CLASSES).then(|| focus::draw(&classes, self.0.nodes, own)).flatten()
@@ -355,16 +358,19 @@ impl Cluster {
         };
         let timeouts_ns = (timeout_ns / 2, *timeout_ns);
         let mut plan = nemesis.draw(choice, machines, settings, timeouts_ns);
-        if let Some(short_plans) = short_plans {
-            short_plans.add_to(&mut plan, *timeout_ns, choice);
+        plan.recipe = Some(recipe);
+        match (recipe, short_plans, lost_disks) {
+            (Recipe::ShortPlans, Some(plans), _) => plans.add_to(&mut plan, *timeout_ns, choice),
+            (Recipe::LostDisk, _, Some(losses)) => losses.add_to(&mut plan, *timeout_ns, choice),
+            // A dense run is made of the finished plan of a light one.
+            _ => {}
         }
 
         // Only facts show who leads.
         let has_facts = self.0.raft.is_some();
-        if has_facts && !is_dense && !self.0.has_upgrade() {
+        if has_facts && matches!(recipe, Recipe::Swarm | Recipe::ShortPlans) && !self.0.has_upgrade() {
             add_faults_around_facts(&mut plan, &classes, self.0.nodes, *timeout_ns, own);
         }
-        lost_disks.inspect(|losses| losses.add_to(&mut plan, *timeout_ns, own));
         plan.steps.retain(|timed| match timed.trigger().map(|trigger| trigger.moment) {
             Some(Moment::LeaderElected | Moment::LeaderCommits) => has_facts,
             moment => moment != Some(Moment::Disturbed),
@@ -375,7 +381,7 @@ impl Cluster {
             _ => 0,
         };
         plan.steps.iter_mut().for_each(|timed| timed.at_ns += warm_up_ns);
-        let duration = faults.duration.filter(|_| plan.recipe != Some(Recipe::LostDisk));
+        let duration = faults.duration.filter(|_| recipe != Recipe::LostDisk);
         plan.duration_ns = warm_up_ns + duration.map_or(plan.duration_ns, |time| time.0);
         // A sync always takes time, so that the power can fail during it. It does not wait for those of other threads.
         plan.disk.write_ns = plan.disk.write_ns.max(SHORTEST_SYNC_NS);
@@ -391,7 +397,6 @@ impl Cluster {
         }
         if is_dense {
             rounds::make_dense(&mut plan, warm_up_ns, own);
-            plan.recipe = Some(Recipe::Dense);
         }
         self.0.choose_roles(&mut plan.steps);
 

@@ -11,7 +11,7 @@ mod drawing;
 pub(crate) mod goals;
 pub(crate) mod growth;
 mod log_lines;
-mod recipes;
+pub(crate) mod recipes;
 mod repeating;
 pub(crate) mod scenario;
 pub(crate) mod supported;

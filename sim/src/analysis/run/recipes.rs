@@ -1,4 +1,6 @@
 //! The table of recipes. Each seed gets one of those that suit its subject and its base plan, by their weights.
+//!
+//! `sim-exec` draws from the same table. It decides itself which recipes suit real servers, and applies them.
 
 use super::any_scenario::RunSource;
 use crate::nemesis::lost_disks::LostDisks;
@@ -31,7 +33,7 @@ struct Row {
 }
 
 /// `docs/checkers.md` has this table for users.
-const TABLE: [Row; 9] = [
+const TABLE: [Row; 10] = [
     Row { recipe: Recipe::Swarm, weight: 1_000, room: Room::ForAll, suits: |_, _| true, apply: |_, _, _| {} },
     Row {
         recipe: Recipe::ShortPlans,
@@ -58,13 +60,11 @@ const TABLE: [Row; 9] = [
         },
     },
     Row {
-        recipe: Recipe::BusyOperator,
+        recipe: Recipe::ChangingMembers,
         weight: 1_000,
         // Crashes around all facts and writes would leave no leader in office for long enough.
         room: Room::InsideProcesses,
-        suits: |source, plan| {
-            source.tempo_ns().is_some() && source.subject.options.has_busy_operator && plan.settings.layout().is_some()
-        },
+        suits: |source, _| source.tempo_ns().is_some() && source.subject.options.has_operator_host,
         apply: |source, plan, choice| aim_at_changes(plan, &source.faults, source.timeouts_ns(plan).1, choice),
     },
     Row {
@@ -116,14 +116,32 @@ const TABLE: [Row; 9] = [
     },
     Row {
         recipe: Recipe::LostDisk,
-        weight: 500,
+        weight: 1_500,
         room: Room::ForNothing,
         suits: |source, plan| source.lost_disks(plan).is_some(),
         apply: |source, plan, choice| {
             source.lost_disks(plan).inspect(|losses| losses.add_to(plan, source.timeouts_ns(plan).1, choice));
         },
     },
+    Row {
+        recipe: Recipe::Dense,
+        weight: 3_000,
+        room: Room::ForNothing,
+        suits: |_, _| false,
+        apply: |_, _, _| unreachable!("only real servers have dense runs"),
+    },
 ];
+
+/// One of the `suited` recipes, by their weights. Takes exactly one number from `choice`.
+pub fn draw_recipe(suited: &[Recipe], choice: &mut Choice) -> Recipe {
+    draw_row(&Vec::from_iter(TABLE.iter().filter(|row| suited.contains(&row.recipe))), choice).recipe
+}
+
+fn draw_row<'a>(rows: &[&'a Row], choice: &mut Choice) -> &'a Row {
+    let mut drawn = choice.below(rows.iter().map(|row| row.weight).sum());
+    let is_drawn = |row: &&Row| drawn.checked_sub(row.weight).map(|left| drawn = left).is_none();
+    rows.iter().copied().find(is_drawn).expect("some recipe suits")
+}
 
 /// The number of plans from which a long run picks one.
 const LONG_CANDIDATES: u8 = 6;
@@ -137,9 +155,7 @@ impl RunSource {
             return (Recipe::Long, Room::ForNothing);
         }
         let rows = Vec::from_iter(TABLE.iter().filter(|row| (row.suits)(self, plan)));
-        let mut drawn = if rows.len() > 1 { choice.below(rows.iter().map(|row| row.weight).sum()) } else { 0 };
-        let is_drawn = |row: &&Row| drawn.checked_sub(row.weight).map(|left| drawn = left).is_none();
-        let row = rows.into_iter().find(is_drawn).expect("the number is below the sum of the weights");
+        let row = if let [only] = rows[..] { only } else { draw_row(&rows, choice) };
         (row.apply)(self, plan, choice);
         // The base plan has named its own recipe.
         if row.recipe != Recipe::Swarm {

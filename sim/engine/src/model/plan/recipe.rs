@@ -17,12 +17,12 @@ pub enum Recipe {
     /// features at once, such as a membership change during a snapshot transfer.
     ///
     /// These runs have fewer faults, so that they mostly have a leader. Each knob is small in three of four such runs,
-    /// and calls of `buggify` return true as the operator's requests begin. Only tests with `sim::raft` or with
-    /// the operator of a `Test` have these runs, and property tests do not.
-    ///
-    /// The operator of a `Test` asks as often as in other runs. Some faults wait for the fact `members`. They crash or
-    /// isolate the server that has stated it, or stall the disks of the followers.
+    /// and calls of `buggify` return true as the operator's requests begin. Only tests with `sim::raft` have
+    /// these runs, and property tests do not.
     BusyOperator,
+    /// The operator of a `Test` meets few faults, so that its membership changes get through. Some faults wait for the
+    /// fact `members`. They crash or isolate the server that has stated it, or stall the disks of the followers.
+    ChangingMembers,
     /// A follower misses thousands of entries.
     LongAbsence,
     /// One host loses its power again and again, while its peers keep their connections.
@@ -58,6 +58,7 @@ impl Recipe {
             Self::Long => "long",
             Self::ShortPlans => "short plans",
             Self::BusyOperator => "busy operator",
+            Self::ChangingMembers => "changing members",
             Self::LongAbsence => "long absence",
             Self::VanishingPeer => "vanishing peer",
             Self::Race => "race",

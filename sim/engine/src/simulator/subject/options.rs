@@ -53,12 +53,14 @@ pub struct Options {
     pub writes_may_overtake: bool,
     pub(crate) applies_only_durable: bool,
     pub(crate) leads_only_by_durable_votes: bool,
+    /// True for a `Test` with an operator.
+    #[doc(hidden)]
+    pub has_operator_host: bool,
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer on any input other than its deadline.
     #[doc(hidden)]
     pub has_exact_timer: bool,
-    /// True if some plans have a busy operator, who gets many more operations done than usual. The operator of a `Test`
-    /// sets it too.
+    /// True if some plans have a busy operator, who gets many more operations done than usual.
     #[doc(hidden)]
     pub has_busy_operator: bool,
     /// The message type of snapshots, as an index into `MESSAGE_KINDS`. If it is set, some plans lose a snapshot.
@@ -148,6 +150,7 @@ impl Options {
             signs: &[],
             has_exact_timer: true,
             has_busy_operator: false,
+            has_operator_host: false,
             snapshot_kind: None,
             has_learners: true,
             changes_one_member: false,

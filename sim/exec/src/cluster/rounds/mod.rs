@@ -47,18 +47,11 @@ const RECOVERY_IN_TIMEOUTS: u64 = 3;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Runs {
-    /// Three seeds in four are dense.
+    /// Dense and light runs, by the weights of their recipes.
     Mixed,
     Dense,
     /// Few requests, and many faults at once.
     Light,
-}
-
-impl Runs {
-    pub(super) fn is_dense(self, choice: &mut Choice) -> bool {
-        let is_drawn = choice.below(4) > 0;
-        self == Self::Dense || self == Self::Mixed && is_drawn
-    }
 }
 
 /// Replaces the load and the faults of `plan`. They begin at `from_ns`. The run ends when its requests are used up,

@@ -526,7 +526,7 @@ fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), options);
     info.options.uses_tokio = true;
-    info.options.has_busy_operator = test.code.iter().any(|(code, _)| matches!(code, Code::Operator(..)));
+    info.options.has_operator_host = test.code.iter().any(|(code, _)| matches!(code, Code::Operator(..)));
     info.options.has_raft_facts |= test.raft_patterns.is_some();
     info.platform =
         if has_scripts || !test.after.is_empty() { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };
