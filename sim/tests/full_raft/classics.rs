@@ -14,8 +14,8 @@ use crate::checkers::advice::output_of;
 
 type Declared = Node<Raft<Kv<true, true>>>;
 
-fn verdicts(bug: Bug) -> Vec<(&'static str, Verdict)> {
-    Story::new::<Declared>(bug as usize, Declared::RULES).classics()
+fn declared(bug: Bug) -> Story {
+    Story::new::<Declared>(bug as usize, Declared::RULES)
 }
 
 #[track_caller]
@@ -26,14 +26,14 @@ fn verdict_of<'a>(verdicts: &'a [(&str, Verdict)], story: &str) -> &'a Verdict {
 #[test]
 fn the_classics_pass_or_say_which_feature_they_need() {
     let transfers = Verdict::NotApplicable("Rules::transfers_leadership".to_owned());
-    for (name, verdict) in verdicts(Bug::RelaysGets) {
+    for (name, verdict) in declared(Bug::RelaysGets).classics() {
         assert!(verdict == Verdict::Passed || verdict == transfers, "{name}: {verdict:?}");
     }
 }
 
 #[test]
 fn a_classic_is_not_applicable_to_a_raft_that_refuses_what_it_may_refuse() {
-    let verdicts = verdicts(Bug::RefusesNewVoters);
+    let verdicts = declared(Bug::RefusesNewVoters).classics();
     assert!(verdicts.iter().all(|(_, verdict)| !matches!(verdict, Verdict::Failed(_))), "{verdicts:?}");
     for (story, words) in [("change_in_a_snapshot", "refuses"), ("duplicated_relayed_read", "relays reads")] {
         let verdict = verdict_of(&verdicts, story);
@@ -55,7 +55,7 @@ fn each_of_these_mistakes_fails_its_classic() {
         (Bug::LoneVoterReadsEarly, "lone_voter_reads_after_a_restart"),
         (Bug::LoneVoterCommitsEarly, "lone_voter_before_its_write"),
     ] {
-        assert!(matches!(verdict_of(&verdicts(bug), story), Verdict::Failed(_)), "{bug:?} passes {story}");
+        assert!(matches!(declared(bug).classic(story), Verdict::Failed(_)), "{bug:?} passes {story}");
     }
 }
 
@@ -79,9 +79,15 @@ fn many_classics_that_fail_are_a_wrapped_list_of_names() {
 
 #[test]
 fn a_classic_that_cannot_be_played_has_failed() {
-    let verdicts = Story::new::<Server>(Bug::None as usize, Server::RULES.transfers_leadership()).classics();
-    let verdict = verdict_of(&verdicts, "transfer_to_a_laggard");
-    assert!(matches!(verdict, Verdict::Failed(why) if why.contains("run until n3 leads")), "{verdict:?}");
+    let story = Story::new::<Server>(Bug::None as usize, Server::RULES.transfers_leadership());
+    let verdict = story.classic("transfer_to_a_laggard");
+    assert!(matches!(&verdict, Verdict::Failed(why) if why.contains("run until n3 leads")), "{verdict:?}");
+}
+
+#[test]
+#[should_panic(expected = "no classic is named \"figure_9\"; these are:\n  split_vote, ")]
+fn an_unknown_classic_gets_the_list_of_names() {
+    let _ = story(Bug::None).classic("figure_9");
 }
 
 #[test]

@@ -44,10 +44,9 @@ fn each_checker_that_depends_on_when_a_message_is_handled_finds_its_mistake() {
 
 #[test]
 fn a_classic_finds_the_read_that_an_old_reply_confirms() {
-    let verdicts = Story::new::<Waiting>(WAITS + Bug::AnyPongConfirms as usize, Waiting::RULES).classics();
-    let is_it =
-        |name: &str, verdict: &Verdict| name == "late_reply_and_a_read" && matches!(verdict, Verdict::Failed(_));
-    assert!(verdicts.iter().any(|(name, verdict)| is_it(name, verdict)), "{verdicts:?}");
+    let story = Story::new::<Waiting>(WAITS + Bug::AnyPongConfirms as usize, Waiting::RULES);
+    let verdict = story.classic("late_reply_and_a_read");
+    assert!(matches!(verdict, Verdict::Failed(_)), "{verdict:?}");
 }
 
 #[test]

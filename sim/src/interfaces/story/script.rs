@@ -48,6 +48,7 @@ pub struct Script<'a> {
     /// The servers whose writes wait for the script.
     pub(super) stalled: HostSet,
     pub(super) requests: Vec<Asked>,
+    pub(super) searches: Vec<Search>,
     /// The time that a goal may take inside `never`.
     pub(super) bound: Option<Duration>,
     /// The deliveries and writes since the last other event, or since the step began.
@@ -69,9 +70,16 @@ pub(super) struct Asked {
     pub(super) node: NodeId,
     /// The request, its access and its digest. `None` for a change of members.
     pub(super) command: Option<(RequestId, Access, u64)>,
-    /// The term that the server led when it was asked, and how far its log has been searched for the entry.
-    pub(super) search: Option<(u64, u64)>,
     pub(super) entry: Option<(u64, LogEntry)>,
+}
+
+/// A request whose leader may still append its entry.
+pub(super) struct Search {
+    pub(super) request: Request,
+    /// The term that the server led when it was asked.
+    pub(super) term: u64,
+    /// The entry is not among the first so many of its log.
+    pub(super) searched: usize,
 }
 
 /// Why a script is played.
@@ -156,6 +164,7 @@ impl<'a> Script<'a> {
             hand: Hand::default(),
             stalled: HostSet::NONE,
             requests: Vec::new(),
+            searches: Vec::new(),
             bound: None,
             reactions: 0,
             writes: Vec::new(),
@@ -324,18 +333,17 @@ impl<'a> Script<'a> {
     /// Looks for the entries of requests, in what their leaders have appended since the last event.
     fn find_entries(&mut self) {
         let cluster = self.world.cluster();
-        for asked in &mut self.requests {
-            let Some((term, searched)) = asked.search.take() else { continue };
+        self.searches.retain_mut(|Search { request, term, searched }| {
+            let asked = &mut self.requests[request.0];
             let (view, node) = (&cluster.view.nodes[asked.node], cluster.node(self.adapter, asked.node));
             let is_it = |index: u64, entry: LogEntry| match asked.command {
                 Some((.., digest)) => entry.digest == digest,
                 None => node.is_some_and(|node| node.log_membership(index).is_some()),
             };
-            let mut new = (1..).zip(view.log.iter().copied()).skip(searched as usize);
-            asked.entry = new.find(|(index, entry)| entry.term == term && is_it(*index, *entry));
-            if asked.entry.is_none() && view.seen.role == Role::Leader && view.seen.term_and_vote.term == term {
-                asked.search = Some((term, view.log.len() as u64));
-            }
-        }
+            let mut new = (*searched as u64 + 1..).zip(view.log.iter().skip(*searched).copied());
+            asked.entry = new.find(|(index, entry)| entry.term == *term && is_it(*index, *entry));
+            *searched = view.log.len();
+            asked.entry.is_none() && view.seen.role == Role::Leader && view.seen.term_and_vote.term == *term
+        });
     }
 }

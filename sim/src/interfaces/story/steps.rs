@@ -3,7 +3,7 @@
 use std::panic::Location;
 use std::time::Duration;
 
-use super::script::{Asked, Ending, Purpose};
+use super::script::{Asked, Ending, Purpose, Search};
 use super::{Request, Script};
 use crate::interfaces::raft::{Feature, nanos};
 use sim_engine::base::{HostSet, NodeId, NodeSet};
@@ -107,9 +107,12 @@ impl Script<'_> {
     fn add_request(&mut self, node: NodeId, command: Option<(RequestId, Access, u64)>) -> Request {
         self.need_running(HostSet::only(node));
         let seen = self.world.cluster().seen(node);
-        let search = (seen.role == Role::Leader).then_some((seen.term_and_vote.term, seen.last_index));
-        self.requests.push(Asked { node, command, search, entry: None });
-        Request(self.requests.len() - 1)
+        let request = Request(self.requests.len());
+        if seen.role == Role::Leader {
+            self.searches.push(Search { request, term: seen.term_and_vote.term, searched: seen.last_index as usize });
+        }
+        self.requests.push(Asked { node, command, entry: None });
+        request
     }
 }
 

@@ -183,16 +183,30 @@ impl Story {
     /// can accept a known one.
     #[must_use]
     pub fn classics(&self) -> Vec<(&'static str, Verdict)> {
-        let verdicts = self.play_classics(false).into_iter().map(|(verdict, _)| verdict);
+        let verdicts = self.play_classics(CLASSICS, false).into_iter().map(|(verdict, _)| verdict);
         CLASSICS.iter().map(|classic| classic.name).zip(verdicts).collect()
     }
 
-    /// Plays each built-in story, and then each that has passed with a crash at every one of its writes. One bug fails
+    /// Plays only the built-in story with this name, also with crashes at its writes, and returns its verdict.
+    ///
+    /// # Panics
+    /// If no built-in story has this name.
+    #[must_use]
+    #[track_caller]
+    pub fn classic(&self, name: &str) -> Verdict {
+        let Some(classic) = CLASSICS.iter().find(|classic| classic.name == name) else {
+            let names = Vec::from_iter(CLASSICS.iter().map(|classic| classic.name));
+            panic!("no classic is named {name:?}; these are:\n  {}", wrapped(&names.join(", "), 2));
+        };
+        self.play_classics(std::slice::from_ref(classic), false).remove(0).0
+    }
+
+    /// Plays each of the `classics`, and then each that has passed with a crash at every one of its writes. One bug fails
     /// most stories with such crashes. So if `stops_at_failure`, those end once any story has failed.
-    fn play_classics(&self, stops_at_failure: bool) -> Vec<(Verdict, Option<Transcript>)> {
+    fn play_classics(&self, classics: &[Classic], stops_at_failure: bool) -> Vec<(Verdict, Option<Transcript>)> {
         let (abilities, mut tried) = (Abilities::of(self), BTreeSet::new());
-        let mut results = Vec::from_iter(CLASSICS.iter().map(|classic| self.play_classic(classic, &abilities)));
-        for (index, classic) in CLASSICS.iter().enumerate() {
+        let mut results = Vec::from_iter(classics.iter().map(|classic| self.play_classic(classic, &abilities)));
+        for (index, classic) in classics.iter().enumerate() {
             if stops_at_failure && results.iter().any(|(verdict, _)| matches!(verdict, Verdict::Failed(_))) {
                 break;
             }
@@ -237,7 +251,7 @@ impl Story {
         let mut table = format!("The classic stories on {}:\n", self.settings.subject.name);
         let (mut counts, mut first, mut names, mut rows) = ([0; 3], None, Vec::new(), String::new());
         let mut advised = Vec::new();
-        for (classic, (verdict, transcript)) in CLASSICS.iter().zip(self.play_classics(true)) {
+        for (classic, (verdict, transcript)) in CLASSICS.iter().zip(self.play_classics(CLASSICS, true)) {
             let (column, word, remark) = match &verdict {
                 Verdict::Passed => (0, "passed", classic.source.to_owned()),
                 Verdict::Failed(_) => (1, "FAILED", classic.source.to_owned()),
