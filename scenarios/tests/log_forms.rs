@@ -72,6 +72,17 @@ fn the_tests_of_google_test_may_share_the_cluster_of_their_suite() {
 }
 
 #[test]
+fn the_advice_for_a_word_in_brackets_does_not_split_a_test_at_the_same_word_elsewhere() {
+    let (one, other) = (cluster(1), cluster(2));
+    for word in ["OK", "FAILED"] {
+        let apart = format!("{one}; [       {word} ] Raft.A (1 ms); {other}");
+        expect_advice_to_decide("forms-brackets", "facts", &apart, 0);
+        let within = format!("{apart}; [       {word} ] Raft.B; {one}; the reply is {word}; {other}");
+        expect_advice_to_decide("forms-brackets", "facts", &within, 1);
+    }
+}
+
+#[test]
 fn a_subtest_of_go_may_share_the_cluster_of_its_parent() {
     let (one, other) = (cluster(1), cluster(2));
     let shared = format!("=== RUN   TestA; {one}; === RUN   TestA/b/c; {other}");

@@ -89,9 +89,13 @@ fn counts_tests(word: Word<'_>, line: &str) -> bool {
 fn pattern_for(word: Word<'_>, line: &str) -> Option<String> {
     let is_in_brackets = || line[..word.start].trim_end().ends_with('[');
     match word.text {
+        // Without its bracket, the pattern would also find the `200 OK` of a server.
+        "RUN" | "PASS" | "PASSED" | "OK" | "FAIL" | "FAILED" if is_in_brackets() => {
+            Some(format!(r"\[\s*{}\b", word.text))
+        }
         "RUN" | "PASS" | "PASSED" => Some(format!(r"\b{}\b", word.text)),
         // Servers say so too, in the middle of a message.
-        "OK" | "FAIL" | "FAILED" if word.key.is_empty() || is_in_brackets() => Some(format!(r"\b{}\b", word.text)),
+        "OK" | "FAIL" | "FAILED" if word.key.is_empty() => Some(format!(r"\b{}\b", word.text)),
         name if names_a_test(name) => {
             Some(["Test", "TEST", "test_"].into_iter().find(|it| name.contains(it)).unwrap_or("test").to_owned())
         }
