@@ -47,6 +47,7 @@ mod failovers;
 mod first_test;
 mod golden;
 mod load;
+mod operators;
 mod raft_facts;
 mod reports;
 mod scripts;
