@@ -1,11 +1,15 @@
 //! Errors that a client host returns.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::time::Duration;
 
-use sim::NodeId;
 use sim::linearizability::Outcome;
 use sim::program::Process;
+use sim::script::{Error, PerRun};
+use sim::{Nemesis, NodeId, Test};
+use tokio::time::Instant;
 
 use crate::service::{Service, assert_fails, first_failure, standard, under};
 
@@ -40,4 +44,27 @@ fn errors_that_go_on_fail_the_run_and_are_shown() {
 fn errors_at_the_start_and_stale_connections_are_no_failure() {
     assert_eq!(first_failure(&client("start", |number, _, _| number < 10), 10), None);
     assert_eq!(first_failure(&client("stale", |_, idle, _| idle > Duration::from_millis(150)), 10), None);
+}
+
+/// Only the last of seven servers carries out requests, and it closes a connection that is idle for a second.
+#[test]
+fn clients_that_must_search_for_the_leader_are_no_failure() {
+    type Connection = (usize, Instant);
+    let values = PerRun::new(Mutex::<BTreeMap<String, String>>::default);
+    let send = async |(server, used): &mut Connection| {
+        let is_closed = std::mem::replace(used, Instant::now()).elapsed() > Duration::from_secs(1);
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        if is_closed || *server != 6 { Err("refused") } else { Ok(()) }
+    };
+    Test::new()
+        .host("db", async || std::future::pending::<Result<(), Error>>().await)
+        .workload_mut(
+            async |number| Ok::<_, &str>((number % 7, Instant::now())),
+            async move |client, key, value| {
+                send(client).await.map(|()| _ = values.get().lock().unwrap().insert(key, value))
+            },
+            async move |client, key| send(client).await.map(|()| values.get().lock().unwrap().get(&key).cloned()),
+        )
+        .faults(Nemesis::network())
+        .check(100);
 }

@@ -20,12 +20,21 @@ impl<P: Program> Node<P> {
         &self,
         call: impl AsyncFn(P::Command) -> Result<P::Answer, Box<dyn Error + Send + Sync>> + 'static,
     ) -> Result<(), String> {
+        self.for_each_client_and_command(async move |_, command| call(command).await).await
+    }
+
+    /// Like `for_each_command`, but `call` also gets the number of the simulated client.
+    #[doc(hidden)]
+    pub async fn for_each_client_and_command(
+        &self,
+        call: impl AsyncFn(u16, P::Command) -> Result<P::Answer, Box<dyn Error + Send + Sync>> + 'static,
+    ) -> Result<(), String> {
         let call = Rc::new(call);
         loop {
             let Request { command, client } = self.recv_request().await;
             let (node, call) = (self.clone(), Rc::clone(&call));
             self.spawn(async move {
-                match call(command).await {
+                match call(client.id().client, command).await {
                     Ok(answer) => client.answer(answer),
                     Err(error) => node.state().note_failed_command(client.id(), &*error),
                 }

@@ -1,5 +1,6 @@
 //! [`Test`]: a test of services on tokio, without a trait to implement.
 
+mod pools;
 mod workloads;
 
 use std::fmt;

@@ -1,43 +1,18 @@
 //! The workloads of a [`Test`], which call the user's own client.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use litemap::LiteMap;
 
 use super::Test;
+use super::pools::Pools;
 use crate::interfaces::program::map::{AnyError, MapAnswer, MapCommand};
 use sim_engine::histories::workload::{Call, Reply, Workload};
 use sim_engine::simulator::subject::System;
 use sim_programs::program::Node;
 use sim_programs::program::hosts::{Code, Either};
-
-/// Clients that perform one call at a time.
-struct Pool<C> {
-    idle: RefCell<Vec<C>>,
-    connects: Cell<usize>,
-}
-
-impl<C> Default for Pool<C> {
-    fn default() -> Self {
-        Self { idle: RefCell::default(), connects: Cell::new(0) }
-    }
-}
-
-impl<C> Pool<C> {
-    async fn take<E: Into<AnyError>>(&self, connect: &impl AsyncFn(usize) -> Result<C, E>) -> Result<C, AnyError> {
-        let idle = self.idle.borrow_mut().pop();
-        match idle {
-            Some(client) => Ok(client),
-            None => connect(self.connects.replace(self.connects.get() + 1)).await.map_err(E::into),
-        }
-    }
-
-    fn give_back(&self, client: C) {
-        self.idle.borrow_mut().push(client);
-    }
-}
 
 impl Test {
     /// Adds the host `workload`, which puts and gets values at random. It has up to four clients, and in some runs
@@ -71,7 +46,7 @@ impl Test {
         let calls = Arc::new((put, get));
         self.with_puts_and_gets(move || {
             let (client, calls) = (connect(), Arc::clone(&calls));
-            async move |key, value| match value {
+            async move |_, key, value| match value {
                 Some(value) => calls.0(&client, key, value).await.map(|()| MapAnswer::Done).map_err(E::into),
                 None => calls.1(&client, key).await.map(MapAnswer::Found).map_err(F::into),
             }
@@ -81,9 +56,12 @@ impl Test {
     /// Like [`workload`](Self::workload), for a client that connects with `await` and takes `&mut self`, such as one
     /// that tonic generates.
     ///
-    /// Each call takes a client that is idle, or else a new one from `connect`. A client whose call has failed is
-    /// dropped. `connect` gets the number of its earlier calls, so that it can try one server after the other. It must
-    /// always return too.
+    /// Each simulated client has its own clients. A call takes one that is idle, or else a new one from `connect`,
+    /// which must always return too. A client whose call has failed is dropped.
+    ///
+    /// `connect` gets a number by which it can choose a server. The numbers of a simulated client rise by one, so it
+    /// tries one server after the other. If a new client fails at once, the next gets a number that works, if one is
+    /// known.
     ///
     /// ```
     /// # struct Client;
@@ -107,35 +85,35 @@ impl Test {
     ) -> Self {
         let code = Arc::new((connect, put, get));
         self.with_puts_and_gets(move || {
-            let (pool, code) = (Pool::default(), Arc::clone(&code));
-            async move |key, value| {
-                let mut client = pool.take(&code.0).await?;
-                let answer = match value {
-                    Some(value) => code.1(&mut client, key, value).await.map(|()| MapAnswer::Done).map_err(E::into),
-                    None => code.2(&mut client, key).await.map(MapAnswer::Found).map_err(F::into),
+            let (pools, code) = (Pools::new(), Arc::clone(&code));
+            async move |simulated, key, value| {
+                let call = async |client: &mut C| match value {
+                    Some(value) => code.1(client, key, value).await.map(|()| MapAnswer::Done).map_err(E::into),
+                    None => code.2(client, key).await.map(MapAnswer::Found).map_err(F::into),
                 };
-                answer.inspect(|_| pool.give_back(client))
+                pools.call(simulated, &code.0, call).await
             }
         })
     }
 
-    /// `start` is called at each start of the host. Its result performs a put, or a get if there is no value.
+    /// `start` is called at each start of the host. Its result performs a put for a simulated client, or a get if there
+    /// is no value.
     #[track_caller]
-    fn with_puts_and_gets<A: AsyncFn(String, Option<String>) -> Result<MapAnswer, AnyError> + 'static>(
+    fn with_puts_and_gets<A: AsyncFn(u16, String, Option<String>) -> Result<MapAnswer, AnyError> + 'static>(
         self,
         start: impl Fn() -> A + Send + Sync + 'static,
     ) -> Self {
         assert!(self.workload.is_none(), "a test has one workload");
         let run = async move |node: Node<System>| {
             let perform = start();
-            let call = async move |command| {
+            let call = async move |client, command| {
                 let Either::Plain(command): Either<MapCommand, _> = command else {
                     unreachable!("the test has no such workload")
                 };
                 let (key, value) = command.texts();
-                perform(key, value).await.map(Either::Plain)
+                perform(client, key, value).await.map(Either::Plain)
             };
-            Ok(node.for_each_command(call).await?)
+            Ok(node.for_each_client_and_command(call).await?)
         };
         Self { workload: Some(Code::Workload(Arc::new(run))), ..self }
     }
@@ -182,8 +160,7 @@ impl Test {
         })
     }
 
-    /// Like [`calls`](Self::calls), for such clients as [`workload_mut`](Self::workload_mut) takes. Each simulated
-    /// client has its own.
+    /// Like [`calls`](Self::calls), for such clients as [`workload_mut`](Self::workload_mut) takes.
     #[track_caller]
     pub fn calls_mut<C: 'static, D: Into<AnyError>, E: Into<AnyError>>(
         self,
@@ -193,12 +170,9 @@ impl Test {
     ) -> Self {
         let code = Arc::new((connect, call));
         self.with_calls(workload, move || {
-            let (pools, code) = (RefCell::new(LiteMap::<u16, Rc<Pool<C>>>::new()), Arc::clone(&code));
+            let (pools, code) = (Pools::new(), Arc::clone(&code));
             async move |call: Call| {
-                let new = || Rc::new(Pool { idle: RefCell::default(), connects: Cell::new(call.client.into()) });
-                let pool = Rc::clone(pools.borrow_mut().entry(call.client).or_insert_with(new));
-                let mut client = pool.take(&code.0).await?;
-                code.1(&mut client, call).await.map_err(E::into).inspect(|_| pool.give_back(client))
+                pools.call(call.client, &code.0, async |client| code.1(client, call).await.map_err(E::into)).await
             }
         })
     }
