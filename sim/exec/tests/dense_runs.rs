@@ -72,6 +72,22 @@ fn real_servers_draw_their_recipes_by_the_weights_of_the_table() {
 }
 
 #[test]
+fn an_opt_out_removes_the_recipes_that_need_its_class() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let faults = "[faults]\nruns = 'light'\nwith = ['old_disk']\n[workload]";
+    let edits = [("nodes = 1", "nodes = 3\nraft = 'facts'"), ("[workload]", faults)];
+    for (class, recipe) in
+        [("ambush", Recipe::ShortPlans), ("old_disk", Recipe::LostDisk), ("partition", Recipe::LostDisk)]
+    {
+        let has_it = |scenario: &Scenario<Server>| (0..30).any(|seed| scenario.plan(seed).recipe == Some(recipe));
+        let scenario = edited("tests/servers/deployed.toml", &edits);
+        assert!(has_it(&scenario) && !has_it(&scenario.without(&[class])), "{class}");
+    }
+}
+
+#[test]
 fn dense_plans_are_valid_and_keep_to_their_file() {
     if !sim_exec::is_available() {
         return;

@@ -55,9 +55,9 @@ const MS: u64 = 1_000_000;
 /// The smallest value for the longest election timeout.
 const SHORTEST_TIMEOUT_NS: u64 = 100_000;
 
-/// True if `class` is among the `classes` of a scenario, and among those of `--faults`.
+/// True if `class` is among the `classes` of a scenario, among those of `--faults`, and no opt-out.
 pub(crate) fn allows(classes: &[FaultClass], fixed: Fixed, class: FaultClass) -> bool {
-    classes.contains(&class) && fixed.classes().is_none_or(|chosen| chosen.contains(&class))
+    classes.contains(&class) && !fixed.removes(class) && fixed.classes().is_none_or(|chosen| chosen.contains(&class))
 }
 
 /// The election timeouts at the start of `plan` that get aimed faults. After them, a long run keeps its usual faults.

@@ -118,6 +118,8 @@ pub(crate) struct ActiveCheckers {
     pub(crate) active: Vec<&'static str>,
     /// The checkers that are switched off.
     pub(crate) off: Vec<&'static str>,
+    /// The other opt-outs, such as fault classes and stages.
+    left_out: Vec<&'static str>,
     /// What the subject does not show, and the checkers that need it.
     pub(crate) idle: Vec<(String, Vec<&'static str>)>,
     /// The same for the active checkers that lack a part of their input.
@@ -342,12 +344,14 @@ impl ActiveCheckers {
         let is_read =
             [Part::State, Part::Invariant, Part::Decided, Part::Access].iter().any(|part| shown.contains(part));
         let has_own_checks = subject.has_conditions() || !subject.checkers.is_empty() || is_test;
+        let (off, left_out) = off.iter().partition(|name| all_of(&settings.subject).any(|about| about.name == **name));
         Ok(Self {
             names_sizes,
             reads_nothing: subject.has_clients && !is_read && !has_own_checks,
             to_end_requests: (subject.name_in_hints)("Subject::OPTIONS").filter(|_| may_drop_requests),
             active,
             off,
+            left_out,
             idle,
             partial,
             missing_lines: Vec::new(),
@@ -409,7 +413,7 @@ impl ActiveCheckers {
 
     /// The checkers in words: how many were active, with their names if `has_names`, and what the others would need.
     pub(crate) fn summary(&self, has_names: bool) -> String {
-        let Self { active, off, idle, .. } = self;
+        let Self { active, off, left_out, idle, .. } = self;
         let all = active.len() + off.len() + idle.iter().map(|(_, checkers)| checkers.len()).sum::<usize>();
         let mut text = match active.len() {
             some if some == all => format!("all {all} checkers were active"),
@@ -419,8 +423,9 @@ impl ActiveCheckers {
             true => format!(":\n  {}", wrapped_within(&(active.join(", ") + "."), 2, SCREEN_WIDTH)),
             false => ".".to_owned(),
         };
-        if !off.is_empty() {
-            text += &line(&format!("Switched off: {}.", off.join(", ")));
+        let opt_outs = [&off[..], left_out].concat();
+        if !opt_outs.is_empty() {
+            text += &line(&format!("Switched off: {}.", opt_outs.join(", ")));
         }
         let needs_no_lines = |(how, _): &&(String, Vec<&str>)| how != MORE_FACTS;
         let [idle, partial] =
@@ -665,6 +670,7 @@ mod tests {
         let checkers = ActiveCheckers {
             active: vec!["runaway"],
             off: vec!["applied"],
+            left_out: vec!["crash"],
             idle: vec![("Subject::claim".to_owned(), many)],
             partial: Vec::new(),
             missing_lines: Vec::new(),
@@ -681,7 +687,7 @@ mod tests {
             workloads: Vec::new(),
         };
         let text = checkers.summary(true);
-        assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");
+        assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied, crash."), "{text}");
         assert!(text.lines().all(|line| line.len() <= 80) && text.lines().count() == 9, "{text}");
     }
 }
