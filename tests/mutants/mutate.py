@@ -148,9 +148,14 @@ def main() -> None:
     drawn = sorted(mutants, key=lambda mutant: random.Random(args.draw + mutant.name).random())[: args.sample]
     sample = named_in(args.only, mutants) if args.only else drawn
     build = ["build", "--quiet", "--profile=light", "--package=scenarios", "--no-default-features"]
+    # The program of another commit would switch on other mutants.
+    program = work / "target/light/scenarios"
+    program.unlink(missing_ok=True)
     call("cargo", *build, f"--target-dir={work / 'target'}", folder=work / "clone")
+    if not program.exists():
+        sys.exit(f"error: {commit[:8]} builds no program `scenarios`: measure it with its own tests/mutants/run")
 
-    campaign = Campaign(work / "target/light/scenarios", args.scenario, args.seeds)
+    campaign = Campaign(program, args.scenario, args.seeds)
     counts: collections.Counter[tuple[str, str]] = collections.Counter()
     for mutant in sample:
         verdict = campaign.judge(mutant)
