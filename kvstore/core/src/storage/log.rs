@@ -24,6 +24,8 @@ pub struct Log {
     pub(super) written_bytes: u64,
     /// The segments on disk, oldest first, each with the highest index that it ever held.
     pub(super) segments: VecDeque<(u64, LogIndex)>,
+    /// True if the last of them has a batch, and so a checkpoint. A crash may leave only its header.
+    pub(super) has_checkpoint: bool,
     /// Where the next batch goes, in the last of them.
     pub(super) offset: u64,
     /// The size of the last of them; 0 where a new one must be begun.
@@ -250,6 +252,7 @@ impl Log {
         self.offset = 0;
         self.next_segment += 1;
         self.segments.push_back((number, highest));
+        self.has_checkpoint = true;
         batch.log.push(FileOperation::Create { file: FileName::Segment(number), size: self.capacity });
         self.push(number, sectors, batch);
     }
@@ -267,7 +270,9 @@ impl Log {
         let is_written = |id: SnapshotId| Some(id.last) == self.beside;
         let leftovers = self.leftovers.extract_if(.., |file| !file.snapshot().is_some_and(is_written));
         batch.cleanup.extend(leftovers.map(|file| FileOperation::Remove { file }));
-        while self.segments.len() > 1
+        // Without a later checkpoint, an old segment is the only record of the term, the vote and the snapshot.
+        while self.has_checkpoint
+            && self.segments.len() > 1
             && let Some(&(number, highest)) = self.segments.front()
             && highest <= self.base.index
         {

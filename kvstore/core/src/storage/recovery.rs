@@ -108,6 +108,7 @@ pub fn recover(files: &impl Files, server: u64, segment_bytes: u64) -> Result<Re
         fitting_bytes: u64::MAX,
         written_bytes: 0,
         segments: chain.iter().map(|header| (header.segment, LogIndex(0))).collect(),
+        has_checkpoint: false,
         offset: 0,
         capacity: 0,
         next_segment: highest.map_or(1, |highest| highest + 1),
@@ -129,6 +130,7 @@ pub fn recover(files: &impl Files, server: u64, segment_bytes: u64) -> Result<Re
         let end = replay(files, *header, successor, &mut stored, &mut report)?;
         (log.offset, log.next_batch, log.segments[place].1) = (end.offset, end.next_batch, end.highest);
         log.written_bytes += end.offset;
+        log.has_checkpoint = end.next_batch > header.first_batch;
         log.unproven = end.unproven;
     }
     let machine = restore_snapshot(files, stored.snapshot.as_deref())?;

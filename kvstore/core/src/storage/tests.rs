@@ -101,6 +101,27 @@ fn write_sectors(batch: &Batch) -> Vec<FileOperation> {
 }
 
 #[test]
+fn a_segment_stays_while_its_successor_has_only_a_header() {
+    let mut bench = Bench::new();
+    let (snapshot, data) = snapshot_of(&some_state(), 1);
+    bench.write(&[append(1, &["compacted"])]);
+    bench.write(&[snapshot_write(SnapshotWrite::Chunk { snapshot, offset: 0, data, is_complete: true })]);
+    bench.log.end_segment();
+    let torn = bench.log.batch(&[append(2, &["torn"])], |_| false).expect("writes that fit");
+    // The new file, and its header.
+    write_sectors(&torn)[..2].iter().for_each(|piece| bench.files.carry_out(piece));
+
+    bench.log = recover(&bench.files, SERVER, SEGMENT).expect("a torn batch is left out").log;
+    bench.log.cleanup(|_| false).inspect(|batch| bench.files.carry_out_all(batch));
+    let restored = recover(&bench.files, SERVER, SEGMENT).expect("whole").restored;
+    assert_eq!((restored.term_and_vote.term, restored.base.index), (Term(1), LogIndex(1)));
+
+    // The next batch has a checkpoint, and so replaces both.
+    assert_eq!(bench.write(&[append(2, &["kept"])]).cleanup.len(), 2);
+    assert_eq!(bench.texts(), ["kept"]);
+}
+
+#[test]
 fn what_was_written_is_found_again_through_any_number_of_segments() {
     let mut bench = Bench::new();
     let mut expected = Vec::new();
