@@ -55,7 +55,7 @@ const MS: u64 = 1_000_000;
 /// The smallest value for the longest election timeout.
 const SHORTEST_TIMEOUT_NS: u64 = 100_000;
 
-/// True if `class` is among the `classes` of a scenario, among those of `--faults`, and no opt-out.
+/// True if `class` is among the `classes` of a scenario, and neither `--faults` nor an opt-out removes it.
 pub(crate) fn allows(classes: &[FaultClass], fixed: Fixed, class: FaultClass) -> bool {
     classes.contains(&class) && !fixed.removes(class) && fixed.classes().is_none_or(|chosen| chosen.contains(&class))
 }

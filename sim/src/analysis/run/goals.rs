@@ -146,7 +146,7 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
     let why = if scenario.source.long_one_in == 1 {
         ". All its runs are long: give `with_long_runs` 2 or more"
     } else if missing.iter().any(|class| class.replaces_disks()) {
-        ". Lost disks need three to seven nodes, the class partition, and runs that are no first starts"
+        ". Lost disks need three to seven nodes, the class partition, and some runs other than first starts"
     } else {
         ""
     };

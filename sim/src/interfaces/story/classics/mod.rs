@@ -201,8 +201,8 @@ impl Story {
         self.play_classics(std::slice::from_ref(classic), false).remove(0).0
     }
 
-    /// Plays each of the `classics`, and then each that has passed with a crash at every one of its writes. One bug fails
-    /// most stories with such crashes. So if `stops_at_failure`, those end once any story has failed.
+    /// Plays each of the `classics`, and then each that has passed with a crash at every one of its writes. One bug
+    /// fails most stories with such crashes. So if `stops_at_failure`, those end once any story has failed.
     fn play_classics(&self, classics: &[Classic], stops_at_failure: bool) -> Vec<(Verdict, Option<Transcript>)> {
         let (abilities, mut tried) = (Abilities::of(self), BTreeSet::new());
         let mut results = Vec::from_iter(classics.iter().map(|classic| self.play_classic(classic, &abilities)));
