@@ -88,10 +88,21 @@ fn wrong_usage_is_one_line_and_exit_2() {
 #[test]
 fn help_and_lists_fit_100_columns() {
     let verbs = ["--help", "fuzz --help", "replay --help", "shrink --help", "explain --help", "explore --help", "list"];
-    for line in verbs {
+    for line in verbs.into_iter().chain(["merge --help", "regress --help", "check --help"]) {
         let text = String::from_utf8(output(line).stdout).expect("text");
         let longest = text.lines().max_by_key(|line| line.chars().count()).expect("lines");
         assert!(longest.chars().count() <= 100, "{line}: {longest}");
+    }
+}
+
+#[test]
+fn the_help_of_fuzz_explains_each_key_of_its_json() {
+    let help = String::from_utf8(output("fuzz --help").stdout).expect("text");
+    let (_, keys) = help.split_once("It has these keys:").expect("a list of keys");
+    let explained =
+        Vec::from_iter(keys.lines().filter_map(|line| line.split_once(": ")).flat_map(|it| it.0.split(',')));
+    for key in json("fuzz --count 2 --json").as_object().expect("an object").keys() {
+        assert!(explained.iter().any(|name| name.trim() == key), "fuzz --help lacks the key {key}");
     }
 }
 

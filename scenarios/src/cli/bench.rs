@@ -37,6 +37,9 @@ struct Args {
     #[arg(long, value_name = "N", default_value_t = 400, value_parser = clap::value_parser!(u64).range(..=1_000_000))]
     swarm_count: u64,
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `events_per_second`, `virtual_seconds_per_second`, `ns_per_event`, `peak_memory_kib`,
+    /// `trace_hash`, `checkers`, and `swarm` for the default scenario.
     #[arg(long)]
     json: bool,
 }

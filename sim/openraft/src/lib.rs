@@ -50,8 +50,9 @@
 //! # Your own log store
 //!
 //! Let your store use [`Files`] in place of the file system, set [`Service::HAS_OWN_LOG_STORE`], and pass
-//! `node.own_log_store(MyLog::open)?` to `Raft::new`. A crash loses what the store has not synced. `examples/openraft-kv` has
-//! such a store. A store on RocksDB or another library that calls the operating system cannot run here.
+//! `node.own_log_store(MyLog::open)?` to `Raft::new`. A sync starts when it is called, even if nothing awaits it. A
+//! crash loses what the store has not synced. `examples/openraft-kv` has such a store. A store on RocksDB or another
+//! library that calls the operating system cannot run here.
 //!
 //! The checkers cannot read your files. They open your store on a copy of the disk after each commit, which is slower. A vote
 //! that was not synced is noticed only when a crash loses it and the node votes again.

@@ -9,9 +9,26 @@
 //! `docs/adapters.md` is the guide, and `examples/raft-core-kv` is a crate to copy. [`Node`] is a [`sim::Subject`], so
 //! the other functions of [`sim`] take it too.
 //!
+//! # Other state machines
+//!
+//! For any state machine, the simulator checks that each acknowledged command is committed, and that each query sees
+//! all earlier commits. To check the contents of the answers too, the simulator needs `access` and `outcome`, or a
+//! model of your state machine.
+//!
+//! | Your state machine | Implement in `Application` |
+//! |---|---|
+//! | is no map, such as a counter or a queue | `model_input`, `model_output` and `check_model`, with a `sim::linearizability::Model`. `examples/raft-core-kv/tests/adapter/model.rs` has one |
+//! | applies entries with a delay, or keeps its state across restarts | `applied`, which returns the last entry that it has applied |
+//! | ignores repeated commands | `takes_effect_once`. Clients then retry. The number of a request can be its idempotency key |
+//!
 //! # Configurations
 //!
-//! Each run draws a `Config`, which documents what each of its settings assumes. The simulator keeps to that:
+//! Each run draws a random `Config`: PreVote, CheckQuorum, leases and forwarded reads are on or off, and limits are
+//! often small. If some fields are fixed in your application, override them in `Application::config`.
+//!
+//! To choose the faults, change `nemesis()`, and pass `scenario::<Kv>(nemesis)` to `sim::check`.
+//!
+//! `Config` documents what each of its settings assumes. The simulator keeps to that:
 //!
 //! | With | The simulator |
 //! |---|---|

@@ -47,7 +47,7 @@ pub(super) const CODES_AND_VARIABLES: &str = "
 
 Exit codes:
   0  no failure
-  1  a safety rule was violated
+  1  a safety rule was violated. For `score`, a known bug is no longer found
   2  the command line, an environment variable or a file is wrong
   3  a cluster did not recover after its faults (liveness)
   4  a node panicked or exited unexpectedly
@@ -71,8 +71,34 @@ Environment variables:
 #[derive(Subcommand, Debug)]
 pub(super) enum Verb {
     /// Run many seeds, and report every failure
+    ///
+    /// After the first Ctrl-C, a campaign starts no further seed, shrinks its failures, and prints its summary. A
+    /// second Ctrl-C stops the shrinking and the runs of real servers that are under way, and keeps the results so far.
+    /// A third exits at once with 130.
+    ///
+    /// SIGTERM acts like the second Ctrl-C. If the campaign has not ended 20 seconds later, it exits with 143. SIGTERM
+    /// ends every other command at once, also as process 1 of a container.
     Fuzz(FuzzArgs),
     /// Merge the shards of a campaign into one report (`fuzz --shard`)
+    ///
+    /// `merge` looks for shards up to three levels below each folder that you name. It reports and shrinks the same
+    /// failures as one `fuzz` over all seeds would. The wall time in its report is the sum of the times of all shards.
+    ///
+    /// If a shard is missing, incomplete or damaged, `merge` names it, and exits with 6 unless a run has failed.
+    ///
+    /// If there are several copies of a shard, `merge` takes the one with the most seeds.
+    ///
+    /// If the shards ran with `--cluster`, `--conf` or `--peers`, `merge` needs the files that these options named. It
+    /// looks at their original paths, and then in the folders above the shards. `merge --cluster FILE` names another
+    /// place.
+    ///
+    /// If those files or the servers' programs have changed, the build of `raft-sim` that ran the shards refuses to
+    /// merge them.
+    ///
+    /// Another version of the program may generate different plans from the same seeds. `merge` then warns. It reports
+    /// the stored counts and failures, but cannot replay or shrink the failures, and writes no tapes. Without tapes, a
+    /// later `--against` cannot confirm a fix. It marks a failure that does not occur again as inconclusive. `merge`
+    /// also applies the coverage goals of its own version, so its result may be inconclusive.
     Merge(MergeArgs),
     /// Run one seed or tape again, and show what happened
     Replay(ReplayArgs),
@@ -150,6 +176,9 @@ pub(super) struct ReplayArgs {
     #[arg(long, value_name = "REPORT", requires = "html")]
     pub(super) beside: Option<PathBuf>,
     /// Write the history of client operations to this file, as JSON that `check` reads
+    ///
+    /// The format is that of elle-cli. If the run has no workload, the file has only the operations on registers, which
+    /// clients read and overwrite. It leaves out the keys that clients append to.
     #[arg(long, value_name = "FILE")]
     pub(super) history: Option<PathBuf>,
     /// Stop the run at this virtual time, such as 4200ms or 9s
@@ -159,6 +188,9 @@ pub(super) struct ReplayArgs {
     #[arg(long, value_name = "FOLDER")]
     pub(super) disks: Option<PathBuf>,
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `scenario`, `seed`, `events`, `trace_hash`, and `failure`, which is `null` for a clean run.
+    /// `divergence` appears if two runs differed, and `nearby_failure` if a variation of a tape fails.
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -179,6 +211,10 @@ pub(super) struct ExplainArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) time: Option<Duration>,
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `failure`, `necessary` (the parts of the plan that the failure needs), `needless` (the number
+    /// of other parts), `likely` and `certain` (the events after which the failure became likely and certain), `slice`
+    /// (the events that led to it). After Ctrl-C or `--time`, only `failure`.
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -204,6 +240,10 @@ pub(super) struct ShrinkArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) shrink_time: Option<Duration>,
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `failure`, `folder`, `seed` and `shrunk_seed` (of the run that failed, and of the shrunk one),
+    /// `steps_before` and `steps` (the length before and after), `nodes`, `tries`, `seconds`, `is_minimal`,
+    /// `variations`.
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -214,19 +254,23 @@ pub(super) enum TraceFormat {
     Short,
     /// A timeline of every event
     Full,
-    /// JSON Lines: every event on a line of its own, with its cause
+    /// JSON Lines: every event on a line of its own, with its number `event`, its time `at_ns`, and its `cause`, if any
     Json,
     /// A log with vector clocks, for ShiViz
     Shiviz,
     /// A sequence diagram of the events that led to a failure, for Mermaid
     Mermaid,
-    /// A trace for Perfetto and other tools that read the trace-event format
+    /// A trace for Perfetto and other tools that read the trace-event format. Nodes and clients are threads, roles and
+    /// requests are slices, and messages are flows. Terms, commit indexes and log lengths are counters
     Perfetto,
 }
 
 #[derive(ClapArgs, Debug)]
 pub(super) struct ListArgs {
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `scenarios`, `subjects`, `faults`, `counters`, `features`, `marks`, `checkers`, `optional`
+    /// (the further opt-outs) and `engines`. Each is a list of `name` and `about`.
     #[arg(long)]
     pub(super) json: bool,
 }

@@ -23,6 +23,7 @@ use sim_histories::workload::{Options, Pairs, check_file, read_text};
 /// facts and 32 MiB in a line. docs/workloads.md has the guarantees and the format of histories, and
 /// docs/raft-facts.md that of log lines.
 #[derive(Parser, Debug)]
+#[command(after_long_help = include_str!("histories.txt"))]
 struct Args {
     /// The history, or log files and folders. A file is plain or compressed with gzip, and - is the standard input.
     /// `replay --history FILE` writes the history of a run
@@ -57,6 +58,15 @@ struct Args {
     #[arg(long, value_name = "MEANING", ignore_case = true)]
     pairs: Option<Pairs>,
     /// Print one JSON document instead of text
+    ///
+    /// For a history, its main keys are `workload`, `promises`, `verdict` (`valid`, `invalid` or `unknown`),
+    /// `anomalies` (a count for each kind), `report` (the text).
+    ///
+    /// For log files, they are `verdict`, `gaps`, `warnings`, `without` and `raft_facts` as for `fuzz`; the numbers of
+    /// `files`, `servers` and `clusters`; and `violations`. That list has the first violation of each kind, with
+    /// `checker`, `detail`, its two `lines`, its test or `cluster`, and possible `causes` other than a bug. A
+    /// violation's `count` is the number of terms or indexes with a violation of that kind, and `other_clusters` lists
+    /// the further tests that have one.
     #[arg(long)]
     json: bool,
 }

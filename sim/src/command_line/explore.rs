@@ -79,6 +79,9 @@ pub(super) struct ExploreArgs {
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `verdict` (`clean`, `violated` or `unknown`), `states`, `covered_depth`, `is_whole` (true if
+    /// no longer run exists), `failure`, `run` (the events of the failing run).
     #[arg(long)]
     json: bool,
 }

@@ -21,6 +21,15 @@ pub(super) struct Narrowing {
     nodes: Option<u8>,
     /// Inject only these of the scenario's fault classes, and enable them in every run: crash,partition. `list` shows
     /// all. `none` injects no faults
+    ///
+    /// Some classes need another class. For example, `lost_write` happens only in a `crash`.
+    ///
+    /// `--faults` does not switch off the faults that have no class, such as preempted tasks and buggify.
+    ///
+    /// Even with `--faults none`, the summary may count faults. At the end of a run, the simulator shuts down or cuts
+    /// off servers that are not members of the cluster.
+    ///
+    /// With `--nodes` or `--faults`, a campaign may pass without reaching the scenario's coverage goals.
     #[arg(id = "fixed_faults", long = "faults", value_name = "CLASSES", value_delimiter = ',', value_parser = parse_class)]
     faults: Vec<String>,
 }

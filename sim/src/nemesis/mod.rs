@@ -69,6 +69,30 @@ fn aimed_timeouts<Settings>(plan: &Plan<Settings>, timeout_ns: u64) -> u64 {
 ///
 /// Start from [`Nemesis::plain`] and change the fields that your test is about. Fields that end with `_ppm` say in how
 /// many of a million runs something happens.
+///
+/// # Which classes a run has
+///
+/// Each run enables a random subset of the classes, and all of [`about`](Self::about). `connection_reset` and
+/// `accept_error` are each enabled in about one run in four of a `Test` or a standard scenario, even if they are in
+/// `about`.
+///
+/// If the protocol returns true from `trusts_clocks`, its clocks only drift: they never jump or stop.
+///
+/// A nemesis with `crash` gets three more classes, if the subject supports them:
+///
+/// - `torn_write` needs `Disk::torn`, and the class `lost_write`.
+/// - `rolling_upgrade` needs `upgraded`.
+/// - `process_crash` needs `Disk::HAS_CACHE` or `sim::fs`. It kills a sans-IO node only during a write, and a service
+///   on tokio or a real server at any time.
+///
+/// No ready-made nemesis has `reordered_writes`, `accept_error`, `wipe`, or the six classes that are outside Raft's
+/// contract: `lying_sync`, `bit_rot`, `lost_log`, `empty_disk`, `empty_majority` and `old_disk`. Add them to
+/// [`faults`](Self::faults) if your protocol promises to survive them. Most of them need a method of `Disk` or
+/// `Subject`. If that method is missing, the test's output names it.
+///
+/// A cluster may have up to 64 nodes, as in `Nemesis { nodes: vec![(50, 1)], ..Nemesis::crashes() }`, but a Raft that
+/// exposes its state may have only seven. With more than seven nodes, faults hit groups of nodes. Such a large cluster
+/// gets no membership changes or leadership transfers, and no `wipe`, `lying_sync`, `bit_rot` or `lost_log`.
 #[derive(Clone, Debug)]
 pub struct Nemesis {
     /// The possible sizes of the cluster, each with a weight: `[(3, 2), (5, 1)]` gives three nodes in two of three

@@ -64,6 +64,9 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE")]
     pub(super) against: Option<PathBuf>,
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `bugs`, each with `name`, `detected`, `runs`, `detections`, `median_events` and `checker`, and
+    /// `control` for the code without a bug.
     #[arg(long)]
     pub(super) json: bool,
 }

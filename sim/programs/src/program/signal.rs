@@ -15,6 +15,10 @@
 //! cases, the server restarts. To opt out, pass `shutdowns` to `without`. For SIGTERM without crashes, use
 //! [`with_shutdowns`](sim_engine::Options::with_shutdowns).
 //!
+//! A server that waits only for `ctrl_c` gets SIGINT instead. To exit, the server's main function must return. If it
+//! returns an error, the run fails. The simulator never kills a server that is slow to shut down. So if your server
+//! waits for its connections to close, give that wait a timeout.
+//!
 //! # Panics
 //!
 //! The functions panic outside the tasks of a node.

@@ -102,6 +102,23 @@ impl<S: Subject> Scenario<S> {
     /// A subject that shows the state of a Raft gets the stricter [recovery phase of a
     /// Raft](crate::plan::RecoveryPhase) instead of the first two steps. Runs under random priorities are not checked
     /// for liveness.
+    ///
+    /// In the first step, clients also try the keys whose requests failed during the faults. The kind of a command is
+    /// the first word of its `Debug` text, unless you implement `command_kind`. A read or a write counts as carried out
+    /// only if your function `outcome` finds a result in the answer. With `ends_requests`, each node must also answer
+    /// or give up every old request.
+    ///
+    /// # Limits
+    ///
+    /// - Most runs end soon after `EVENTUALLY` has become true. If the condition becomes false again later, only the
+    ///   few runs that last until the deadline notice it.
+    /// - A kind of command that `draw_command` returns very rarely may not be tried after the faults.
+    /// - An error rate of 1 % or less may go unnoticed.
+    /// - For real servers, the new clients of the recovery phase do not retry the commands and keys from the time of
+    ///   the faults.
+    /// - A property test (`check_plan`) checks progress only if its plans have a recovery phase, or if the protocol has
+    ///   a condition.
+    /// - After a failover, one successful write is enough. Nothing checks that the new leader stays.
     #[must_use]
     pub fn with_liveness(mut self) -> Self {
         self.source.liveness.0 = true;
@@ -143,6 +160,19 @@ impl<S: Subject> Scenario<S> {
     /// static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);
     /// # fn main() {}
     /// ```
+    ///
+    /// A long run has only a few thousand requests, so test with few keys and small caches. Otherwise a bounded size
+    /// may not reach its bound, and looks like a leak. If the clients cause the growth, for example by never confirming
+    /// stored replies, change the commands that they send.
+    ///
+    /// # Limits
+    ///
+    /// - The checker does not apply to real servers.
+    /// - `CountingAllocator` counts the bytes that are freed when a node is dropped. So it misses memory that no
+    ///   destructor frees, as after `Box::leak`.
+    /// - A size must grow by half to fail the run, so a leak that is a small part of its size goes unnoticed.
+    /// - Shrinking removes only the faults of a failing run, so the run stays long.
+    /// - The subcommand `explain` cannot find an event that caused the growth. Ignore the event that it names.
     #[must_use]
     pub fn with_long_runs(mut self, one_in: u64) -> Self {
         self.source.long_one_in = one_in;
@@ -200,13 +230,14 @@ impl<S: Subject> Scenario<S> {
     /// | Name | Effect |
     /// |---|---|
     /// | a [checker](crate::checkers::ALL) | runs are the same, but go on where the checker would have ended them |
-    /// | a [fault class](FaultClass::name) | no plan has it. `crash` also removes its special kinds |
+    /// | a [fault class](FaultClass::name) | no plan has it. `crash` also removes `crash_in_write`, `shuffled_restart` and `rolling_upgrade` |
     /// | `catch_up`, `operate`, `retry`, `calm`, `rounds`, `follow`, `stable_leader`, `failover` | the recovery phase skips that stage |
     /// | `small_clusters` | no cluster has one or two servers, unless the nemesis has no other size |
-    /// | `shutdowns` | no service gets SIGTERM |
+    /// | `shutdowns` | no service gets SIGTERM, except from a script |
     /// | `deaf_servers`, `connected_servers` | no server stays [deaf](crate::plan::Outside::Deaf) or [connected](crate::plan::Outside::Connected) |
     ///
-    /// If a name is unknown, every run of the scenario returns an error.
+    /// `calm` removes both the stage and the checker of that name. If a name is unknown, every run of the scenario
+    /// returns an error.
     ///
     /// ```
     /// # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {

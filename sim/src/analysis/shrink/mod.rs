@@ -14,6 +14,17 @@
 //! If a cluster fails to [recover](crate::Scenario::with_liveness), only the plan is shrunk, and no single message is
 //! left out. Dropping messages could make a correct protocol fail too, and the shrunk run must pass once the bug is
 //! fixed.
+//!
+//! A Raft that exposes its state is an exception, if it stalls before the stage `failover`. Shrinking then does drop
+//! single events, but only from the time before the recovery phase.
+//!
+//! # Budgets
+//!
+//! | Who shrinks | Budget |
+//! |---|---|
+//! | the command `shrink` | 30 million events for state machines, 3 million for async services, and 2.4 million events and system calls for real servers. `--shrink-time` sets a time limit instead |
+//! | `fuzz` and `explain` | a third of the budget of `shrink` |
+//! | a failing test | half as many events as the test would simulate if it passed, but at least 1/64 and at most a third of the budget of `shrink` |
 
 pub(crate) mod claim;
 mod coarse;

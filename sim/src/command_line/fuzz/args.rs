@@ -27,6 +27,18 @@ pub(in crate::command_line) struct FuzzArgs {
     pub(super) seeds: Option<Range<u64>>,
     /// Start no new seed after this time (90s, 5m, 1h). With real servers, it replaces the default of --count, and a
     /// run that goes on for much longer is stopped
+    ///
+    /// With real servers, runs that are still under way then get a grace period: a tenth of --time, and at least 30 s.
+    /// For a --time under 3 s, they get ten times --time, and at least 2 s.
+    ///
+    /// After the grace period, the simulator stops the remaining runs, and checks their histories so far. The summary
+    /// lists them as `UNFINISHED`, and a resumed campaign does not run them again. Unfinished runs make the exit code 6
+    /// only if no run has finished. In contrast, runs that a signal stops are not counted, and a resumed campaign runs
+    /// them again.
+    ///
+    /// A campaign with `--time` ends early if real servers answer no request in the first 100 seeds, so that a broken
+    /// set-up does not use up the time. Servers without a workload must print a fact instead. This rule does not apply
+    /// to shards, to `--forever`, or if you have chosen the seeds.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) time: Option<Duration>,
     /// Stop at the first seed that fails
@@ -40,12 +52,40 @@ pub(in crate::command_line) struct FuzzArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) budget_events: Option<u64>,
     /// Run part K of N of the seeds, counted from 0, and store the results in --out for `merge`. auto/N takes K from
-    /// SLURM_ARRAY_TASK_ID or JOB_COMPLETION_INDEX. A finished shard exits with 0 even if runs failed. Repeat the
-    /// command to resume an interrupted shard
+    /// SLURM_ARRAY_TASK_ID or JOB_COMPLETION_INDEX. Repeat the command to resume an interrupted shard
+    ///
+    /// A shard writes to the folder shard-K-of-N in --out. The machines may share that folder, or you copy theirs
+    /// together afterwards. A shard needs 20 bytes for each run, 400 for each failing run, and a few MB for its
+    /// abstract states. A campaign has at most 100,000 shards.
+    ///
+    /// A finished shard exits with 0, whatever it found, so that your job scheduler does not retry it. A shard that
+    /// `--time`, Ctrl-C or SIGTERM has stopped exits with 6.
+    ///
+    /// A shard stores its results every 10 seconds, in `progress.json` and `runs.jsonl`. If the shard is killed, the
+    /// same command continues from there, and counts no seed twice.
     #[arg(long, value_name = "K/N", value_parser = Shard::parse, requires = "out")]
     #[arg(conflicts_with_all = ["fail_fast", "enough", "budget_events", "against", "known", "shrink_time"])]
     pub(super) shard: Option<Shard>,
     /// Run until Ctrl-C or --time, and keep the reports in --out up to date. Repeat the command to resume
+    ///
+    /// If you change your code and then continue a campaign of `--forever`, its counts start from 0. The campaign
+    /// replays each earlier failure, and marks it as `--against` does. An earlier failure that still occurs sets the
+    /// exit code.
+    ///
+    /// To run `--forever` on several machines, give each machine its own `--out` folder and its own large range of
+    /// `--seeds`. A campaign ends at the end of its range, and you cannot widen the range later. `merge` does not
+    /// accept the folders of `--forever`.
+    ///
+    /// The `--out` folder of `--forever` keeps a `progress.json` of at most 30 MB, and one example run of each distinct
+    /// failure. `--json` lists only these examples. Each build adds at most 100 distinct failures; further ones are
+    /// only counted.
+    ///
+    /// Each 10-second update has its own budget for shrinking. If that budget runs out, a later update shrinks the
+    /// remaining examples and writes their folders.
+    ///
+    /// For real servers, shards and `--forever` detect a new build of the servers by checking the files that the
+    /// cluster file's commands name. They do not notice a change in any other file, such as an imported module or a
+    /// shared library, so use a new `--out` after such a change.
     #[arg(long, requires = "out", conflicts_with_all = ["count", "shard", "fail_fast", "enough", "budget_events", "against"])]
     pub(super) forever: bool,
     #[command(flatten)]
@@ -88,7 +128,7 @@ pub(super) struct ReportArgs {
     #[arg(id = "all_counters", long = "verbose")]
     pub(super) verbose: bool,
     /// Print one JSON document instead of text
-    #[arg(long)]
+    #[arg(long, long_help = include_str!("json_keys.txt"))]
     pub(super) json: bool,
 }
 

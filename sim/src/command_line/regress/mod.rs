@@ -58,6 +58,10 @@ pub(super) struct RegressArgs {
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// Print one JSON document instead of text
+    ///
+    /// Its main keys are `tapes`, each with `path`, `verdict`, `gaps`, `warnings`, `summary`, `failure`, `wall_ms`, and
+    /// the variations `then` and `now`, as in a tape. With `--junit`, an inconclusive tape or an aborted rerun is an
+    /// `error`.
     #[arg(long)]
     json: bool,
 }

@@ -33,6 +33,9 @@ use sim_engine::simulator::subject::Subject;
 /// pass, and runs every other seed itself. If the test function fails in that process, for example in an assertion
 /// after `check`, the test runs that process's seeds again. It does the same if a seed fails only there.
 ///
+/// Each process has its own statics. So a `static` that counts runs misses those of the other processes, and a failure
+/// that needs thousands of runs in one process takes more seeds to appear.
+///
 /// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
 /// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
 /// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns
@@ -51,6 +54,38 @@ use sim_engine::simulator::subject::Subject;
 /// passing test lists the active checkers, and the methods that would enable the rest. It also lists the faults that
 /// never happened because the subject does not support them. To see these lists, run `cargo test -- --show-output`.
 /// Warnings are always shown.
+///
+/// If a put is committed twice, the state machine must skip the copy, or `exactly_once` fails. Its values show the
+/// difference only if another put has changed the same key between the two entries. If puts are committed twice and no
+/// run has such a case, a test of 100 runs or more is inconclusive, and a shorter test prints a warning.
+///
+/// # Remembered failures
+///
+/// After its seeds, the test first runs as many variations of a tape as it takes to confirm a fix. It then spends a
+/// further budget on variations: a third as many events as its seeds have simulated, and at least the smallest budget
+/// for [shrinking](crate::shrink).
+///
+/// | If | Then |
+/// |---|---|
+/// | you change the test's settings or timeouts | the test plays the tape with the new values. Real servers get the current cluster file and programs |
+/// | you take faults or clients out of the test, or exempt a host from a fault | the test plays the tape without them. The remaining faults keep their times |
+/// | you change the number of hosts | the test plays the tape on the next larger of its cluster sizes, or else on its largest |
+/// | neither the shrunk nor the unshrunk run fits the test any more | a warning says what to do |
+/// | a tape cannot be read, or is of a later version | all tests of seeds in the crate fail, and name the file |
+/// | a test fails on purpose | call `sim::do_not_remember()` at its start. `expect_failure` and known failures store nothing |
+/// | no test should store or play tapes | set `RAFT_SIM_REMEMBER=0` |
+/// | the command line has found a failing seed | to store it, run the test with that `RAFT_SIM_SEED` and `RAFT_SIM_SHRINK=1` |
+///
+/// A test also plays the tapes of other tests in its crate, if they have the same subject and scenario. A `sim::Test`
+/// plays the tapes that have the same hosts. A test of real servers plays the tapes of its cluster file, and those of
+/// cluster files that no longer exist. To play any other tape in a test, call `sim::check_tape`.
+///
+/// So you can rename a test, or move it within its crate, and it still plays its tapes. If you rename the subject or
+/// the scenario as well, move the tapes into the test's new folder.
+///
+/// A stored tape has no shrunk run if the failing run hangs, ends the process or is nondeterministic, or if you
+/// interrupt the shrinking. The shrunk run is also left out if it has faults that your test excludes, such as lost
+/// messages. Even a correct protocol might fail under those faults.
 ///
 /// # Panics
 /// This is how the test fails:

@@ -244,6 +244,26 @@
 //!
 //! [`Options`](crate::Options) has the choices for a program that runs on one thread.
 //!
+//! ## Races that are not found
+//!
+//! - A task is preempted only at an `.await` of tokio or `sim`. So no other task runs between two uses of an atomic or
+//!   a `std::sync::Mutex`, between reading a flag and `notified()`, or directly after a channel's `send`.
+//! - A preemption lasts at most a quarter of the scenario's shortest timeout. In a `Test` with a script, that is a few
+//!   milliseconds. So a preempted task never loses a race against a longer timer.
+//! - `JoinHandle::abort` ends a started task at once, even a preempted one. Code that sleeps after `abort`, instead of
+//!   awaiting the task, has a race that the simulator therefore misses.
+//! - A race that needs two preemptions at once, or that involves the very first requests, can take several hundred
+//!   seeds. Run a few thousand now and then.
+//! - No task is preempted in an application on openraft.
+//! - If your code cancels a write to a socket while that write is preempted, the run passes with a warning, whatever
+//!   happens next.
+//!
+//! # Busy waits
+//!
+//! A loop that yields, but never ends, fails the run. There is one exception. If another task of the node waits for a
+//! timer, a message or a write, that task might still end the loop, so the test only warns. The run then fails only if
+//! the node spins from the end of the faults through the whole recovery phase.
+//!
 //! # Other crates
 //!
 //! Any future works that needs no runtime of its own, such as the channels of `futures`, and most of `tokio::sync` even in
@@ -266,6 +286,26 @@
 //! | `tokio::select!` without `biased`, and `tokio::sync::watch` | the same with [`Program::USES_TOKIO`] |
 //! | threads | [`Node::spawn`], `tokio::spawn` |
 //! | a `static` that keeps its value from one run to the next | a value that `run` creates |
+//!
+//! To find such runs, the simulator makes two comparisons:
+//!
+//! - The simulator repeats each failing seed, and each passing seed that is a multiple of 64. If the time, the node or
+//!   the message type of an event differs, the seed fails.
+//! - `sim::check` and the command `fuzz` also repeat the first 2,000 events of their first three seeds, and compare the
+//!   `Debug` text of messages, requests and answers. A difference in that text is only a warning, because a correct
+//!   program may print a `HashMap` in any order.
+//!
+//! Even with `hermetic`, the following can make two runs of a seed differ:
+//!
+//! | What | What to do |
+//! |---|---|
+//! | `ahash`, `foldhash` and the default hasher of `hashbrown`, whose keys come from addresses | use the standard hasher, or one with fixed keys |
+//! | `fastrand`, which uses the id of the thread; `RDRAND`, `RDTSC`, and system calls without libc (`rustix`) | seed it from `Node::random`, or pass a clock in |
+//! | `futures::select!` | use `select_biased!`, or tokio's `select!` |
+//! | a `static` that changes from run to run | create the value when the node starts |
+//! | a `HashMap` that was made outside the run, as in the settings | use a `BTreeMap` |
+//! | the contents of real files, writes to a file that was opened outside the run, the number of processors from `sysconf`, environment variables, child processes | keep them out of nodes |
+//! | the system's clock and randomness in the exhaustive search, `explore` | do not use them in a program that you explore. Its behaviour must depend only on its state |
 //!
 //! # What a node sees with `hermetic`
 //!
@@ -293,6 +333,13 @@
 //!
 //! A `static` that is initialised on first use does no harm, unless it stores a time or a random value. The run that
 //! initialises it may then differ from a later run of the same seed.
+//!
+//! # What a stalled task waits for
+//!
+//! The report of a stall says what each task waits for, and in which line of your source. To name that line, it needs
+//! debug information, which cargo's test profile has by default. `debug = "line-tables-only"` is enough. Without debug
+//! information, or if a task waits inside a dependency, the report shows only where the task was spawned. For a
+//! `select!` or a `join!`, it shows one branch.
 //!
 //! # Hangs and exits
 //!

@@ -10,6 +10,13 @@
 //! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
 //! yourself for your own commands, or for a disk with a page cache.
 //!
+//! # Faults that are off by default
+//!
+//! - Empty and rolled-back disks. `docs/checkers.md` says when to add them.
+//! - `Wipe`: a server loses its disk, and never starts again. To enable it, add it to `Nemesis::faults`.
+//! - `HungDisk`: a disk hangs throughout the recovery phase, so a leader with such a disk must step down. To enable it,
+//!   add it to `Nemesis::outside`.
+//!
 //! # Checks that are left out
 //!
 //! Each of these checks would reject a correct Raft, so this interface does not make it:

@@ -13,8 +13,8 @@ use sim_engine::simulator::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SE
 use sim_engine::simulator::subject::{Options, Silence};
 
 /// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares something that the simulator
-/// cannot infer from a run. The checkers then test that feature, and a test of 100 or more seeds fails if no run uses
-/// it.
+/// cannot infer from a run. The checkers then test that feature, and a test of 100 or more seeds may fail if no run
+/// uses it.
 ///
 /// PreVote, ReadIndex, torn writes and upgrades need no declaration.
 ///
@@ -23,6 +23,26 @@ use sim_engine::simulator::subject::{Options, Silence};
 /// # use sim::raft::Rules;
 /// const RULES: Rules = Rules::new(Duration::from_millis(150), Duration::from_millis(300)).snapshots().changes_members();
 /// ```
+///
+/// # What each method enables
+///
+/// The features that some run must use are those of the first four rows.
+///
+/// | Method | It enables |
+/// |---|---|
+/// | `check_quorum(timeout)` | `check_quorum`, `steady_leader` |
+/// | `snapshots()` | only the check that some run sends one |
+/// | `changes_members()`, `changes_one_member()`, `learners()` | `Input::ChangeMembers`, `membership`, `changes_end` |
+/// | `transfers_leadership()` | `Input::Transfer`, `handovers` |
+/// | `members_when_applied()` | `membership` for a Raft that uses a configuration only once it has applied it |
+/// | `sticky_leaders()` | `silence`, and deaf and connected servers |
+/// | `leases(drift_ppm)` | `leases`, `silence` |
+/// | `fast_backtracking()` | `backtracking` |
+/// | `heartbeats(interval)` | `heartbeats` |
+/// | `leader_hints()` | a stricter `members_serve` |
+/// | `exact_timer()` | a stricter `election_timeout` |
+/// | `empty_when_idle(names)` | `leftovers` |
+/// | `strict()` | failures in place of warnings |
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Rules {
@@ -62,6 +82,9 @@ impl Rules {
     ///
     /// Removed servers may then [stay connected](Outside::Connected) after the faults, and be added as voters again.
     /// With [CheckQuorum](Self::check_quorum) and PreVote, a server may also [stay deaf](Outside::Deaf).
+    ///
+    /// A connected server occurs only in a Raft with membership changes. The change that adds it as a voter must
+    /// succeed even while clients write.
     #[must_use]
     pub const fn sticky_leaders(self) -> Self {
         Self { is_sticky: true, ..self }

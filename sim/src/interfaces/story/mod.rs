@@ -15,6 +15,16 @@
 //! ```
 //!
 //! A story runs in the simulator, so all checkers apply. [`check_classics`] plays the well-known ones.
+//!
+//! # Limits
+//!
+//! - All requests of a story use one key. A story cannot tear a write, pause a server or set a clock. Clocks do not
+//!   drift, even after `try_seeds`.
+//! - A step withholds the timer ticks of the servers that it does not name. If your servers make up for missed ticks,
+//!   one may start an election as soon as the cluster runs freely. For such a Raft, begin with `settle()` instead of
+//!   `elect`.
+//! - A leader that counts its lease in ticks may serve a stale read, because its ticks were withheld.
+//! - Stories reorder messages, so they do not fit a Raft that needs its messages to arrive in order.
 
 mod attempts;
 mod classics;

@@ -44,6 +44,12 @@ pub enum Recipe {
     ///   nobody is cut off.
     /// - With `empty_majority`, a minority is cut off, and all other servers restart with empty disks. They must not
     ///   found a second cluster. The run has no recovery phase.
+    ///
+    /// As in production, a server can learn of its loss only from its peers. That is why a rolled-back server first
+    /// reaches only the peers that have its lost writes, and these often repair it. To test a rollback without such
+    /// peers, write a story or a script.
+    ///
+    /// If the Raft exposes its state, the checkers that rely on its promises, such as `durability`, excuse the loss.
     LostDisk,
     /// Real servers get many requests, and few faults that aim at their system calls.
     Dense,

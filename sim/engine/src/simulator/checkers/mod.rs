@@ -2,6 +2,107 @@
 //!
 //! [`ALL`] lists them. Most are active as soon as the subject exposes the state that they need. The other constants of
 //! this module name optional checkers, which a subject enables in [`Subject::CHECKERS`](crate::Subject::CHECKERS).
+//!
+//! # Raft's rules and their checkers
+//!
+//! The five properties in Figure 3 of Raft's paper have checkers of the same names, such as `election_safety`. The
+//! tables below have the other rules. "Indirectly" means that a run fails only if the violation leads to a wrong state
+//! or a stall.
+//!
+//! ## Figure 2
+//!
+//! | Who | Rule | Checker |
+//! |---|---|---|
+//! | Any server | The term, the vote and the log are durable before a reply | `promises`, `durability` |
+//! | | The term, the commit index and the last applied index never decrease | `monotonic_term`, `monotonic_commit`, `monotonic_applied` |
+//! | | Apply committed entries, in order | `applied` for the order, `members_serve` for progress |
+//! | | Adopt a later term from any request or reply | `later_terms` |
+//! | Receiver of AppendEntries | Reject an earlier term | indirectly: `leader_completeness`, `durability` |
+//! | | Reject if the previous entry does not match | `log_matching`, `promises` |
+//! | | Remove only entries that conflict | `durability`, `state_machine_safety` |
+//! | | Commit only up to the leader's commit index or the last new entry, whichever is lower | `state_machine_safety`, `durability` |
+//! | Receiver of RequestVote | Vote once in a term, and never in an earlier one | `one_vote`, `promises` |
+//! | | Vote only for a log that is up-to-date | `election_restriction` |
+//! | | Grant the vote if both rules allow it | indirectly: `split_votes`, `liveness` |
+//! | Follower | Start an election after the election timeout. Reset it only on a message from the leader, or on granting a vote | `election_timeout` |
+//! | Candidate | Ask for votes only once the term or the last entry is durable | `promises` |
+//! | | Lead with the votes of a majority, and send no leader's message before | `election_safety`, `election_quorum` |
+//! | | Follow a leader of its term | indirectly: `election_timeout`, `liveness` |
+//! | | Try again after a new random timeout | `election_timeout`, `split_votes` |
+//! | Leader | Send heartbeats | `heartbeats` |
+//! | | Append a command, and answer once it is committed | `leader_append_only`, `acknowledged` |
+//! | | Keep `matchIndex` and `nextIndex` right | `progress_order` |
+//! | | Lower `nextIndex` after a rejection, and send the missing entries | `liveness`, `backtracking` |
+//! | | Commit by counting replicas only in its own term | `commit_rule`, `durability` |
+//!
+//! ## The dissertation
+//!
+//! | Section | Rule | Checker |
+//! |---|---|---|
+//! | 3.10 | Transfer leadership only to a server with the whole log | `handovers` |
+//! | | A transfer completes, or is aborted | `liveness`, `leftovers` |
+//! | 4.1 | One change at a time. A server uses the latest configuration in its log | `membership` |
+//! | | A server that uses the last applied configuration instead must not win an election with a configuration that is two changes behind its log | `election_quorum` |
+//! | 4.2.1 | A new server first catches up, and is then promoted to voter | `leader_duties`, `changes_end` |
+//! | 4.2.2 | A removed leader steps down once its removal is committed | `membership` |
+//! | 4.2.3 | A server that cannot win does not disrupt the others | `silence`; for PreVote (9.6), `pre_vote` and `steady_leader`; `liveness`, with connected or deaf servers |
+//! | 4.3 | A joint configuration needs both majorities, and the leader eventually leaves it | `election_quorum`, `durability`, `leader_duties` |
+//! | 5.1 | A snapshot has only applied entries, with the last term and the configuration | `snapshots`, `membership`, `same_state` |
+//! | | The entries that a snapshot covers are discarded | `leftovers`, `growth` |
+//! | 6.2 | A follower redirects clients to the leader | `members_serve`, `leader_hints` |
+//! | | A leader without a quorum steps down | `check_quorum` |
+//! | 6.3 | A retried command takes effect once | `exactly_once` |
+//! | | All servers agree on when a session expires | `same_state` |
+//! | 6.4 | A read waits for a commit in the leader's term, and for a quorum | `linearizable_reads`, `read_confirmation` |
+//! | 6.4.1 | A lease ends before a voter may vote again | `leases` |
+//!
+//! Sections 5.2 to 5.4 and 6.1 describe storage and discovery, and have no rules for the protocol.
+//!
+//! # What a violation can cause
+//!
+//! | Harm | Checkers |
+//! |---|---|
+//! | a lost write | `leader_completeness`, `commit_rule`, `durability`, `election_restriction`, `snapshots`, `promises`, `acknowledged` |
+//! | a repeated or unwanted write | `exactly_once`, `monotonic_applied`, `acknowledged` |
+//! | logs or replicas diverge | `election_safety`, `leader_append_only`, `log_matching`, `state_machine_safety`, `applied`, `decided` |
+//! | two leaders | `one_vote`, `monotonic_term`, `election_quorum`, `promises` |
+//! | a commit without a quorum, or disjoint quorums | `progress_order`, `membership` |
+//! | stale reads or wrong replies | `linearizability`, `linearizable_reads`, `read_confirmation`, `leases`, `monotonic_commit`, `same_state`, `leader_duties` |
+//! | a working leader is deposed, or elections are needless or late | `election_timeout`, `pre_vote`, `silence`, `steady_leader`, `heartbeats`, `hung_disks` |
+//! | an unwanted or deposed leader stays | `membership`, `later_terms`, `check_quorum` |
+//! | an outage, a useless server, or a client that hangs | `liveness`, `leader_duties`, `members_serve`, `stranded_requests` |
+//! | the operator stops a needed server | `changes_end` |
+//! | overload, or a leak | `runaway`, `growth`, `leftovers` |
+//! | lost or refused messages | `honest_peers`, `limits` |
+//!
+//! # Warnings
+//!
+//! With `sim::raft`, a mistake that can only cost time prints a warning, unless the rules are `strict`.
+//!
+//! The checkers `leader_hints`, `handovers`, `split_votes` and `calm` only warn. Other checkers warn in these cases:
+//!
+//! | Checker | Warning |
+//! |---|---|
+//! | `liveness` | a transfer ends with another leader |
+//! | `one_vote` | a second vote goes to the term's leader |
+//! | `pre_vote` | a server counts a pre-vote of an earlier round |
+//! | `progress_order` | a next index is too low |
+//! | `snapshots` | a server loses entries that it has never acknowledged |
+//! | `election_timeout` | a timeout has the wrong length |
+//!
+//! Some mistakes with the election timer always fail `election_timeout`:
+//!
+//! - A voter has no timer.
+//! - A voter does not restart its timer when it grants a vote or hears from its leader.
+//! - A voter restarts its timer when it refuses a candidate that brings no later term.
+//!
+//! [`CALM`] also warns of wasted work. Its test for dropped reads needs a Raft that transfers its leadership.
+//!
+//! # Special cases
+//!
+//! - If `Subject::claim` identifies votes, a vote counts as cast only once the server sends it, or counts it in its own
+//!   election. So the server may persist its term first, and its vote in a later write.
+//! - Under PCT, a write can take any time. So `steady_leader` lets a leader step down in those runs.
 
 // Each file has one checker. The simulator tells it what happens in a run, through the trait `Observer`. The checker
 // compares that with what it remembers and with the view of the cluster, and returns a `Finding` if its property is

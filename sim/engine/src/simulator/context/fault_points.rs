@@ -91,6 +91,8 @@ pub fn buggify(name: &'static str) -> bool {
 /// `usual` otherwise and outside a run. The result is the same on all nodes and for the whole run, also after the
 /// faults. So the protocol must work and make progress with `small`. Timelines name the small knobs, and shrinking
 /// keeps only those that a failure needs.
+///
+/// A crate that must not depend on `sim` can take this function as a parameter, as `kvstore/core/src/limits.rs` does.
 #[must_use]
 pub fn knob<T>(name: &'static str, usual: T, small: T) -> T {
     RunContext::try_with(|context| context.fault_points.is_used = true);

@@ -15,6 +15,18 @@ use crate::model::plan::WriteKind;
 /// the machine, even if they were not synced. A disk that sets [`HAS_CACHE`](Disk::HAS_CACHE) distinguishes the two.
 /// Then [`Subject::start`](crate::Subject::start) reads the cache, while the functions for the checkers return only
 /// what is durable.
+///
+/// # Every state must be one to start from
+///
+/// If a `Disk` exposes the log of a Raft, the simulator inspects that log after each write. A missing entry, or one
+/// that follows the wrong entry, is not yet a failure, since your `start` may repair the log. To find out, the
+/// simulator crashes the server at that point, and the checkers check the state that the server loads. The simulator
+/// does so up to three times, and only in runs whose crashes lose writes. A second crash during the repair is rare, so
+/// a bug that needs one can take thousands of seeds.
+///
+/// A `Disk` should expose the term, the vote and the entries that `start` would load from it, because most checkers
+/// rely on what it exposes. Only `durability` and `promises` look further. Before they fail a run for a missing vote or
+/// entry, they call `start` on a copy of the disk, and accept what `start` recovers.
 pub trait Disk: Clone + Default + Debug {
     /// One write. After a power failure the disk has all of it, none of it, or the part that [`torn`](Disk::torn)
     /// returns.
@@ -36,6 +48,8 @@ pub trait Disk: Clone + Default + Debug {
     /// able to cut such a write after any of its steps.
     ///
     /// It is called only if [`HAS_COMPOUND_WRITES`](Disk::HAS_COMPOUND_WRITES) is true.
+    ///
+    /// `sim/tests/harness/hoarder.rs` has an example.
     fn is_compound(write: &Self::Write) -> bool {
         let _ = write;
         false

@@ -424,6 +424,16 @@ pub trait Subject: Sized {
 
     /// Further checkers for this subject: its own, which a step reports with [`Outputs::violate`], and those of
     /// [`checkers`](crate::checkers) that a subject must ask for. Users can switch each of them off.
+    ///
+    /// To add a checker, put its name and its rule here. When a node sees that the rule is broken, it calls
+    /// `violate(name, detail)`. The run then fails under that name, and a test can opt out of it.
+    ///
+    /// A node can also fail a run with `stop(text)`, which is reported as a crash. If you later replace `stop` with
+    /// `violate` and keep the text, the saved runs and the `--known` signatures of that failure still match.
+    ///
+    /// Some checkers test a promise that not every Raft makes, so a subject gets them only if it lists them here:
+    /// `LATER_TERMS`, `MEMBERS_SERVE`, `CHANGES_END`, `SPLIT_VOTES`, `HUNG_DISKS`, `LEADER_DUTIES` and
+    /// `STRANDED_REQUESTS`. The documentation of each says what it needs from your Raft.
     const CHECKERS: &'static [About] = &[];
 
     /// Sizes that must level off in long runs, such as `("open sessions", 12)`. A

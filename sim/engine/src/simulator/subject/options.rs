@@ -218,6 +218,8 @@ impl Options {
     /// missed the membership change. In plain Raft, a stale voter that campaigns more often than the new voter can stay
     /// a term ahead for ever. So without this option no [recovery phase](crate::plan::RecoveryPhase) depends on such a
     /// vote.
+    ///
+    /// `raft-core` avoids that stall by letting a candidate skip terms.
     #[must_use]
     pub const fn outpaces_stale_voters(self) -> Self {
         Self { outpaces_stale_voters: true, ..self }
@@ -337,6 +339,8 @@ impl Options {
     ///   call `Nemesis::draw_paced`.
     ///
     /// For a Raft, also set the nemesis fields `duration: (10, 25)`, `clients: (2, 6)` and `heal_ppm: 500_000`.
+    ///
+    /// This option changes the run of every seed, so first save the failures that you want to keep as tapes.
     #[must_use]
     pub const fn paced(self) -> Self {
         Self { is_paced: true, ..self }

@@ -36,6 +36,10 @@ impl Test {
     ///     async |client, key| client.get(&key).await,
     /// );
     /// ```
+    ///
+    /// If the test has no script, up to one run in eight has bursts of 16 to 64 calls, to fill your pools and
+    /// mailboxes. Calls may fail during a burst, but the service must recover. If the history of a burst is too costly
+    /// for the linearizability checker, the run passes.
     #[track_caller]
     pub fn workload<C: 'static, E: Into<AnyError>, F: Into<AnyError>>(
         self,

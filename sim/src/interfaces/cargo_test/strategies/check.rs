@@ -61,6 +61,13 @@ const CASES_WITHOUT_PROGRESS: u32 = 8;
 /// With this variable, the function runs the tape instead of the plan that it is given. If the tape still fails, it is
 /// shrunk to the steps that the failure needs, and the folder gets [all files](FILES) of a failing run.
 ///
+/// The `replay:` command of a property test also shrinks the events. It ignores the plan that proptest generates, and
+/// runs the saved case that `RAFT_SIM_TAPE` names. So ignore the "minimal failing input" that proptest prints during a
+/// replay.
+///
+/// Later runs of the test play a remembered tape between their cases, with only the kinds of faults that those cases
+/// have had so far. Variations of the tape are first tried after four cases.
+///
 /// # Errors
 /// If the run fails, the plan is invalid, or the tape in `RAFT_SIM_TAPE` cannot be read.
 #[track_caller]

@@ -47,6 +47,20 @@
 //! After such an error, the program may panic at once, or return from [`run`](crate::Program::run) at any time. The node then restarts,
 //! and the run goes on.
 //!
+//! The run still fails if the message of the panic names an unrelated bug. `sim/exec/README.md` says which messages do,
+//! under "Aborts after a disk error".
+//!
+//! On a full disk, a write that makes a file longer can fail. As in tokio, the next `write` or `flush` returns that
+//! error, and **`sync_all` does not**.
+//!
+//! # Limits
+//!
+//! - Files have no symbolic links, locks, times or permissions.
+//! - Of the file operations, only writes and syncs get injected errors. Removing a file makes no room on a full disk.
+//! - Sectors are written whole, so a record can be torn only in a file of more than 512 bytes.
+//! - The model was compared with `tokio::fs` only on Linux, by `tests/programs/src/file_sequences.rs`.
+//! - The exhaustive search, `explore`, refuses a program that uses files.
+//!
 //! # Panics
 //!
 //! Everything here panics outside the tasks of a node.

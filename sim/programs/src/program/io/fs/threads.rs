@@ -21,6 +21,15 @@ use sim_engine::simulator::context::RunContext;
 ///
 /// **Unlike in tokio, `abort` completes the handle at once even if `f` has started.** `f` keeps running, and the report
 /// of the run mentions that.
+///
+/// # Without a thread
+///
+/// Blocking code has no thread of its own if it runs in a task, in `block_in_place` or in `node.spawn_blocking`.
+/// Without `hermetic`, no blocking code has one. Running without a thread has these effects:
+///
+/// - While the code syncs a file, the whole node waits. So a race between a read and a sync stays hidden.
+/// - The node's clock advances only at the next `await`.
+/// - The code cannot wait for a task: tokio's `blocking_lock`, `blocking_send` and `block_on` panic.
 #[track_caller]
 pub fn spawn_blocking<R: Send + 'static>(f: impl FnOnce() -> R + Send + 'static) -> tokio::task::JoinHandle<R> {
     let output = Arc::new(Mutex::new(None));

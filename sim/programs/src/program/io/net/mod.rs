@@ -49,6 +49,12 @@
 //! | `axum` | `axum::serve` takes a [`TcpListener`] |
 //! | `tonic` | `Server::serve_with_incoming` takes a [`TcpListener`], and `Endpoint::connect_with_connector` a `Connector` |
 //!
+//! # Limits
+//!
+//! There is no IPv6 between hosts, and no Unix socket, `TcpSocket` or `from_std`. The exhaustive search, `explore`,
+//! refuses a program that uses sockets. `sim/exec/tests/socket_sequences/README.md` says where the model differs from
+//! Linux.
+//!
 //! # Panics
 //!
 //! Everything here panics outside the tasks of a node.
