@@ -1,5 +1,6 @@
 //! A protocol whose nodes send each other numbered messages, with bugs that tests switch on.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde::{Deserialize, Serialize};
@@ -36,7 +37,9 @@ pub(super) struct Pings {
     peer: NodeId,
     has_restarted: bool,
     deadline_ns: u64,
-    received: Vec<u64>,
+    received: usize,
+    /// Only `Bug::OnDuplicate` fills it.
+    numbers: BTreeSet<u64>,
     word: &'static str,
 }
 
@@ -58,7 +61,8 @@ impl Subject for Pings {
             peer: NodeId((setup.node.0 + 1) % setup.nodes),
             has_restarted: setup.now_ns > 0 && setup.node == NodeId(0),
             deadline_ns: setup.now_ns + delay_ns + setup.jitter.within((MS, 2 * MS)),
-            received: Vec::new(),
+            received: 0,
+            numbers: BTreeSet::new(),
             word: ["red", "green", "dark blue"][setup.jitter.below(3) as usize],
         })
     }
@@ -73,7 +77,7 @@ impl Subject for Pings {
         };
         match self.bug {
             // Another bug with the same signature, which takes a longer run.
-            Bug::AfterRestart if self.has_restarted && is_set("LATE_TOO") && self.received.len() == 20 => too_early(),
+            Bug::AfterRestart if self.has_restarted && is_set("LATE_TOO") && self.received == 20 => too_early(),
             Bug::AfterRestart | Bug::AlsoAfterRestart if !self.has_restarted || is_set("FIXED") => {}
             Bug::AfterRestart if is_set("OTHER_CHECKER") => out.send(NodeId(9), Ping { number, padding: [7; 64] }),
             Bug::AfterRestart | Bug::AlsoAfterRestart => {
@@ -84,16 +88,16 @@ impl Subject for Pings {
                 }
                 too_early();
             }
-            Bug::OnDuplicate => assert!(!self.received.contains(&number), "it came twice"),
+            Bug::OnDuplicate => assert!(self.numbers.insert(number), "it came twice"),
             Bug::Late => assert!(
-                self.received.len() < 35,
+                self.received < 35,
                 "too many{}the end",
                 format!("\na line |{} 7\n", " cell |".repeat(15)).repeat(50)
             ),
             Bug::Wordy => panic!("the colour {} is wrong", self.word),
             Bug::KeepsDeadline => {}
         }
-        self.received.push(number);
+        self.received += 1;
     }
 
     fn deadline_ns(&self) -> Option<u64> {
