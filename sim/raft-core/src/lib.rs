@@ -26,7 +26,7 @@
 //! Each run draws a random `Config`: PreVote, CheckQuorum, leases and forwarded reads are on or off, and limits are
 //! often small. If some fields are fixed in your application, override them in `Application::config`.
 //!
-//! To choose the faults, change `nemesis()`, and pass `scenario::<Kv>(nemesis)` to `sim::check`.
+//! To choose the faults, change `nemesis()`, and pass `scenario::<MyApplication>(nemesis)` to `sim::check`.
 //!
 //! `Config` documents what each of its settings assumes. The simulator keeps to that:
 //!

@@ -58,6 +58,7 @@ Exit codes:
      or too little evidence of a fix, or a real server was nondeterministic or met a limit of the
      simulator
 If failures of several kinds occur, the code is the first of 1, 3, 4 and 5 that applies.
+SIGTERM ends every command but `fuzz` at once, also as process 1 of a container.
 
 Environment variables:
   RAFT_SIM_SEED=0x2a       `fuzz` and `cargo test` run this seed only
@@ -76,8 +77,7 @@ pub(super) enum Verb {
     /// second Ctrl-C stops the shrinking and the runs of real servers that are under way, and keeps the results so far.
     /// A third exits at once with 130.
     ///
-    /// SIGTERM acts like the second Ctrl-C. If the campaign has not ended 20 seconds later, it exits with 143. SIGTERM
-    /// ends every other command at once, also as process 1 of a container.
+    /// SIGTERM acts like the second Ctrl-C. If the campaign has not ended 20 seconds later, it exits with 143.
     Fuzz(FuzzArgs),
     /// Merge the shards of a campaign into one report (`fuzz --shard`)
     ///

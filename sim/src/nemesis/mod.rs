@@ -72,9 +72,8 @@ fn aimed_timeouts<Settings>(plan: &Plan<Settings>, timeout_ns: u64) -> u64 {
 ///
 /// # Which classes a run has
 ///
-/// Each run enables a random subset of the classes, and all of [`about`](Self::about). `connection_reset` and
-/// `accept_error` are each enabled in about one run in four of a `Test` or a standard scenario, even if they are in
-/// `about`.
+/// Each run enables a random subset of the classes. `connection_reset` and `accept_error` are each enabled in about one
+/// run in four of a `Test` or a standard scenario, even if they are in [`about`](Self::about).
 ///
 /// If the protocol returns true from `trusts_clocks`, its clocks only drift: they never jump or stop.
 ///
@@ -90,9 +89,8 @@ fn aimed_timeouts<Settings>(plan: &Plan<Settings>, timeout_ns: u64) -> u64 {
 /// [`faults`](Self::faults) if your protocol promises to survive them. Most of them need a method of `Disk` or
 /// `Subject`. If that method is missing, the test's output names it.
 ///
-/// A cluster may have up to 64 nodes, as in `Nemesis { nodes: vec![(50, 1)], ..Nemesis::crashes() }`, but a Raft that
-/// exposes its state may have only seven. With more than seven nodes, faults hit groups of nodes. Such a large cluster
-/// gets no membership changes or leadership transfers, and no `wipe`, `lying_sync`, `bit_rot` or `lost_log`.
+/// A cluster of more than seven [nodes](Self::nodes) gets no membership changes or leadership transfers, and no `wipe`,
+/// `lying_sync`, `bit_rot` or `lost_log`.
 #[derive(Clone, Debug)]
 pub struct Nemesis {
     /// The possible sizes of the cluster, each with a weight: `[(3, 2), (5, 1)]` gives three nodes in two of three

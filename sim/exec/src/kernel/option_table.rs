@@ -1,5 +1,5 @@
 //! The socket options of socket(7), tcp(7), udp(7), ip(7) and ipv6(7), and what the simulator does with each.
-//! `docs/services.md` has a summary.
+//! `sim/exec/tests/socket_sequences/README.md` has a summary.
 
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, IPPROTO_UDP, SOL_SOCKET};
 use nix::errno::Errno;

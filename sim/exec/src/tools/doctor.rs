@@ -15,7 +15,7 @@ pub(super) struct Args {}
 type Need = (&'static str, fn() -> Result<(), String>, &'static [&'static str]);
 
 const IN_CONTAINERS: &str =
-    "In Docker or Podman, use the seccomp profile of docs/installation.md, or --security-opt seccomp=unconfined.";
+    "In Docker or Podman, use the seccomp profile of sim/exec/README.md, or --security-opt seccomp=unconfined.";
 
 const REQUIRED: [Need; 5] = [
     ("Linux 5.9 or later", probes::close_range, &["Use a newer kernel, or allow the system call close_range."]),

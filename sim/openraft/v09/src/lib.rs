@@ -32,8 +32,13 @@
 //! }
 //! ```
 //!
-//! Then a scenario takes [`Simulated<MyService>`](Simulated), and [`sim::check`] runs its seeds. `examples/openraft-09-kv` is
-//! a whole application, with its own log store on [`Files`]. `docs/adapters.md` says what is checked.
+//! Then a scenario takes [`Simulated<MyService>`](Simulated), and [`sim::check`] runs its seeds.
+//! `examples/openraft-09-kv` is a whole application, with its own log store on [`Files`]. A sync starts when it is
+//! called, even if nothing awaits it. A store on RocksDB cannot run here.
+//!
+//! The checkers test Raft's rules and the disks. With [`Service::access`] and [`Service::outcome`], they also test what
+//! clients see, and with [`Service::state_digest`] that all state machines have the same contents after the same
+//! entries.
 //!
 //! The checkers know one leader in each term. Without openraft's feature `single-term-leader`, a term can have several, so
 //! timelines show term 5 of node 3 as term 53.

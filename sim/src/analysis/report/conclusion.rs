@@ -33,7 +33,7 @@ pub(crate) struct Gap {
     pub(crate) text: String,
 }
 
-/// docs/formats.md defines them.
+/// `fuzz --help` lists them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(not(feature = "command-line"), expect(dead_code))]

@@ -170,7 +170,7 @@ impl<S: Subject> Scenario<S> {
     /// - The checker does not apply to real servers.
     /// - `CountingAllocator` counts the bytes that are freed when a node is dropped. So it misses memory that no
     ///   destructor frees, as after `Box::leak`.
-    /// - A size must grow by half to fail the run, so a leak that is a small part of its size goes unnoticed.
+    /// - A leak that is a small part of its size goes unnoticed.
     /// - Shrinking removes only the faults of a failing run, so the run stays long.
     /// - The subcommand `explain` cannot find an event that caused the growth. Ignore the event that it names.
     #[must_use]

@@ -62,7 +62,8 @@ pub(in crate::command_line) struct FuzzArgs {
     /// `--time`, Ctrl-C or SIGTERM has stopped exits with 6.
     ///
     /// A shard stores its results every 10 seconds, in `progress.json` and `runs.jsonl`. If the shard is killed, the
-    /// same command continues from there, and counts no seed twice.
+    /// same command continues from there, and counts no seed twice. See --forever for how it notices a new build of
+    /// real servers.
     #[arg(long, value_name = "K/N", value_parser = Shard::parse, requires = "out")]
     #[arg(conflicts_with_all = ["fail_fast", "enough", "budget_events", "against", "known", "shrink_time"])]
     pub(super) shard: Option<Shard>,

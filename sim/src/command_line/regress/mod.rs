@@ -54,14 +54,13 @@ pub(super) struct RegressArgs {
     /// For each tape whose bug is still there, count how often its variations fail, and write that into its file
     #[arg(long)]
     record: bool,
-    /// Also write the results to this file as JUnit XML
+    /// Also write the results to this file as JUnit XML. An inconclusive tape or an aborted rerun is an `error` there
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// Print one JSON document instead of text
     ///
     /// Its main keys are `tapes`, each with `path`, `verdict`, `gaps`, `warnings`, `summary`, `failure`, `wall_ms`, and
-    /// the variations `then` and `now`, as in a tape. With `--junit`, an inconclusive tape or an aborted rerun is an
-    /// `error`.
+    /// the variations `then` and `now`, as in a tape.
     #[arg(long)]
     json: bool,
 }

@@ -55,15 +55,16 @@ use sim_engine::simulator::subject::Subject;
 /// never happened because the subject does not support them. To see these lists, run `cargo test -- --show-output`.
 /// Warnings are always shown.
 ///
-/// If a put is committed twice, the state machine must skip the copy, or `exactly_once` fails. Its values show the
-/// difference only if another put has changed the same key between the two entries. If puts are committed twice and no
-/// run has such a case, a test of 100 runs or more is inconclusive, and a shorter test prints a warning.
+/// A test also needs evidence for the checker `exactly_once`. If a put is committed twice, the state machine must skip
+/// the copy. The stored values show whether it has only if another put has changed the same key between the two
+/// entries. If puts are committed twice and no run has such a case, a test of 100 runs or more is inconclusive, and a
+/// shorter test prints a warning.
 ///
 /// # Remembered failures
 ///
-/// After its seeds, the test first runs as many variations of a tape as it takes to confirm a fix. It then spends a
-/// further budget on variations: a third as many events as its seeds have simulated, and at least the smallest budget
-/// for [shrinking](crate::shrink).
+/// After its seeds, the test first runs as many variations of a tape as it takes to confirm a fix:
+/// `sim/src/analysis/report/nearby/README.md` says how many. It then spends a further budget on variations: a third as
+/// many events as its seeds have simulated, and at least the smallest budget for [shrinking](crate::shrink).
 ///
 /// | If | Then |
 /// |---|---|

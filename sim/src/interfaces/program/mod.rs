@@ -231,8 +231,8 @@
 //!   earlier.
 //! - With `hermetic`, a task may be held just after it has written to a socket. The write then returns `Pending`
 //!   although its bytes were sent. No future of tokio or of this crate can complete before it. If the task drops the
-//!   write anyway, for example because it is aborted, the run could not happen in reality, and no later failure is
-//!   reported.
+//!   write anyway, for example because it is aborted, the run could not happen in reality, so it passes with a warning,
+//!   whatever happens next.
 //! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other. Once
 //!   one of them has spawned a task into a `LocalSet`, they are held only before a poll.
 //! - tokio goes on polling a held task of `tokio::spawn`, without any budget. So a future that needs none can still complete,
@@ -248,21 +248,20 @@
 //!
 //! - A task is preempted only at an `.await` of tokio or `sim`. So no other task runs between two uses of an atomic or
 //!   a `std::sync::Mutex`, between reading a flag and `notified()`, or directly after a channel's `send`.
-//! - A preemption lasts at most a quarter of the scenario's shortest timeout. In a `Test` with a script, that is a few
-//!   milliseconds. So a preempted task never loses a race against a longer timer.
+//! - A preempted task never loses a race against a timer that is longer than its hold. In a `Test` with a script, a
+//!   hold lasts only a few milliseconds.
 //! - `JoinHandle::abort` ends a started task at once, even a preempted one. Code that sleeps after `abort`, instead of
 //!   awaiting the task, has a race that the simulator therefore misses.
 //! - A race that needs two preemptions at once, or that involves the very first requests, can take several hundred
 //!   seeds. Run a few thousand now and then.
 //! - No task is preempted in an application on openraft.
-//! - If your code cancels a write to a socket while that write is preempted, the run passes with a warning, whatever
-//!   happens next.
 //!
 //! # Busy waits
 //!
 //! A loop that yields, but never ends, fails the run. There is one exception. If another task of the node waits for a
 //! timer, a message or a write, that task might still end the loop, so the test only warns. The run then fails only if
-//! the node spins from the end of the faults through the whole recovery phase.
+//! the node spins from the end of the faults through the whole recovery phase. `sim/programs/src/program/busy.rs` has
+//! the exact limits.
 //!
 //! # Other crates
 //!
@@ -295,14 +294,12 @@
 //!   `Debug` text of messages, requests and answers. A difference in that text is only a warning, because a correct
 //!   program may print a `HashMap` in any order.
 //!
-//! Even with `hermetic`, the following can make two runs of a seed differ:
+//! Even with `hermetic`, the following can also make two runs of a seed differ:
 //!
 //! | What | What to do |
 //! |---|---|
 //! | `ahash`, `foldhash` and the default hasher of `hashbrown`, whose keys come from addresses | use the standard hasher, or one with fixed keys |
 //! | `fastrand`, which uses the id of the thread; `RDRAND`, `RDTSC`, and system calls without libc (`rustix`) | seed it from `Node::random`, or pass a clock in |
-//! | `futures::select!` | use `select_biased!`, or tokio's `select!` |
-//! | a `static` that changes from run to run | create the value when the node starts |
 //! | a `HashMap` that was made outside the run, as in the settings | use a `BTreeMap` |
 //! | the contents of real files, writes to a file that was opened outside the run, the number of processors from `sysconf`, environment variables, child processes | keep them out of nodes |
 //! | the system's clock and randomness in the exhaustive search, `explore` | do not use them in a program that you explore. Its behaviour must depend only on its state |

@@ -80,11 +80,9 @@ impl Rules {
     /// A leader ignores candidates, and so does a server that has heard from a leader within the shortest election
     /// timeout. They grant neither votes nor pre-votes (dissertation §4.2.3). Any Raft may do so; with this rule it must.
     ///
-    /// Removed servers may then [stay connected](Outside::Connected) after the faults, and be added as voters again.
-    /// With [CheckQuorum](Self::check_quorum) and PreVote, a server may also [stay deaf](Outside::Deaf).
-    ///
-    /// A connected server occurs only in a Raft with membership changes. The change that adds it as a voter must
-    /// succeed even while clients write.
+    /// If the Raft changes its members, removed servers may then [stay connected](Outside::Connected) after the faults.
+    /// Adding one as a voter again must succeed even while clients write. With [CheckQuorum](Self::check_quorum) and
+    /// PreVote, a server may also [stay deaf](Outside::Deaf).
     #[must_use]
     pub const fn sticky_leaders(self) -> Self {
         Self { is_sticky: true, ..self }

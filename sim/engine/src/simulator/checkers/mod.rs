@@ -45,7 +45,7 @@
 //! | | A server that uses the last applied configuration instead must not win an election with a configuration that is two changes behind its log | `election_quorum` |
 //! | 4.2.1 | A new server first catches up, and is then promoted to voter | `leader_duties`, `changes_end` |
 //! | 4.2.2 | A removed leader steps down once its removal is committed | `membership` |
-//! | 4.2.3 | A server that cannot win does not disrupt the others | `silence`; for PreVote (9.6), `pre_vote` and `steady_leader`; `liveness`, with connected or deaf servers |
+//! | 4.2.3 | A server that cannot win does not disrupt the others | `silence`; for PreVote (9.6), `pre_vote` and `steady_leader`; `liveness`, with [connected or deaf servers](crate::plan::Outside) |
 //! | 4.3 | A joint configuration needs both majorities, and the leader eventually leaves it | `election_quorum`, `durability`, `leader_duties` |
 //! | 5.1 | A snapshot has only applied entries, with the last term and the configuration | `snapshots`, `membership`, `same_state` |
 //! | | The entries that a snapshot covers are discarded | `leftovers`, `growth` |

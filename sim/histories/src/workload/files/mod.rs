@@ -1,6 +1,6 @@
 //! Calls, replies and histories as text, in the format of Jepsen. Client programs of real servers use the same entries.
 //!
-//! `docs/workloads.md` describes the format.
+//! `docs/workloads.md` and `check --help` describe the format.
 
 #[cfg(feature = "check")]
 mod checking;

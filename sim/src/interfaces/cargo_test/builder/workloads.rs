@@ -15,9 +15,9 @@ use sim_programs::program::Node;
 use sim_programs::program::hosts::{Code, Either};
 
 impl Test {
-    /// Adds the host `workload`, which puts and gets values at random. It has up to four clients, and in some runs
-    /// without a script up to 64. A client that gives up on a call begins its next one, while the first goes on. What
-    /// clients see must be linearizable, and after the faults their requests must succeed.
+    /// Adds the host `workload`, which puts and gets values at random. It usually has up to four clients. A client that
+    /// gives up on a call begins its next one, while the first goes on. What clients see must be linearizable, and
+    /// after the faults their requests must succeed.
     ///
     /// `connect` creates your client, at the start and after each crash of this host. Keys and values are decimal
     /// numbers, and no value is written twice. `put` and `get` must always return, so they need a timeout. An error

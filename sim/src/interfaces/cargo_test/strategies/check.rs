@@ -46,7 +46,8 @@ const CASES_WITHOUT_PROGRESS: u32 = 8;
 /// fails replaces the one before, so that the simplest is left. A case with another failure gets a numbered folder.
 ///
 /// The first case that fails is also [remembered](crate::check) in your crate. Later runs of the test play its tape
-/// between their cases.
+/// between their cases, with only the kinds of faults that those cases have had so far. Variations of the tape are
+/// first tried after four cases.
 ///
 /// Progress is checked only if the plan has a [recovery phase](crate::plan::RecoveryPhase), or the subject has
 /// conditions. The plans of [`any_plan`](super::any_plan) have no such phase. A test with only such plans gets one
@@ -58,15 +59,9 @@ const CASES_WITHOUT_PROGRESS: u32 = 8;
 /// RAFT_SIM_TAPE=target/raft-sim/store-properties-my_protocol_survives_any_plan/case.json cargo test my_protocol_survives_any_plan
 /// ```
 ///
-/// With this variable, the function runs the tape instead of the plan that it is given. If the tape still fails, it is
-/// shrunk to the steps that the failure needs, and the folder gets [all files](FILES) of a failing run.
-///
-/// The `replay:` command of a property test also shrinks the events. It ignores the plan that proptest generates, and
-/// runs the saved case that `RAFT_SIM_TAPE` names. So ignore the "minimal failing input" that proptest prints during a
-/// replay.
-///
-/// Later runs of the test play a remembered tape between their cases, with only the kinds of faults that those cases
-/// have had so far. Variations of the tape are first tried after four cases.
+/// With this variable, the function runs the tape instead of the plan that it is given, so ignore the "minimal failing
+/// input" that proptest then prints. If the tape still fails, it is shrunk to the steps that the failure needs, and the
+/// folder gets [all files](FILES) of a failing run.
 ///
 /// # Errors
 /// If the run fails, the plan is invalid, or the tape in `RAFT_SIM_TAPE` cannot be read.
