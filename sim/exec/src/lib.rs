@@ -11,6 +11,10 @@
 //! The servers run under ptrace and seccomp. The simulator answers their system calls, so they see only virtual time, the
 //! models of [`sim::os`], and a read-only view of the real files. It is no sandbox for hostile programs.
 //!
+//! `add_to` gives your own command line the option `--cluster`. It needs the feature `command-line`, which is on by
+//! default. `add_tools_to` also gives it `debug`, `doctor` and the further options of `replay`, and needs the feature
+//! `tools`.
+//!
 //! The crate is empty on other platforms than Linux on x86-64.
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![deny(unsafe_code)]

@@ -88,6 +88,12 @@ pub(super) enum Verb {
     ///
     /// If there are several copies of a shard, `merge` takes the one with the most seeds.
     ///
+    /// If the shards belong to different campaigns, `merge` names the difference and merges nothing. All shards must
+    /// have the same subject, scenario, options, range of seeds and number of shards.
+    ///
+    /// If another build of the program ran some shards with the same plans, `merge` includes them and warns. Its report
+    /// then holds only if all builds have the same code.
+    ///
     /// If the shards ran with `--cluster`, `--conf` or `--peers`, `merge` needs the files that these options named. It
     /// looks at their original paths, and then in the folders above the shards. `merge --cluster FILE` names another
     /// place.

@@ -27,7 +27,7 @@ pub(super) fn add_options(replay: Command) -> Command {
     replay.args([
         option("cores", "FOLDER").value_parser(value_parser!(PathBuf)).help(
             "Write core files of real servers into this new folder: one at each fatal signal, and one of each process \
-             that runs at the end, or at --until",
+             that runs at the end, or at --until. `replay` prints the gdb command that opens each file",
         ),
         option("syscalls", "FILE")
             .value_parser(value_parser!(PathBuf))

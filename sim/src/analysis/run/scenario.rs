@@ -108,6 +108,10 @@ impl<S: Subject> Scenario<S> {
     /// only if your function `outcome` finds a result in the answer. With `ends_requests`, each node must also answer
     /// or give up every old request.
     ///
+    /// The fourth step sends its requests in rounds. If your own code sends them from client hosts, a round is up to
+    /// four requests at once, and any error fails it. Otherwise, a round sends one kind of request to the nodes. It
+    /// fails if no node carries the request out, unless all of them redirect it.
+    ///
     /// # Limits
     ///
     /// - Most runs end soon after `EVENTUALLY` has become true. If the condition becomes false again later, only the

@@ -81,8 +81,8 @@ pub(in crate::command_line) struct FuzzArgs {
     /// failure. `--json` lists only these examples. Each build adds at most 100 distinct failures; further ones are
     /// only counted.
     ///
-    /// Each 10-second update has its own budget for shrinking. If that budget runs out, a later update shrinks the
-    /// remaining examples and writes their folders.
+    /// Each 10-second update has its own budget for shrinking, or the whole --shrink-time. If that budget runs out, a
+    /// later update shrinks the remaining examples and writes their folders.
     ///
     /// For real servers, shards and `--forever` detect a new build of the servers by checking the files that the
     /// cluster file's commands name. They do not notice a change in any other file, such as an imported module or a

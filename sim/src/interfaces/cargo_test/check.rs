@@ -56,9 +56,9 @@ use sim_engine::simulator::subject::Subject;
 /// Warnings are always shown.
 ///
 /// A test also needs evidence for the checker `exactly_once`. If a put is committed twice, the state machine must skip
-/// the copy. The stored values show whether it has only if another put has changed the same key between the two
-/// entries. If puts are committed twice and no run has such a case, a test of 100 runs or more is inconclusive, and a
-/// shorter test prints a warning.
+/// the copy. A copy that is applied anyway changes the stored value only if another put to the same key lies between
+/// the two entries. If puts are committed twice and no run has such a case, a test of 100 runs or more is inconclusive,
+/// and a shorter test prints a warning.
 ///
 /// # Remembered failures
 ///

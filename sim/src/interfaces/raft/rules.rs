@@ -83,6 +83,9 @@ impl Rules {
     /// If the Raft changes its members, removed servers may then [stay connected](Outside::Connected) after the faults.
     /// Adding one as a voter again must succeed even while clients write. With [CheckQuorum](Self::check_quorum) and
     /// PreVote, a server may also [stay deaf](Outside::Deaf).
+    ///
+    /// Without this rule, the operator by default adds no voter after the faults. A connected server that is not yet a
+    /// member could depose a leader that is not sticky.
     #[must_use]
     pub const fn sticky_leaders(self) -> Self {
         Self { is_sticky: true, ..self }
@@ -109,6 +112,9 @@ impl Rules {
 
     /// Servers compact their logs, and leaders send snapshots (§7). Snapshots are checked without this rule too. With
     /// it, a test is inconclusive if no run sends one. Use a [knob](crate::knob) to lower your compaction threshold.
+    ///
+    /// Some runs end with the loss of a snapshot. All knobs are small in those runs, since any of them may be the
+    /// threshold for compaction.
     #[must_use]
     pub const fn snapshots(self) -> Self {
         self.with(Feature::Snapshots)

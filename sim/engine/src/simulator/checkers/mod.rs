@@ -103,6 +103,9 @@
 //! - If `Subject::claim` identifies votes, a vote counts as cast only once the server sends it, or counts it in its own
 //!   election. So the server may persist its term first, and its vote in a later write.
 //! - Under PCT, a write can take any time. So `steady_leader` lets a leader step down in those runs.
+//! - With `sim::raft`, a put may be committed twice if the state machine skips the second entry.
+//! - If a cluster starts from an existing snapshot, the checkers treat the entries of that snapshot as committed. Such
+//!   a snapshot may cover up to 100,000 entries.
 
 // Each file has one checker. The simulator tells it what happens in a run, through the trait `Observer`. The checker
 // compares that with what it remembers and with the view of the cluster, and returns a `Finding` if its property is

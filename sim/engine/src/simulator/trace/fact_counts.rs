@@ -42,6 +42,10 @@ pub enum Lines {
 ///
 /// `unreadable`, `votes_for_leaders` and `forgotten_leads` get a warning. `malformed`, `undecided_votes` and
 /// `unattributed` make a check inconclusive. In JSON, each of the six has a `count`, and the `first` case or `null`.
+///
+/// `votes` counts the votes, and the fields from `appended_digests` to `applied_digests` count the facts that have each
+/// optional field. The fields from `terms_with_leader` to `changes_of_members` count the occasions on which a rule
+/// could have failed.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FactCounts {

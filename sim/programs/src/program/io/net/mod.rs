@@ -12,8 +12,9 @@
 //! }
 //! ```
 //!
-//! Each segment and each datagram is a message of the simulator, so all faults of the network reach it. Lost segments are sent again, with the
-//! timeouts of Linux. Reads, and writes of more than 1,448 bytes, move pieces that the seed chooses.
+//! Each segment and each datagram is a message of the simulator, so all faults of the network reach it. Lost segments
+//! are sent again, with the timeouts of Linux, which double with each attempt. Reads, and writes of more than 1,448
+//! bytes, move pieces that the seed chooses.
 //!
 //! # Addresses
 //!
