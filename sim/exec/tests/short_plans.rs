@@ -27,5 +27,7 @@ fn figure_8_of_libraft_shrinks_to_a_short_plan_that_fails_with_other_seeds() {
         let fails = |seed: &u64| is_figure_8(sim::run_plan::<Server>(&plan, *seed).unwrap().failure);
         is_short && (0..12).filter(fails).count() >= 4
     };
-    assert!((0..1_500).filter(|seed| is_figure_8(sim::run_seed(&scenario, *seed).unwrap().failure)).any(shrinks_well));
+    // Runs of real servers are slow, so the search begins with a seed that is known to have that luck.
+    let seeds = (195..1_500).chain(0..195);
+    assert!(seeds.filter(|seed| is_figure_8(sim::run_seed(&scenario, *seed).unwrap().failure)).any(shrinks_well));
 }
