@@ -159,6 +159,15 @@ fn a_failure_that_was_found_once_fails_the_test_until_it_is_fixed() {
 }
 
 #[test]
+fn the_counts_of_variations_are_reused_only_for_the_same_failure() {
+    let user = Crate::after_failure("counts");
+    user.edit(|tape| tape["variations"] = serde_json::json!({ "tried": 977, "failed": 11 }));
+    assert!(user.assert_fails(&[]).contains("11 of 977 variations"));
+    let text = user.assert_fails(&["OTHER_CHECKER"]);
+    assert!(text.contains("variations of the run fail too") && !text.contains("of 977"), "{text}");
+}
+
+#[test]
 fn a_failure_is_remembered_even_if_the_test_ends_while_it_shrinks() {
     let user = Crate::new("stopped");
     let (_, text) = user.test(&["RAFT_SIM_SEEDS=1000", "STOPPED"]);

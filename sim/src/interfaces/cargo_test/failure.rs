@@ -135,7 +135,7 @@ impl FailingSeed<'_> {
         let known = again.filter(|_| Environment::shrinks().is_none());
         let (mut shrunk, stored) = match known.and_then(|again| Some((again, again.as_shrunk(failure)?))) {
             Some((again, (shrunk, evidence))) => {
-                (Some(shrunk), Stored::Before(Box::new(evidence), again.stored_line()))
+                (Some(shrunk), Stored::Before(evidence.map(Box::new), again.stored_line()))
             }
             None => {
                 let memory = Memory::of(Check::Seeds(scenario), seed, &original, failure);
@@ -186,8 +186,9 @@ pub(crate) fn of_tape(
 
 /// Where a failure is remembered.
 enum Stored<'a> {
-    /// Its shrunk run is a remembered one. With the counts of its variations, and the line that names its file.
-    Before(Box<Evidence>, String),
+    /// Its shrunk run is a remembered one. With the counts of its variations if they are for this failure, and the
+    /// line that names its file.
+    Before(Option<Box<Evidence>>, String),
     Now(Box<Memory<'a>>),
 }
 
@@ -210,7 +211,7 @@ impl Saved<'_> {
     /// Writes the other files, and remembers the failure.
     fn finish(self, failure: &Failure, whole: Option<(AnyWorld, RunReport)>, shrunk: Option<AnyShrunk>) -> Found {
         let Self { scenario, seed, ref folder, saved, warnings, budget, stored, others } = self;
-        let known = if let Stored::Before(evidence, _) = &stored { Some(Evidence::clone(evidence)) } else { None };
+        let known = if let Stored::Before(evidence, _) = &stored { evidence.as_deref().cloned() } else { None };
         let store = |short| match stored {
             Stored::Before(_, line) => line,
             Stored::Now(memory) if failure.is_preempted => {

@@ -297,11 +297,13 @@ impl Again<'_> {
     }
 
     /// The remembered run as the result of shrinking `failure`, so that a test need not shrink that again. `None` if it
-    /// is another failure, or if the test was stopped before it could shrink it.
-    pub(super) fn as_shrunk(&self, failure: &Failure) -> Option<(AnyShrunk, Evidence)> {
+    /// is another failure, or if the test was stopped before it could shrink it. The stored counts of variations come
+    /// with it only if they were made for this failure: after an edit, the run may fail in another way.
+    pub(super) fn as_shrunk(&self, failure: &Failure) -> Option<(AnyShrunk, Option<Evidence>)> {
         let is_same = self.stored.content.is_shrunk() && failure.signature == self.failure.signature;
         let tape = is_same.then(|| AnyTape { expects: failure.signature.clone(), ..self.tape.clone() })?;
-        Some((as_it_is(tape).ok()??, self.stored.evidence.clone().unwrap_or_default()))
+        let is_counted = failure.has_signature(&self.tape.expects);
+        Some((as_it_is(tape).ok()??, is_counted.then(|| self.stored.evidence.clone().unwrap_or_default())))
     }
 
     /// The line of a report that names the file, after a line break.
