@@ -97,7 +97,7 @@
 //!
 //!           ms  event   n1    n2    n3    what happened => what it changed
 //! *      0.000      1   up    up    up    FAULT writes of {n1 n2} fail with a full disk for 0.000 ms;
-//!                                         who stops is down for 49.128 ms more
+//!                                         a node that stops is down for 49.128 ms more
 //! *      0.000      2   up    up    up    c1 asks n1  Write(23)
 //! *      7.000      4  [down] up    up    n1 write fails (Full)  => n1 crashes
 //!       12.907      5   down  up    up    c1 ◀──  Done

@@ -78,7 +78,7 @@ fn a_program_that_answers_before_its_write_is_durable_fails_in_a_handful_of_step
     let explained = explain_tape::<Process<Sample>>(&shrunk.tape, &shrunk.failure).expect("a plan");
     let needed: Vec<&str> = explained.necessary.iter().map(|part| part.words.as_str()).collect();
     // A node also goes down if its write fails.
-    assert!(needed.iter().any(|part| part.contains("crash") || part.contains("who stops")), "{needed:?}");
+    assert!(needed.iter().any(|part| part.contains("crash") || part.contains("a node that stops")), "{needed:?}");
 
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("program");
     write_folder::<Process<Sample>>(&folder, &shrunk, "again").expect("the test's folder can be written to");

@@ -110,7 +110,7 @@ impl Fault {
             }
             Effect::FailWrites { error, down_ns } => {
                 let error = if error == WriteError::Io { "an I/O error" } else { "a full disk" };
-                let rest = format!("{lasting}; who stops is down for {} more", ms(down_ns));
+                let rest = format!("{lasting}; a node that stops is down for {} more", ms(down_ns));
                 [format!("writes of {hosts} fail with {error}"), rest]
             }
             Effect::FillDisk { room_bytes } => {
