@@ -219,8 +219,8 @@ pub(super) struct ExplainArgs {
     /// Print one JSON document instead of text
     ///
     /// Its main keys are `failure`, `necessary` (the parts of the plan that the failure needs), `needless` (the number
-    /// of other parts), `likely` and `certain` (the events after which the failure became likely and certain), `slice`
-    /// (the events that led to it). After Ctrl-C or `--time`, only `failure`.
+    /// of other parts), `likely` and `certain` (the events after which the failure became likely and certain), and
+    /// `slice` (the events that led to it). If Ctrl-C or `--time` stops the command, the document has only `failure`.
     #[arg(long)]
     pub(super) json: bool,
 }

@@ -26,7 +26,7 @@ use sim_engine::simulator::subject::{Options, Silence};
 ///
 /// # What each method enables
 ///
-/// The features that some run must use are those of the first four rows.
+/// If you declare CheckQuorum, snapshots, membership changes or leadership transfers, some run must use that feature.
 ///
 /// | Method | It enables |
 /// |---|---|
