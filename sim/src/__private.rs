@@ -9,10 +9,12 @@ pub use crate::support::text_file;
 pub use crate::support::whole::{Draft, write};
 pub use sim_engine::base::last_words::{names_disk_error, names_other_bug};
 pub use sim_engine::base::logs::{Heard, MachineFact};
+pub use sim_engine::base::private_paths;
 use sim_engine::base::{Choice, NodeId, RequestId};
 use sim_engine::model::plan::{FaultClass, Plan};
 use sim_engine::simulator::context::{RunContext, buggify};
 use sim_engine::simulator::subject::{Disk, Subject};
+pub use sim_engine::simulator::subject::{RealFiles, Updated};
 pub use sim_histories::workload::{json_members, read_event, read_reply};
 
 /// For a scenario that draws its plans with another one: a plan of `inner`, whose seed comes from `choice`. Unlike

@@ -197,7 +197,7 @@ fn what_makes_no_sense_is_refused_with_its_field() {
         assert!(json.contains(from), "{from}");
         refused(&json.replacen(from, to, 1))
     };
-    assert!(with("\"version\": 5", "\"version\": 6").contains("version: it is 6"));
+    assert!(with("\"version\": 6", "\"version\": 7").contains("version: it is 7"));
     assert!(
         with("\"steps\"", "\"faults\": [], \"steps\"").contains("faults: this plan has its faults under \"steps\"")
     );
@@ -237,8 +237,14 @@ fn runs_near_a_tape_with_a_healed_phase_are_fair_to_a_correct_raft() {
     ]) {
         let tape =
             Tape { expects: format!("liveness: {problem}; {excuse}"), ..spell_out::<RaftCore>(&tape).expect("a plan") };
-        sim::check_tape::<RaftCore>(&tape.write::<RaftCore>());
+        check_with_counts(&tape);
     }
+}
+
+/// Checks a tape whose file says that all its variations have failed.
+fn check_with_counts(tape: &Tape<<RaftCore as Subject>::Settings>) {
+    let counts = r#""variations": {"tried": 10, "failed": 10}, "expects""#;
+    sim::check_tape::<RaftCore>(&tape.write::<RaftCore>().replacen(r#""expects""#, counts, 1));
 }
 
 /// The tapes of bugs that were found once: each ends as it says, for ever.
@@ -272,7 +278,7 @@ fn play<S: Subject>(path: &Path, json: &str) {
 /// Checks a tape whose run is clean, as if it had been recorded for the failure `expects`.
 fn check_tape_that_expects(expects: &str) {
     let tape = Tape::read::<RaftCore>(include_str!("../tapes/E3-counts-replies.json")).expect("a tape");
-    sim::check_tape::<RaftCore>(&Tape { expects: expects.to_owned(), ..tape }.write::<RaftCore>());
+    check_with_counts(&Tape { expects: expects.to_owned(), ..tape });
 }
 
 #[test]

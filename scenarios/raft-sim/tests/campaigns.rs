@@ -403,3 +403,14 @@ fn a_campaign_is_incomplete_if_every_run_ends_at_a_known_limit_of_the_simulator(
     fuzz(&project, "--count 1 --out known", 6);
     assert_has(&fuzz(&project, "--count 1 --known known", 6), "every run has ended without a verdict");
 }
+
+#[test]
+fn clients_have_their_own_machine_unless_the_server_listens_only_on_loopback() {
+    let Some(project) = Project::in_c() else { return };
+    for (mistake, has_own_machine) in [("none", true), ("loopback", false)] {
+        project.describe(1, mistake, "");
+        assert_eq!(project.replay("--trace full", 0).contains("client1"), has_own_machine);
+        let text = project.run("./raft-sim fuzz --cluster cluster.toml --count 1", 0);
+        assert_eq!(text.contains("clients run on the machines of the servers"), !has_own_machine, "{text}");
+    }
+}

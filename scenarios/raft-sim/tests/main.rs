@@ -5,6 +5,8 @@ mod campaigns;
 mod causes;
 mod debugger;
 mod doctor;
+mod inputs;
+mod privacy;
 mod project;
 mod regression;
 mod replay_files;

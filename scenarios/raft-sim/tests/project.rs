@@ -62,6 +62,18 @@ impl Project {
         fs::write(self.folder.join("cluster.toml"), text).expect("the folder is writable");
     }
 
+    pub(crate) fn write(&self, file: &str, text: &str) {
+        fs::write(self.folder.join(file), text).expect("the folder is writable");
+    }
+
+    /// Replaces a text that `file` has.
+    #[track_caller]
+    pub(crate) fn edit(&self, file: &str, old: &str, new: &str) {
+        let text = fs::read_to_string(self.folder.join(file)).expect("the file exists");
+        assert!(text.contains(old), "{old:?} is not in:\n{text}");
+        self.write(file, &text.replace(old, new));
+    }
+
     /// The file and the line that has this comment, such as `store.c:12`.
     pub(crate) fn line(&self, comment: &str) -> String {
         let text = fs::read_to_string(format!("{SERVERS}/{}", self.source)).expect("the source exists");
@@ -69,7 +81,7 @@ impl Project {
         format!("{}:{}", self.source, index.expect("a line has the comment") + 1)
     }
 
-    fn run_words(&self, words: &[&str], code: i32) -> String {
+    pub(crate) fn run_words(&self, words: &[&str], code: i32) -> String {
         let (mut output, input) = std::io::pipe().expect("a pipe can be made");
         let mut command = Command::new("timeout");
         command.args(["-s", "KILL", "300"]).args(words).current_dir(&self.folder).stdin(Stdio::null());

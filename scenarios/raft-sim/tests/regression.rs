@@ -21,10 +21,6 @@ fn tape(project: &Project) -> String {
     fs::read_to_string(project.folder.join("shrunk/tape.json")).expect("it was written")
 }
 
-fn write_edited(project: &Project, old: &str, new: &str) {
-    fs::write(project.folder.join("edited.json"), tape(project).replace(old, new)).expect("the folder is writable");
-}
-
 /// The number before `words`.
 fn number_before(text: &str, words: &str) -> u64 {
     let head = text.split_once(words).map_or("", |(head, _)| head);
@@ -39,11 +35,11 @@ fn most_variations_of_a_test_fail_and_few_show_the_fix() {
     let first = tape(&project);
     project.run("./raft-sim regress shrunk --record --jobs 3", 4);
     assert_eq!(tape(&project), first);
-    write_edited(&project, "hasty", "correct");
-    assert!(number_before(&project.run("./raft-sim regress edited.json", 0), " now") <= 16);
-    assert_has(&project.run("./raft-sim regress edited.json --time 0s", 6), "INCONCLUSIVE…reached its time limit");
-    write_edited(&project, "\"repeats\": ", "\"repeats\": 100");
-    assert_has(&project.run("./raft-sim regress edited.json", 2), "test.repeats: 100…is not between 1 and 64");
+    project.edit("cluster.toml", "hasty", "correct");
+    assert!(number_before(&project.run("./raft-sim regress shrunk/tape.json", 0), " now") <= 16);
+    assert_has(&project.run("./raft-sim regress shrunk/tape.json --time 0s", 6), "INCONCLUSIVE…reached its time limit");
+    project.edit("shrunk/tape.json", "\"repeats\": ", "\"repeats\": 100");
+    assert_has(&project.run("./raft-sim regress shrunk/tape.json", 2), "test.repeats: 100…is not between 1 and 64");
 }
 
 #[test]
@@ -51,16 +47,16 @@ fn a_known_bug_neither_blocks_a_verdict_nor_counts_as_evidence() {
     let Some((project, _)) = shrunk("") else { return };
     let signature = "crash: n# stops: the server has ended with exit code #: the length is unlucky";
     fs::write(project.folder.join("known"), signature).expect("the folder is writable");
-    write_edited(&project, "hasty", "fussy");
-    let text = project.run("./raft-sim regress edited.json --known known", 0);
+    project.edit("cluster.toml", "hasty", "fussy");
+    let text = project.run("./raft-sim regress shrunk/tape.json --known known", 0);
     assert_has(&text, "passed…more had a known failure");
-    assert_has(&project.run("./raft-sim regress edited.json --known known --budget 6", 6), "clean variations");
-    let text = project.run("./raft-sim regress edited.json", 6);
+    assert_has(&project.run("./raft-sim regress shrunk/tape.json --known known --budget 6", 6), "clean variations");
+    let text = project.run("./raft-sim regress shrunk/tape.json", 6);
     assert_has(&text, "--known…crash/stops: …the length is unlucky\n  replay: ");
     let command = text.split_once("replay: ").and_then(|(_, rest)| rest.lines().next()).unwrap_or_default();
     assert_has(&project.run(command, 4), "the length is unlucky");
-    write_edited(&project, "hasty", "hasty-fussy");
-    assert_has(&project.run("./raft-sim regress edited.json --known known", 4), "an entry is missing");
+    project.edit("cluster.toml", "fussy", "hasty-fussy");
+    assert_has(&project.run("./raft-sim regress shrunk/tape.json --known known", 4), "an entry is missing");
 }
 
 #[test]

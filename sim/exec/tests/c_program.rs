@@ -87,8 +87,8 @@ impl CProgram {
     /// no clients, whose requests would wake the machine.
     pub(crate) fn world(&self, arguments: &str, planned: &str, seed: u64) -> World<Server> {
         let text = format!(
-            "{}\nnodes = {}\ncommand = './program {arguments}'\ntimeout = '1s'\n\
-             workload = {{ protocol = 'redis', port = 1 }}\nfaults = {{ classes = [], planned = [{planned}] }}\n",
+            "{}\ndate = 2027-01-15T08:00:00Z\nnodes = {}\ncommand = './program {arguments}'\ntimeout = '1s'\n\
+             workload = {{ protocol = 'redis', port = 1, machines = 0 }}\nfaults = {{ classes = [], planned = [{planned}] }}\n",
             self.keys, self.nodes
         );
         let file = self.folder.join("cluster.toml");

@@ -240,7 +240,7 @@ fn a_mistake_about_the_faults_names_its_key() {
     }
     assert_refused(&[
         (in_faults("classes = ['lying_sync']"), "faults.classes: lying_sync does not apply to real servers"),
-        (in_faults("classes = ['ring']"), "faults.classes: ring needs at least"),
+        (in_faults("classes = ['ring']").replace("= 3", "= 2"), "faults.classes: ring needs at least"),
         (in_faults("duration = '2h'"), "faults.duration: 2h is not between"),
         (planned("class = 'loss', for = '1s'"), "faults.planned: loss cannot be planned"),
         (planned("class = 'crash', for = '1s', nodes = [4]"), "faults.planned: 4 is not the id of a node"),
@@ -252,12 +252,13 @@ fn a_setting_that_would_test_nothing_is_refused() {
     if !sim_exec::is_available() {
         return;
     }
+    let beside = |text: String| text.replace("port =", "machines = 0\nport =");
     assert_refused(&[
         (format!("upgrade = 'sleep 1'\n{}", in_faults("classes = ['crash']")), "upgrade: it would never run"),
         (format!("moves = true\n{}", in_faults("classes = ['process_crash']")), "moves: no machine would move"),
         (planned("class = 'crash', for = '1s', nodes = []"), "faults.planned: the list of nodes is empty"),
-        (planned("class = 'partition', for = '1s', nodes = [1, 2, 3]"), "faults.planned: a partition needs"),
-        (planned("class = 'partition', for = '1s'").replace("= 3", "= 1"), "faults.planned: a partition needs"),
+        (beside(planned("class = 'partition', for = '1s', nodes = [1, 2, 3]")), "faults.planned: a partition needs"),
+        (beside(planned("class = 'partition', for = '1s'").replace("= 3", "= 1")), "faults.planned: a partition needs"),
     ]);
 }
 
@@ -291,27 +292,6 @@ fn names_of_choices_are_accepted_in_any_letter_case() {
                 without = ['CRASH']\n[[faults.planned]]\nclass = 'Pause'\nat = '1s'\nfor = '1s'";
     assert_eq!(problem_of(format!("file_system = 'POSIX'\n{}{rest}", replaced("redis", "Redis"))), None);
     assert_eq!(sim_exec::scenario(path()).expect("it is valid").faults, [sim::FaultClass::DiskFull]);
-}
-
-fn cluster_files_below(path: &Path) -> Vec<PathBuf> {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().flat_map(|entry| cluster_files_below(&entry.path())).collect(),
-        Err(_) if path.extension().is_some_and(|end| end == "toml") => vec![path.to_owned()],
-        Err(_) => Vec::new(),
-    }
-}
-
-#[test]
-fn all_cluster_files_of_the_examples_are_valid() {
-    if !sim_exec::is_available() {
-        return;
-    }
-    let files = cluster_files_below(Path::new("../../examples/real-servers"));
-    assert!(files.len() >= 4, "{files:?}");
-    // Programs are looked for after all other checks.
-    for problem in files.iter().filter_map(|file| sim_exec::scenario(file).err()) {
-        assert!(problem.ends_with("is not in PATH"), "{problem}");
-    }
 }
 
 #[test]

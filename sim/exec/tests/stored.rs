@@ -104,6 +104,8 @@ fn stored_tapes_keep_their_settings_and_their_failures() {
         let mut settings = stored["plan"]["settings"].clone();
         // Each machine has its own programs.
         settings["programs"].take();
+        // Its folders are those of this machine now, and of `PATH` it keeps what a run uses.
+        ["dir", "origin", "path"].into_iter().for_each(|key| _ = settings[key].take());
         // Reading converts the settings to today's model.
         settings["model"].take();
         assert_eq!(lost_values(&settings, [tape.plan.settings.clone()]), [""; 0], "{}", file.display());
@@ -130,10 +132,10 @@ fn the_defaults_of_an_old_model_become_settings() {
         let written = serde_json::to_value(cluster).expect("plain data");
         Value::from_iter(["model", "kill_after", "file_system", "excuse_aborts"].map(|key| written[key].clone()))
     };
-    assert_eq!(converted(1), json!([7, "10s", "journalling", true]));
-    assert_eq!(converted(2), json!([7, null, "journalling", true]));
-    assert_eq!(converted(6), json!([7, null, "journalling", true]));
-    assert_eq!(converted(7), json!([7, null, null, null]));
+    assert_eq!(converted(1), json!([8, "10s", "journalling", true]));
+    assert_eq!(converted(2), json!([8, null, "journalling", true]));
+    assert_eq!(converted(6), json!([8, null, "journalling", true]));
+    assert_eq!(converted(7), json!([8, null, null, null]));
 }
 
 /// Replays a stored tape, and returns the standard output and the standard error.

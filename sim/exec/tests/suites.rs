@@ -74,11 +74,11 @@ fn a_delete_without_an_effect_is_found() {
     assert!(failure.detail.contains("delete"), "{failure:?}");
 }
 
-/// Two servers, whose check states these members of an `equal`.
+/// Two servers, whose check states these members of an `equal` twice.
 fn stating(members: &str) -> Scenario<Server> {
     let tables = format!(
         "[files]\nline = '''{{\"equal\": {{\"name\": \"state\", {members}}}}}\n'''\n\
-         [[check]]\ncommand = \"sh -c 'cat line >> $ANTITHESIS_SDK_LOCAL_OUTPUT'\"\n[workload]"
+         [[check]]\ncommand = \"sh -c 'cat line line >> $ANTITHESIS_SDK_LOCAL_OUTPUT'\"\n[workload]"
     );
     edited(DEPLOYED, &[("nodes = 1", "nodes = 2"), ("[workload]", &tables), SHORT])
 }
@@ -93,5 +93,6 @@ fn values_for_one_key_must_be_equal_on_all_nodes() {
     assert_never_passes(&stating(r#""key": 7, "value": {id}"#), "assertions", "\"state\" differ\nfor the key 7, n");
     assert_never_passes(&stating(r#""key": 7"#), "assertions", "missing field `value`");
     let apart = stating(r#""key": {id}, "value": {id}"#);
-    assert_eq!(never_met(&apart, &assert_clean(&apart)), ["two values of \"state\" for one key"]);
+    let goal = "two values of \"state\" for one key, from different machines";
+    assert_eq!(never_met(&apart, &assert_clean(&apart)), [goal]);
 }

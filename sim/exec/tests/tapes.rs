@@ -30,7 +30,7 @@ fn checkout(name: &str, script: &str) {
 
 /// Makes the checkouts `a` and `further/away` with these servers. Both get a tape of the first, after an `edit` of its
 /// settings.
-fn two_checkouts([first, second]: [&str; 2], edit: fn(&mut serde_json::Value)) {
+fn two_checkouts([first, second]: [&str; 2], edit: impl Fn(&mut serde_json::Value)) {
     let _ = fs::remove_dir_all(folder());
     checkout("a", first);
     checkout("further/away", second);
@@ -50,9 +50,33 @@ fn two_checkouts([first, second]: [&str; 2], edit: fn(&mut serde_json::Value)) {
     }
 }
 
+/// Writes the first checkout as `root`, and notes that the command ran inside it.
+fn rooted_at(root: &str, settings: &mut serde_json::Value) {
+    let written = settings["dir"].as_str().and_then(|dir| dir.strip_suffix("/deploy")).expect("a folder");
+    *settings = settings.to_string().replace(written, root).parse().expect("JSON");
+    settings["origin"]["checkout"] = root.into();
+}
+
 /// As if the test had run inside the first checkout.
 fn made_inside(settings: &mut serde_json::Value) {
-    settings["origin"]["checkout"] = folder().join("a").canonicalize().expect("it exists").to_str().into();
+    rooted_at("{project folder}", settings);
+}
+
+/// The same with version 0.2.0, which wrote absolute paths.
+fn made_inside_earlier(settings: &mut serde_json::Value) {
+    rooted_at(folder().join("a").canonicalize().expect("it exists").to_str().expect("a text"), settings);
+    settings["model"] = 7.into();
+}
+
+fn made_without_origin(settings: &mut serde_json::Value) {
+    made_inside_earlier(settings);
+    settings.as_object_mut().expect("a table").remove("origin");
+}
+
+/// The command becomes a shell, which finds the server in the folder `bin` of the checkout.
+fn start_from_path(settings: &mut serde_json::Value) {
+    settings["path"] = serde_json::json!([format!("{}/bin", settings["origin"]["checkout"].as_str().expect("a text"))]);
+    (settings["command"], settings["programs"]) = ("sh -c 'exec server'".into(), serde_json::json!({}));
 }
 
 #[track_caller]
@@ -65,8 +89,7 @@ fn new_and_old_tapes_run_the_server_of_their_checkout_or_of_the_named_file() {
     if !sim_exec::is_available() {
         return;
     }
-    for edit in [made_inside, |settings: &mut serde_json::Value| _ = settings.as_object_mut().unwrap().remove("origin")]
-    {
+    for edit in [made_inside, made_inside_earlier, made_without_origin] {
         two_checkouts([CORRECT, CRASHES], edit);
         assert_replay("@a/bugs/tape.json", 0);
         assert_replay("@further/away/bugs/tape.json", 4);
@@ -119,11 +142,12 @@ fn a_server_that_a_shell_finds_in_the_path_comes_from_the_checkout_of_the_tape()
     if !sim_exec::is_available() {
         return;
     }
-    two_checkouts([CORRECT, CRASHES], |settings| {
-        made_inside(settings);
-        settings["path"] = serde_json::json!([folder().join("a/bin").canonicalize().expect("it exists")]);
-        (settings["command"], settings["programs"]) = ("sh -c 'exec server'".into(), serde_json::json!({}));
-    });
-    assert_replay("@a/bugs/tape.json", 0);
-    assert_replay("@further/away/bugs/tape.json", 4);
+    for made in [made_inside, made_inside_earlier] {
+        two_checkouts([CORRECT, CRASHES], |settings| {
+            made(settings);
+            start_from_path(settings);
+        });
+        assert_replay("@a/bugs/tape.json", 0);
+        assert_replay("@further/away/bugs/tape.json", 4);
+    }
 }

@@ -95,11 +95,13 @@ pub(super) enum Verb {
     /// then holds only if all builds have the same code.
     ///
     /// If the shards ran with `--cluster`, `--conf` or `--peers`, `merge` needs the files that these options named. It
-    /// looks at their original paths, and then in the folders above the shards. `merge --cluster FILE` names another
-    /// place.
+    /// looks at their places in the current checkout, and then in the folders above the shards. `merge --cluster FILE`
+    /// names another place.
     ///
     /// If those files or the servers' programs have changed, the build of `raft-sim` that ran the shards refuses to
-    /// merge them.
+    /// merge them. If any other file that real servers have read has changed, `merge` names it, and exits with 6
+    /// unless a run has failed. For shards of another machine, only the files in the project and in the home folder
+    /// count.
     ///
     /// Another version of the program may generate different plans from the same seeds. `merge` then warns. It reports
     /// the stored counts and failures, but cannot replay or shrink the failures, and writes no tapes. Without tapes, a

@@ -10,6 +10,7 @@ use sim_system::Muted;
 
 use super::exit;
 use sim_engine::base::WIDTH;
+use sim_engine::base::private_paths::hide;
 use sim_engine::simulator::subject::SubjectInfo;
 
 /// Prints `text` and a newline to standard output, in colour on a terminal. If the reader has closed the pipe, as
@@ -57,7 +58,7 @@ fn coloured(text: &str) -> String {
 /// As for [`print`].
 pub fn print_json(document: &impl Serialize) -> Result<(), String> {
     let text = serde_json::to_string_pretty(document).map_err(|error| error.to_string())?;
-    print(&text)
+    print(&hide(&text))
 }
 
 /// Calls `runs`, and discards what the code of the subject prints meanwhile.

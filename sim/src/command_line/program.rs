@@ -10,11 +10,13 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, value_parse
 
 use super::again::command_of_this_process;
 use super::args::{self, Args, Target, Verb};
+use super::files::at;
 use super::fuzz::Shards;
 use super::protocol::{AnyProtocol, Files, Found, Outcome, Protocol};
 use super::session::{INTRO, Session};
 use super::tape_file::{SeedOrTape, TapeFile};
 use super::{explain, fuzz, interrupts, list, output, regress, replay, shrink};
+use crate::interfaces::cargo_test::updating::update;
 use sim_engine::base::{Environment, quoted};
 use sim_engine::simulator::subject::Subject;
 
@@ -324,12 +326,15 @@ impl Program {
                 let (paths, mut cases) = (regress::tapes_in(&args.paths)?, Vec::new());
                 for path in &paths {
                     let file = TapeFile::read(path)?;
-                    let tape = file.tape(self.find_for(&file, arguments)?.subject, files)?;
+                    let (mut tape, mut recorded) =
+                        (file.tape(self.find_for(&file, arguments)?.subject, files)?, file.evidence());
+                    let is_updated = update(&mut tape, &mut recorded).map_err(at(path))?;
                     cases.push(regress::Case {
                         path,
                         warnings: file.warnings(tape.subject()),
                         tape,
-                        recorded: file.evidence(),
+                        recorded,
+                        is_updated,
                         text: file.text,
                     });
                 }
@@ -412,7 +417,7 @@ impl Program {
         }
         // A tape has its settings. It may only need to be told where its programs are.
         for option in self.files.iter().filter(|option| option.subject.is_some()) {
-            let arg = option.arg().help("Run the programs beside this file, instead of those that each tape finds");
+            let arg = option.arg().help("Play the tapes with this file, instead of the one that each finds. For a folder, take the file of that name there");
             parser = parser.mut_subcommand("regress", |verb| verb.arg(arg));
             let arg = option.arg().help("Where the file of the shards is now, if it has moved");
             parser = parser.mut_subcommand("merge", |verb| verb.arg(arg));

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use super::whole::replace;
 use super::whole::{Draft, is_stream, write};
 use super::{checksums, text_file};
+use sim_engine::base::private_paths::hide;
 
 /// How much of a file is read to find out which result it belongs to: 64 MiB. No tape is longer.
 const HEAD_BYTES: usize = 64 << 20;
@@ -106,7 +107,7 @@ pub(crate) fn write_unless_edited(usual: &Path, text: &str) -> Result<PathBuf, S
     let obstacle =
         |file: &Path| obstacle_at(file, &[], &|_| Reason::OtherContent.unless(checksums::is_unchanged(file)));
     let file = choose(usual, usual, true, &obstacle).path;
-    checksums::write_with(write, &file, text).map(|()| file)
+    checksums::write_with(write, &file, &hide(text)).map(|()| file)
 }
 
 /// True if both paths lead to the same file, which need not exist.

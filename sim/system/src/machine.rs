@@ -6,10 +6,15 @@ use std::thread::LocalKey;
 use crate::hermetic::replace_hash_keys;
 use crate::paths::has_paths;
 
+/// `SystemTime` at the start of a run whose plan has no date: 2030-01-01 00:00:00 UTC.
+const USUAL_DATE_S: u64 = 1_893_456_000;
+
 /// What the functions of libc return on the thread that has [installed](Self::install) it.
 #[derive(Clone, Copy, Debug)]
 pub struct Machine {
     seed: u64,
+    /// The start of the run, in seconds since 1970.
+    pub(crate) date_s: u64,
     /// The clock that may be set, in ns since the start of the run.
     pub(crate) wall_ns: u64,
     /// How much less than that it shows. This may take it to before the start of the run.
@@ -66,6 +71,7 @@ impl Machine {
     pub fn new(seed: u64, place: [u64; 3], now_ns: u64) -> Self {
         let mut machine = Self {
             seed,
+            date_s: USUAL_DATE_S,
             wall_ns: now_ns,
             wall_lag_ns: 0,
             steady_ns: now_ns,
@@ -87,8 +93,15 @@ impl Machine {
     #[inline]
     #[must_use]
     pub fn beside(&self, place: [u64; 3]) -> Self {
-        let Self { wall_ns, wall_lag_ns, waited_ns, .. } = *self;
-        Self { wall_ns, wall_lag_ns, waited_ns, ..Self::new(self.seed, place, self.steady_ns) }
+        let Self { date_s, wall_ns, wall_lag_ns, waited_ns, .. } = *self;
+        Self { date_s, wall_ns, wall_lag_ns, waited_ns, ..Self::new(self.seed, place, self.steady_ns) }
+    }
+
+    /// The same machine in a run that starts at this date, or else at the usual one.
+    #[inline]
+    #[must_use]
+    pub fn with_date(self, date_s: Option<u64>) -> Self {
+        Self { date_s: date_s.unwrap_or(USUAL_DATE_S), ..self }
     }
 
     /// From now on, code on this machine cannot change real files, and sees a fixed number of processors.

@@ -151,12 +151,22 @@ fn tapes(count: usize) -> Vec<Tape<()>> {
     (0..).filter_map(shrunk).map(|shrunk| shrunk.tape).take(count).collect()
 }
 
-/// The text with which the test of `tape` fails for a version of the program.
+/// The text with which the test of `tape` fails for a version of the program. Its file has counts of variations.
 fn verdict(tape: &Tape<()>, change: Change, is_fixed: bool) -> Option<String> {
-    let json = tape.write::<Subject>();
+    let counts = r#""variations": {"tried": 10, "failed": 10}, "expects""#;
+    verdict_of_file(&tape.write::<Subject>().replacen(r#""expects""#, counts, 1), change, is_fixed)
+}
+
+fn verdict_of_file(json: &str, change: Change, is_fixed: bool) -> Option<String> {
     VERSION.set((change, is_fixed));
-    let panic = catch_unwind(|| sim::check_tape::<Subject>(&json)).err()?;
+    let panic = catch_unwind(|| sim::check_tape::<Subject>(json)).err()?;
     Some(panic.downcast_ref::<String>().expect("a text").clone())
+}
+
+#[track_caller]
+fn assert_inconclusive(verdict: Option<String>, reason: &str) {
+    let text = verdict.expect("the test fails").split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(text.contains("is inconclusive") && text.contains(reason), "{text}");
 }
 
 #[test]
@@ -210,10 +220,15 @@ fn a_tape_that_fits_passes() {
 }
 
 #[test]
-fn a_tape_of_which_nothing_happens_passes() {
-    let mut tape = tapes(1).remove(0);
+fn a_tape_of_which_nothing_happens_is_inconclusive() {
+    let mut tape = Tape { expects: CLEAN.to_owned(), ..tapes(1).remove(0) };
     tape.decisions.values = [(Decision::Timer { node: NodeId(0), number: 7 }, 1)].into();
-    assert_eq!(verdict(&tape, Change::Nothing, true), None);
+    assert_inconclusive(verdict(&tape, Change::Nothing, true), "no longer fits");
+}
+
+#[test]
+fn a_tape_without_counts_shows_no_fix() {
+    assert_inconclusive(verdict_of_file(&tapes(1)[0].write::<Subject>(), Change::Nothing, true), "to \"clean\"");
 }
 
 /// What `test` prints in a process of its own.
@@ -225,38 +240,30 @@ fn warnings(test: &str) -> String {
 }
 
 #[test]
-fn a_passing_test_warns_only_if_its_tape_no_longer_fits() {
+fn a_tape_that_fits_gets_no_warning() {
     assert_eq!(warnings("a_tape_that_fits_passes"), "");
-    let text = warnings("a_tape_of_which_nothing_happens_passes");
-    assert!(text.contains("no longer fits") && text.contains("timer n1 #8"), "{text}");
-}
-
-#[test]
-fn a_tape_that_expects_other_words_passes() {
-    let tape = Tape { expects: "linearizability: older words".to_owned(), ..tapes(1).remove(0) };
-    let counts = r#""version": 5, "variations": {"tried": 10, "failed": 10}"#;
-    VERSION.set((Change::SleepsFirst(30), false));
-    sim::check_tape::<Subject>(&tape.write::<Subject>().replacen(r#""version": 5"#, counts, 1));
 }
 
 #[test]
 fn the_expected_failure_in_other_words_shows_no_fix() {
-    let text = warnings("a_tape_that_expects_other_words_passes");
-    assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains("may be the same bug"), "{text}");
+    let tape = Tape { expects: "linearizability: older words".to_owned(), ..tapes(1).remove(0) };
+    assert_inconclusive(verdict(&tape, Change::SleepsFirst(30), false), "may be the same bug");
 }
 
 #[test]
-fn tapes_with_a_misspelled_expectation_pass() {
+fn tapes_with_a_misspelled_expectation_are_inconclusive() {
     let tape = tapes(1).remove(0);
     let expecting = |expects: String| Tape { expects, ..tape.clone() };
-    assert_eq!(verdict(&expecting("claen".to_owned()), Change::Nothing, true), None);
-    assert_eq!(verdict(&expecting(tape.expects.replacen("line", "lin", 1)), Change::Nothing, true), None);
-    assert_eq!(verdict(&expecting(tape.expects.replacen("order", "odrer", 1)), Change::SleepsFirst(30), false), None);
+    for expects in ["claen".to_owned(), tape.expects.replacen("line", "lin", 1)] {
+        assert_inconclusive(verdict(&expecting(expects), Change::Nothing, true), "no known checker");
+    }
+    let misspelled = expecting(tape.expects.replacen("order", "odrer", 1));
+    assert_inconclusive(verdict(&misspelled, Change::SleepsFirst(30), false), "may be the same bug");
 }
 
 #[test]
 fn a_misspelled_expectation_is_named() {
-    let text = warnings("tapes_with_a_misspelled_expectation_pass");
+    let text = warnings("tapes_with_a_misspelled_expectation_are_inconclusive");
     for words in
         ["\"claen\"", "is `clean`", "is `linearizability`", "odrer", "almost the same: \"linearizability/no_order"]
     {

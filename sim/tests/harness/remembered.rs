@@ -229,8 +229,8 @@ fn a_test_plays_the_tapes_of_other_names_that_have_its_subject_and_scenario() {
 fn a_tape_that_cannot_be_read_fails_the_test_and_stays() {
     let user = Crate::after_failure("unreadable");
     let (file, json) = (&user.tapes()[0], &user.texts()[0]);
-    let later_original = json.replace("\"original\": {\"version\": 5", "\"original\": {\"version\": 99");
-    for text in ["<<<<<<< HEAD", "", &json.replacen("\"version\": 5", "\"version\": 99", 1), &later_original] {
+    let later_original = json.replace("\"original\": {\"version\": 6", "\"original\": {\"version\": 99");
+    for text in ["<<<<<<< HEAD", "", &json.replacen("\"version\": 6", "\"version\": 99", 1), &later_original] {
         fs::write(file, text).expect("a file");
         let text = user.assert_fails(&["FIXED", "RAFT_SIM_SEEDS=1000"]);
         assert!(text.contains("cannot be read") && text.contains("delete its file"), "{text}");

@@ -155,6 +155,7 @@ fn a_tape_that_ends_too_soon_still_finds_its_mistake_and_passes_without_it() {
         let panic = catch_unwind(|| sim::check_tape::<Raft>(&json)).expect_err("the mistake is there");
         assert!(panic.downcast_ref::<String>().expect("a text").contains("nearby"), "{mistake:?}");
         tape.plan.settings = Mistake::Nothing;
-        sim::check_tape::<Raft>(&tape.write::<Raft>());
+        let counts = r#""variations": {"tried": 10, "failed": 10}, "expects""#;
+        sim::check_tape::<Raft>(&tape.write::<Raft>().replacen(r#""expects""#, counts, 1));
     }
 }

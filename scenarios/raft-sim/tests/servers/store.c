@@ -68,6 +68,7 @@ int main(int count, char **words) {
     int file = open("values", O_RDWR | O_CREAT, 0600), listener = socket(AF_INET, SOCK_STREAM, 0), on = 1;
     read(file, values, sizeof values);
     struct sockaddr_in own = {AF_INET, htons(8000)}, first = {AF_INET, htons(8000), {inet_addr("10.0.0.1")}};
+    if (is("loopback")) own.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (bind(listener, (void *)&own, sizeof own) || listen(listener, 64)) return 1;
     for (;;) {

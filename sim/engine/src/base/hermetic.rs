@@ -35,6 +35,14 @@ pub(crate) fn machine_of_simulator(seed: u64, now_ns: u64) -> Machine {
     Machine::new(seed, [Stream::Simulator as u64, 0, 0], now_ns)
 }
 
+/// Called once the thread has a machine of the simulator. `date_s` is that of the plan.
+#[inline(always)]
+pub(crate) fn show_date(date_s: Option<u64>) {
+    if IS_HERMETIC && date_s.is_some() {
+        Machine::with_current(|machine| *machine = machine.with_date(date_s));
+    }
+}
+
 /// Advances the machine's clocks to `now_ns`. Called in a step whose node is given a time slightly later than that of
 /// its clock.
 #[inline(always)]

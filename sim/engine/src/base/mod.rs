@@ -19,6 +19,7 @@ pub mod node;
 pub mod node_names;
 pub mod optimisation;
 pub mod panics;
+pub mod private_paths;
 #[cfg(test)]
 #[path = "../../../src/support/property.rs"]
 pub(crate) mod property;

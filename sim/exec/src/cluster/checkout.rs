@@ -5,37 +5,43 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use sim::__private::private_paths::{PROJECT, add_project, checkout_of, project};
+
 use super::origin::Origin;
 use super::{Cluster, Description};
-use crate::kernel::Moved;
+use crate::kernel::{Inputs, Moved, is_below};
 
 const ADVICE: &str = "name the cluster file with --cluster";
-
-/// The root of the checkout that has `path`, if it is under version control.
-pub(super) fn root_of(path: &Path) -> Option<&Path> {
-    path.ancestors().find(|folder| [".git", ".hg", ".jj"].iter().any(|name| folder.join(name).exists()))
-}
 
 impl Cluster {
     /// Called for the settings of each tape that is read: see [`sim::subject::Machine::with_tapes`].
     pub(crate) fn for_tape(&self, tape: Option<&Path>, file: Option<&Path>) -> Result<Self, String> {
         let mut cluster = Description::clone(&self.0);
         let named = file.map(|file| folder_of(file).map_err(|problem| format!("--cluster: {problem}"))).transpose()?;
-        if cluster.needs_checkout() {
-            let dir = named.map_or_else(|| cluster.find_dir(tape), Ok);
-            if let Err(problem) = dir.and_then(|dir| cluster.move_to(&dir)) {
-                cluster.missing = Some(problem);
-                return Ok(Self(Arc::new(cluster)));
-            }
-        } else if !Path::new(&cluster.dir).is_dir() {
-            // Machines see the folder of the file. No command needs its contents, so any folder will do.
-            cluster.move_to(&named.map_or_else(|| folder_of(Path::new(".")), Ok)?)?;
+        let (needs_checkout, found) = (cluster.needs_checkout(), named.map_or_else(|| cluster.find_dir(tape), Ok));
+        let of_same_name = found.as_ref().ok().zip(cluster.origin.file.as_ref()).map(|(dir, name)| dir.join(name));
+        let todays_file = file.map(Path::to_owned).into_iter().chain(of_same_name).find(|file| file.is_file());
+        // Machines see the folder of the file. If no command needs its contents, any folder will do.
+        let dir = if needs_checkout { found } else { found.or_else(|_| folder_of(Path::new("."))) };
+        if let Err(problem) = dir.and_then(|dir| cluster.move_to(&dir)) {
+            cluster.missing = Some(problem);
+            return Ok(Self(Arc::new(cluster)));
         }
+        if needs_checkout && file.is_none() && !Path::new(&cluster.dir).starts_with(project()) {
+            tell_once(format!("note: the tape runs the programs of {}; for others, {ADVICE}", cluster.dir));
+        }
+        // A tape has the folders that its maker's runs have used. After a fix, the servers may need others.
+        if cluster.has_whole_path {
+            cluster.path.forget_uses()
+        } else {
+            cluster.path.add_users()
+        }
+        cluster.todays_file = todays_file;
         cluster.set_view();
         if cluster.has_outdated_machines {
             tell_once("warning: the tape was made with an older model of machines, so the run may differ".to_owned());
         }
-        for change in cluster.changed_programs().chain(cluster.origin.changes(&cluster.moved)) {
+        for change in cluster.changed_programs().chain(cluster.origin.changes()) {
             tell_once(format!("warning: {change}, so the run may differ"));
         }
         Ok(Self(Arc::new(cluster)))
@@ -43,23 +49,16 @@ impl Cluster {
 }
 
 impl Description {
-    /// Where the folder of the cluster file is now.
-    pub(super) fn real_dir(&self) -> PathBuf {
-        self.moved.real(&self.dir).into()
-    }
-
-    /// Called once the programs are found.
+    /// Called once the programs are found. Sets all that follows from the folder of the cluster file.
     pub(super) fn set_view(&mut self) {
-        let real = self.real_dir();
-        let below_root = |dir: &Path, root: &Path| dir.strip_prefix(root).map_or(0, |rest| rest.components().count());
-        let root = self.origin.checkout.as_deref().or(root_of(Path::new(&self.dir)));
-        let own_above = root.map_or(0, |root| below_root(Path::new(&self.dir), root)).max(self.reach().unwrap_or(0));
-        self.view = Moved::fixed(&real.to_string_lossy(), own_above);
-    }
-
-    /// Where processes see a `path` of these settings.
-    pub(super) fn seen(&self, path: &str) -> String {
-        self.view.seen(&self.moved.real(path))
+        let dir = Path::new(&self.dir);
+        let root = self.origin.checkout.as_deref().or(checkout_of(dir));
+        let own_above = root.map_or(0, |root| depth_below(root, dir)).max(self.reach().unwrap_or(0));
+        let own = dir.ancestors().take(own_above + 1).last().unwrap_or(dir);
+        self.project = Self::project_around(own);
+        self.project.iter().for_each(|project| add_project(project));
+        self.inputs = Arc::new(Inputs::new(dir, self.project.as_deref().unwrap_or(own)));
+        self.view = Moved::fixed(&self.dir, own_above);
     }
 
     /// The programs, scripts and shared paths that are named relative to the cluster file.
@@ -85,7 +84,7 @@ impl Description {
         let text = serde_json::to_string(&rest).expect("settings are plain data");
         let is_named =
             |root: &PathBuf| serde_json::to_string(root).is_ok_and(|root| text.contains(root.trim_matches('"')));
-        self.reach().is_some() || self.origin.checkout.as_ref().is_some_and(is_named)
+        self.reach().is_some() || text.contains(PROJECT) || self.origin.checkout.as_ref().is_some_and(is_named)
     }
 
     /// The folder that takes the place of the recorded one, for a tape at this path.
@@ -94,29 +93,36 @@ impl Description {
         let beside = tape.and_then(|tape| folder_of(tape).ok()).unwrap_or_else(|| here.clone());
         let near = self.search_from(&beside);
         // A tape outside any checkout, such as a download, is for the current one.
-        let is_loose =
-            root_of(&beside).is_none() && near.as_ref().is_none_or(|dir| dir == recorded && !beside.starts_with(dir));
+        let is_loose = checkout_of(&beside).is_none()
+            && near.as_ref().is_none_or(|dir| dir == recorded && !beside.starts_with(dir));
         let (start, found) = if is_loose { (&here, self.search_from(&here)) } else { (&beside, near) };
-        let is_other_checkout = self.origin.checkout.as_ref().zip(root_of(start)).is_some_and(|(old, new)| old != new);
-        let Some(dir) = found.or((!is_other_checkout && recorded.is_dir()).then(|| recorded.to_owned())) else {
+        let is_other_checkout =
+            self.origin.checkout.as_ref().zip(checkout_of(start)).is_some_and(|(old, new)| old != new);
+        // The file may be outside the checkout in which the command ran.
+        let elsewhere = || match recorded.strip_prefix(PROJECT) {
+            Ok(rest) => here.ancestors().map(|above| above.join(rest)).find(|dir| self.has_cluster_file(dir)),
+            Err(_) => recorded.is_dir().then(|| recorded.to_owned()),
+        };
+        let Some(dir) = found.or_else(|| elsewhere().filter(|_| !is_other_checkout)) else {
             let files: Vec<&str> = self.origin.file.as_deref().into_iter().chain(self.own_files()).collect();
             let (what, start) =
                 (if files.is_empty() { "its files".to_owned() } else { files.join(" or ") }, start.display());
             return Err(format!("the tape was made in {}, and cannot find {what} from {start}; {ADVICE}", self.dir));
         };
-        if dir != recorded || !start.starts_with(root_of(&dir).unwrap_or(&dir)) {
-            tell_once(format!("note: the tape runs the programs of {}; for others, {ADVICE}", dir.display()));
-        }
-        Ok(dir)
+        Ok(dir.components().collect())
+    }
+
+    fn has_cluster_file(&self, dir: &Path) -> bool {
+        self.origin.file.as_ref().is_some_and(|file| dir.join(file).is_file())
     }
 
     /// The nearest folder in the checkout of `start` that has the cluster file, or all the files which that names. It
     /// appends each end of the recorded path, the longest first, to `start` and to the folders above.
     fn search_from(&self, start: &Path) -> Option<PathBuf> {
-        let (root, files) = (root_of(start), self.own_files());
+        let (root, files) = (checkout_of(start), self.own_files());
         let names: Vec<&str> = self.dir.split('/').filter(|name| !name.is_empty()).collect();
         let ends: Vec<String> = (0..=names.len()).map(|first| names[first..].join("/")).collect();
-        let has_cluster_file = |dir: &Path| self.origin.file.as_ref().is_some_and(|file| dir.join(file).is_file());
+        let has_cluster_file = |dir: &Path| self.has_cluster_file(dir);
         // A path such as `../bin/server` leads to its file from any sibling of the right folder.
         let is_telling =
             |dir: &Path, file: &str| !file.starts_with("..") || dir.file_name() == Path::new(&self.dir).file_name();
@@ -126,8 +132,9 @@ impl Description {
         };
         let dirs =
             start.ancestors().flat_map(|above| ends.iter().filter_map(|end| above.join(end).canonicalize().ok()));
-        let mut fitting = dirs
-            .filter(|dir| (has_cluster_file(dir) || has_own_files(dir)) && (root.is_none() || root_of(dir) == root));
+        let mut fitting = dirs.filter(|dir| {
+            (has_cluster_file(dir) || has_own_files(dir)) && (root.is_none() || checkout_of(dir) == root)
+        });
         let nearest = fitting.next()?;
         if has_cluster_file(&nearest) && has_own_files(&nearest) {
             return Some(nearest);
@@ -143,43 +150,50 @@ impl Description {
 
     /// Takes the programs from `dir`, and from the checkout around it.
     fn move_to(&mut self, dir: &Path) -> Result<(), String> {
-        let recorded = Path::new(&self.dir);
-        if dir != recorded {
-            let roots = self.origin.checkout.as_deref().zip(root_of(dir));
-            let alike = roots.filter(|(old, new)| recorded.strip_prefix(old).ok() == dir.strip_prefix(new).ok());
-            let mut pairs = recorded.ancestors().zip(dir.ancestors());
-            let (seen, real) = alike.or(pairs.nth(self.reach().unwrap_or(0))).unwrap_or((recorded, dir));
-            self.moved = Moved::new(seen.display().to_string(), real.display().to_string());
-            if !seen.is_absolute() || self.real_dir() != dir {
-                return Err(format!(
-                    "the tape needs the folders around {}, and those around {} differ",
-                    self.dir,
-                    dir.display()
-                ));
-            }
+        let (recorded, old_root) = (PathBuf::from(&self.dir), self.origin.checkout.clone());
+        let roots = old_root.as_deref().zip(checkout_of(dir));
+        let alike = roots.filter(|(old, new)| recorded.strip_prefix(old).ok() == dir.strip_prefix(new).ok());
+        let around = recorded.ancestors().zip(dir.ancestors()).nth(self.reach().unwrap_or(0));
+        let (old, new) = alike.or(around).unwrap_or((&recorded, dir));
+        let [old, new] = [old, new].map(|folder| folder.to_string_lossy().trim_end_matches('/').to_owned());
+        let moved =
+            |path: &str| if is_below(path, &old) { [&new, &path[old.len()..]].concat() } else { path.to_owned() };
+        if Path::new(&(moved(self.dir.trim_end_matches('/')) + "/")) != dir {
+            let dir = dir.display();
+            return Err(format!("the tape needs the folders around {}, and those around {dir} differ", self.dir));
         }
-        let missing =
-            |path: &Path| format!("the tape needs {}, which does not exist; build it, or {ADVICE}", path.display());
         for (word, program) in &mut self.programs {
-            let (path, real) = (Path::new(&program.path), PathBuf::from(self.moved.real(&program.path)));
-            let in_checkout = self.origin.checkout.as_ref().and_then(|root| path.strip_prefix(root).ok());
-            let wanted = match (relative(word), in_checkout.zip(root_of(dir))) {
-                (Some(file), _) => dir.join(file),
-                (_, Some((file, root))) => root.join(file),
-                _ => continue,
-            };
+            let in_checkout = old_root.as_ref().and_then(|root| Path::new(&program.path).strip_prefix(root).ok());
+            let wanted = relative(word).map(|file| dir.join(file));
+            let wanted = wanted.or_else(|| Some(checkout_of(dir)?.join(in_checkout?)));
+            program.path = moved(&program.path);
+            let Some(wanted) = wanted else { continue };
+            let missing =
+                |_| format!("the tape needs {}, which does not exist; build it, or {ADVICE}", wanted.display());
             // A link may have led out of the first checkout.
-            if Some(wanted.canonicalize().map_err(|_| missing(&wanted))?) != real.canonicalize().ok() {
-                program.path = self.moved.seen(&wanted.to_string_lossy());
+            if Some(wanted.canonicalize().map_err(missing)?) != fs::canonicalize(&program.path).ok() {
+                program.path = wanted.to_string_lossy().into_owned();
             }
         }
+        self.path.folders_mut().for_each(|folder| *folder = moved(folder));
+        self.origin.move_files(&moved);
+        let above = |root: &Path| dir.ancestors().take(depth_below(root, &recorded) + 1).last().unwrap_or(dir);
+        self.origin.checkout = old_root.map(|root| above(&root).to_owned());
+        self.dir = dir.to_string_lossy().into_owned();
+        self.fill_in(PROJECT, above(Path::new(PROJECT)));
         Ok(())
     }
 }
 
+/// The number of folders from `root` down to `dir`. It is 0 if `dir` is elsewhere.
+fn depth_below(root: &Path, dir: &Path) -> usize {
+    dir.strip_prefix(root).map_or(0, |rest| rest.components().count())
+}
+
 /// The path from the folder of the cluster file, if this word of a command is one.
 fn relative(word: &str) -> Option<&str> {
-    (word.contains('/') && !word.starts_with('/')).then(|| word.trim_start_matches("{dir}/").trim_start_matches("./"))
+    (word.contains('/') && !word.starts_with('/') && !word.starts_with(PROJECT))
+        .then(|| word.trim_start_matches("{dir}/").trim_start_matches("./"))
 }
 
 /// The canonical path of the folder of a file, or of a folder itself.
@@ -192,7 +206,7 @@ fn folder_of(path: &Path) -> Result<PathBuf, String> {
 }
 
 /// A process may read many tapes of one cluster.
-fn tell_once(line: String) {
+pub(crate) fn tell_once(line: String) {
     static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let mut told = TOLD.lock().unwrap_or_else(PoisonError::into_inner);
     if !told.contains(&line) {

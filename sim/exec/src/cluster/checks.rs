@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::path::Path;
 
 use sim::NodeId;
 use sim::subject::Deployment;
 
 use super::rounds::Runs;
 use super::tasks::check_headers;
-use super::{Description, Machine, Operation, Protocol, Role, Span, Workload, fill, split};
+use super::{Description, Machine, Operation, Protocol, Role, Span, Start, Workload, fill, split};
 use crate::kernel::{WRITABLE, is_below};
 
 const MS: u64 = 1_000_000;
@@ -109,7 +110,7 @@ impl Description {
         for role in self.roles() {
             self.check_role(&if self.role.is_empty() { String::new() } else { format!("role.{}.", role.name) }, &role)?;
         }
-        if let Some(path) = self.share.iter().find(|path| !self.real_dir().join(path).exists()) {
+        if let Some(path) = self.share.iter().find(|path| !Path::new(&self.dir).join(path).exists()) {
             return Err(format!("share: {path} does not exist"));
         }
         match self.workload.has_clients() {
@@ -143,7 +144,8 @@ impl Description {
         }
         check_names("names", (0..self.machines()).map(|node| self.name(NodeId(node))).collect::<Vec<_>>().iter())?;
         self.check_tasks()?;
-        self.faults.check(self)
+        // The set-up has neither faults nor the client machines that some of them need.
+        if self.start == Start::SetUp { Ok(()) } else { self.faults.check(self) }
     }
 
     /// Checks the keys at the top of the file that belong together.
@@ -240,7 +242,7 @@ impl Workload {
     fn check(&self) -> Result<(), String> {
         use Protocol::{Http, Program, Redis};
         within("workload.clients", self.clients(), 1..=100)?;
-        within("workload.machines", self.machines, 0..=MAX_CLIENT_MACHINES.min(self.clients().into()))?;
+        within("workload.machines", self.machines(), 0..=MAX_CLIENT_MACHINES.min(self.clients().into()))?;
         within("workload.keys", self.keys, 1..=10_000)?;
         self.hot_keys.map_or(Ok(()), |hot| within("workload.hot_keys", hot, 1..=self.keys.into()))?;
         within("workload.value_bytes", self.value_bytes, 0..=1 << 20)?;
@@ -280,7 +282,7 @@ impl Workload {
             ("base64", self.base64, is_http, false),
             ("value_bytes", self.value_bytes > 0, self.protocol != Protocol::Maelstrom, false),
             ("most_value_bytes", self.most_value_bytes.is_some(), self.protocol != Protocol::Maelstrom, false),
-            ("machines", self.machines > 0, self.protocol != Protocol::Maelstrom, false),
+            ("machines", self.machines() > 0, self.protocol != Protocol::Maelstrom, false),
         ] {
             if is_given && !applies || !is_given && applies && is_required {
                 return Err(format!(

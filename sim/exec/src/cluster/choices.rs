@@ -112,7 +112,7 @@ impl Description {
 }
 
 impl Cluster {
-    pub(super) fn changed(&self, change: impl FnOnce(&mut Description)) -> Self {
+    pub(crate) fn changed(&self, change: impl FnOnce(&mut Description)) -> Self {
         let mut description = Description::clone(&self.0);
         change(&mut description);
         Self(Arc::new(description))

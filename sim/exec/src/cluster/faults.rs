@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use sim::__private::{LostDisks, ShortPlans, add_faults_around_facts, draw_recipe};
 use sim::choices::Choices;
 use sim::faults::{Effect, Fault, Moment, Step, WriteError};
-use sim::plan::{DiskPlan, Network, Plan, Recipe, RecoveryPhase};
+use sim::plan::{Clients, DiskPlan, Network, Plan, Recipe, RecoveryPhase};
 use sim::subject::{HostSet, MAX_NODES};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 
 use super::checks::{HOUR, check_ids, time_within, within};
 use super::rounds::{self, Runs};
-use super::{Cluster, Description, Protocol, Span, Start, focus};
+use super::{Cluster, Description, FirstStarts, Protocol, Span, Start, focus};
 
 /// The largest time of a plan.
 const LONGEST_STEP_NS: u64 = 1_000_000_000_000_000;
@@ -255,6 +255,11 @@ impl Faults {
         Ok(())
     }
 
+    /// True if the file asks for `class` by its name.
+    pub(super) fn names(&self, class: FaultClass) -> bool {
+        self.classes.iter().flatten().chain(&self.with).any(|named| *named == class)
+    }
+
     pub(super) fn runs(&self) -> Runs {
         self.runs.unwrap_or(if self.planned.is_empty() { Runs::Mixed } else { Runs::Light })
     }
@@ -276,7 +281,7 @@ impl Description {
         classes.extend(added);
         classes.retain(|class| class.least_nodes() <= self.machines() && !faults.without.contains(class));
         // Client machines are cut off like any others.
-        classes.retain(|class| *class != FaultClass::ClientPartition || workload.machines == 0);
+        classes.retain(|class| *class != FaultClass::ClientPartition || workload.machines() == 0);
         classes
     }
 
@@ -416,6 +421,27 @@ impl Cluster {
             plan.settings.changed(|cluster| cluster.begins_after = Some(Span(own.below(LATEST_BEGINNING_NS))));
         plan.recovery = Some(RecoveryPhase { is_for_any_protocol: true, ..RecoveryPhase::new(timeouts_ns) });
         plan
+    }
+
+    /// The plan of a run that shows how the servers start, and whether they serve clients. It has no faults.
+    pub(crate) fn plan_of_trial(&self) -> Plan<Self> {
+        let Description { faults, workload, timeout: Span(timeout_ns), first_starts, .. } = &*self.0;
+        let start = match first_starts {
+            _ if !self.0.waits_until_ready() => Start::Timed,
+            Some(FirstStarts::All) => Start::First,
+            _ => Start::Saved,
+        };
+        let warm_up_ns = faults.warm_up.map_or(WARM_UP_IN_TIMEOUTS * timeout_ns, |time| time.0);
+        let (count, timeouts) =
+            if workload.has_clients() { (workload.clients(), DURATION_IN_TIMEOUTS) } else { (0, 0) };
+        let (set_up, think_ns) = (self.plan_of_set_up(), (timeout_ns / 16, timeout_ns / 4));
+        Plan {
+            duration_ns: (warm_up_ns + timeouts * timeout_ns).max(1),
+            network: set_up.network,
+            disk: set_up.disk,
+            clients: Clients::Closed { count, think_ns, timeout_ns: 4 * timeout_ns },
+            ..Plan::new(self.0.machines(), self.with_start(start))
+        }
     }
 
     /// The plan of the run that makes the saved disks. It has no faults and no clients.

@@ -3,6 +3,7 @@
 mod checkout;
 mod checks;
 mod choices;
+mod date;
 mod dense_settings;
 mod faults;
 mod focus;
@@ -10,6 +11,7 @@ mod goals;
 mod misplaced;
 mod origin;
 mod parse;
+mod portable;
 mod programs;
 mod raft;
 mod roles;
@@ -19,10 +21,12 @@ mod stored;
 mod suite;
 mod tasks;
 mod template;
+mod updating;
 mod workload;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,6 +34,8 @@ use serde::de::{Error, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::NodeId;
 
+pub(crate) use self::checkout::tell_once;
+pub(crate) use self::date::{Certificates, Date};
 pub(crate) use self::faults::Faults;
 pub(crate) use self::goals::Goal;
 pub(crate) use self::roles::Role;
@@ -46,14 +52,13 @@ use self::origin::Origin;
 use self::programs::Program;
 use self::start::Ready;
 use self::template::short_command;
-use crate::kernel::Moved;
+use crate::kernel::{Inputs, Moved, SearchPath};
 
 /// The default of `storm_after`.
 const STORM_AFTER: u64 = 10_000;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
-#[derive(Clone, Serialize)]
-#[serde(transparent)]
+#[derive(Clone)]
 pub struct Cluster(pub(crate) Arc<Description>);
 
 /// Reports show this.
@@ -126,6 +131,9 @@ pub(crate) struct Description {
     cpus: Option<u8>,
     #[serde(skip_serializing_if = "Option::is_none")]
     file_system: Option<FileSystemKind>,
+    /// By default, `server/trial.rs` chooses it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) date: Option<Date>,
     /// True if a machine has a new address after each power failure.
     #[serde(default)]
     pub(crate) moves: bool,
@@ -161,9 +169,8 @@ pub(crate) struct Description {
     /// The programs and scripts that commands name, by their word in the command.
     #[serde(default)]
     programs: BTreeMap<String, Program>,
-    /// The folders in the user's `PATH`.
     #[serde(default)]
-    path: Vec<String>,
+    pub(crate) path: SearchPath,
     /// The machine model that these settings are written for. `stored.rs` converts those of older models.
     #[serde(default = "stored::first_model")]
     model: u32,
@@ -187,15 +194,23 @@ pub(crate) struct Description {
     /// True for a tape that was made on machines which behaved differently from today's.
     #[serde(skip)]
     has_outdated_machines: bool,
+    /// True for a tape that has all folders of its maker's `PATH`.
+    #[serde(skip)]
+    has_whole_path: bool,
     /// All that a seed can choose from the whole file, in words.
     #[serde(skip)]
     alternatives: Vec<String>,
-    /// The hashes of the programs in the arguments of commands, as after `sh -c`.
+    /// What the user should know about a date that the file has left open.
     #[serde(skip)]
-    wrapped_programs: Vec<String>,
-    /// For a tape in another checkout. All paths above are those with which it was made.
+    pub(crate) notes_on_date: Vec<String>,
     #[serde(skip)]
-    pub(crate) moved: Moved,
+    pub(crate) inputs: Arc<Inputs>,
+    /// See `portable.rs`.
+    #[serde(skip)]
+    project: Option<PathBuf>,
+    /// For a tape, where its cluster file is now.
+    #[serde(skip)]
+    pub(crate) todays_file: Option<PathBuf>,
     /// How processes see the folder of the file.
     #[serde(skip)]
     pub(crate) view: Moved,
@@ -295,6 +310,16 @@ impl Description {
     /// `None` if it depends on the abort.
     pub(crate) fn excuses_aborts(&self) -> Option<bool> {
         self.excuse_aborts
+    }
+
+    pub(crate) fn date(&self) -> Date {
+        self.date.unwrap_or(Date::USUAL)
+    }
+
+    /// True if a check or an operation runs on only one server.
+    pub(crate) fn has_lone_task(&self) -> bool {
+        let mut all = self.check.iter().map(|it| &it.nodes).chain(self.operation.iter().map(|it| &it.nodes));
+        all.any(|ids| matches!(ids.as_deref(), Some([_])))
     }
 
     pub(crate) fn cpus(&self) -> u8 {

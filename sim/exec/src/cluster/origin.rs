@@ -7,11 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
+use sim::__private::private_paths::checkout_of;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Description;
-use super::checkout::root_of;
-use crate::kernel::Moved;
 
 /// Linkers put the build id into the first page of a library.
 const HEAD_BYTES: u64 = 4096;
@@ -38,25 +37,29 @@ impl Origin {
         let with_fingerprint = |path: String| fingerprint(&path).map(|hash| (path, hash));
         Self {
             file: file.file_name().map(|name| name.to_string_lossy().into_owned()),
-            checkout: root_of(file).filter(|root| here.starts_with(root)).map(Path::to_owned),
+            checkout: checkout_of(file).filter(|root| here.starts_with(root)).map(Path::to_owned),
             processor: processor(),
             libraries: libraries(cluster).into_iter().filter_map(with_fingerprint).collect(),
             python_caches: python_libraries(cluster).map(|folder| (folder.clone(), cache_state(&folder))).collect(),
         }
     }
 
+    /// Replaces each path of a library by what `moved` returns for it.
+    pub(super) fn move_files(&mut self, moved: &dyn Fn(&str) -> String) {
+        for files in [&mut self.libraries, &mut self.python_caches] {
+            *files = files.iter().map(|(path, hash)| (moved(path), hash.clone())).collect();
+        }
+    }
+
     /// Describes what is different on this machine.
-    pub(super) fn changes(&self, moved: &Moved) -> Vec<String> {
+    pub(super) fn changes(&self) -> Vec<String> {
         let mut changes = Vec::new();
-        let libraries = self.libraries.iter().map(|(path, hash)| (moved.real(path), hash));
-        let changed: Vec<String> =
-            libraries.filter(|(path, hash)| fingerprint(path).as_ref() != Some(hash)).map(|(path, _)| path).collect();
+        let changed = self.libraries.iter().filter(|(path, hash)| fingerprint(path).as_ref() != Some(hash));
+        let changed: Vec<&str> = changed.map(|(path, _)| path.as_str()).collect();
         if !changed.is_empty() {
             changes.push(format!("the tape was made with another build of {}", changed.join(", ")));
         }
-        for (folder, _) in
-            self.python_caches.iter().filter(|(folder, state)| cache_state(&moved.real(folder)) != **state)
-        {
+        for (folder, _) in self.python_caches.iter().filter(|(folder, state)| cache_state(folder) != **state) {
             changes.push(format!("the tape was made with other caches of Python (__pycache__) in {folder}"));
         }
         if let Some((then, now)) = self.processor.clone().zip(processor()).filter(|(then, now)| then != now) {
@@ -114,18 +117,18 @@ fn fingerprint(path: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Moved, Path};
+    use super::Path;
     use crate::cluster::Suite;
 
     #[test]
     fn other_libraries_caches_and_processors_are_named() {
-        let suite = Suite::read(Path::new("../../examples/real-servers/redis.toml")).expect("Redis is in PATH");
+        let suite = Suite::read(Path::new("../../examples/real-servers/redis.toml"), None).expect("Redis is in PATH");
         let mut origin = suite.0[0].0.origin.clone();
-        assert_eq!(origin.changes(&Moved::default()), [""; 0]);
+        assert_eq!(origin.changes(), [""; 0]);
         origin.libraries.iter_mut().find(|(path, _)| path.contains("libc.so")).expect("it needs libc").1.clear();
         origin.processor = Some("Z80".to_owned());
         origin.python_caches.insert("/usr/lib/python3".to_owned(), String::new());
-        let changes = origin.changes(&Moved::default());
+        let changes = origin.changes();
         assert!(
             changes[0].contains("libc.so") && changes[1].contains("__pycache__") && changes[2].contains("Z80"),
             "{changes:?}"

@@ -49,6 +49,12 @@ pub(super) fn parse(text: &str) -> Result<Vec<Description>, String> {
             return Err(format!("{key}: a cluster file has no such key"));
         }
         lowercase_choices(key.get_ref(), value.get_mut());
+        // TOML has a type for dates.
+        if let DeValue::Datetime(date) = value.get_ref()
+            && key.get_ref() == "date"
+        {
+            *value.get_mut() = DeValue::String(date.to_string().into());
+        }
     }
     let advice = misplaced.first().map(|key| format!("line {}: {}", line_at(key.offset), key.advice));
     let mut tables = vec![table.clone()];

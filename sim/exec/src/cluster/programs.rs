@@ -69,34 +69,19 @@ impl Description {
         for (key, command) in self.commands() {
             for (place, word) in split(&command)?.into_iter().enumerate() {
                 let path = match place {
-                    0 => self.search(&word).and_then(runnable).map_err(|problem| format!("{key}: {problem}"))?,
+                    0 => self.program(&word).and_then(runnable).map_err(|problem| format!("{key}: {problem}"))?,
                     _ if word.starts_with("{dir}/") && Path::new(&self.with_dir(&word)).is_file() => {
                         self.with_dir(&word)
                     }
-                    _ => {
-                        self.wrapped_programs.extend(self.hashes_of_programs_in(&word));
-                        continue;
-                    }
+                    _ => continue,
                 };
                 let sha256 = hash(&path).map_err(|error| format!("{key}: {path}: {error}"))?;
                 programs.insert(word, Program { path, sha256 });
             }
         }
         self.programs = programs;
-        let folders = std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect::<Vec<PathBuf>>();
-        let folders = folders.iter().filter(|folder| folder.is_absolute() && folder.is_dir());
-        self.path = folders.filter_map(|folder| Some(folder.to_str()?.to_owned())).collect();
+        self.path.add_users();
         Ok(())
-    }
-
-    /// The hashes of the programs and of the files below `{dir}` that an `argument` names. It may be a script.
-    fn hashes_of_programs_in(&self, argument: &str) -> Vec<String> {
-        let path = |word: &str| match word.starts_with("{dir}/") {
-            true => Some(self.with_dir(word)).filter(|path| Path::new(path).is_file()),
-            false => self.search(word).ok(),
-        };
-        let words = argument.split(|one: char| one.is_whitespace() || ";&|()'\"".contains(one));
-        words.filter_map(|word| hash(&path(word)?).ok()).collect()
     }
 
     /// The `PATH` of a command whose program is at `program`. Its folder comes first, and the usual ones last.
@@ -108,11 +93,6 @@ impl Description {
             }
         }
         folders.join(":")
-    }
-
-    /// Where the folders of the user's `PATH` are now.
-    pub(crate) fn real_path(&self) -> Vec<String> {
-        self.path.iter().map(|folder| self.moved.real(folder)).collect()
     }
 
     pub(super) fn with_dir(&self, word: &str) -> String {
@@ -144,7 +124,7 @@ impl Description {
     /// The path of the program that a command begins with. A tape from another machine may have to look for it again.
     pub(super) fn program(&self, word: &str) -> Result<String, String> {
         match self.programs.get(word) {
-            Some(Program { path, .. }) if Path::new(&self.moved.real(path)).exists() => Ok(path.clone()),
+            Some(Program { path, .. }) if Path::new(path).exists() => Ok(path.clone()),
             _ => self.search(word),
         }
     }
@@ -152,7 +132,7 @@ impl Description {
     /// Describes each program whose hash differs from the recorded one.
     pub(super) fn changed_programs(&self) -> impl Iterator<Item = String> {
         self.programs.iter().filter_map(|(word, Program { sha256, .. })| {
-            let path = self.moved.real(&self.program(word).ok()?);
+            let path = self.program(word).ok()?;
             let now = hash(&path).ok().filter(|now| now != sha256)?;
             Some(format!("{path} is not the program that the tape was made with (SHA-256 {now:.16}, not {sha256:.16})"))
         })
@@ -161,13 +141,10 @@ impl Description {
     /// The real paths that servers see even below a directory of the simulated disk: the folder of the cluster file, the
     /// installations of the programs and of those in `PATH`, and the paths of `share`.
     pub(crate) fn shared_paths(&self) -> Vec<String> {
-        let resolved = |path: &Path| {
-            let real = fs::canonicalize(self.moved.real(path.to_str()?)).ok()?;
-            Some(PathBuf::from(self.moved.seen(real.to_str()?)))
-        };
+        let resolved = |path: &Path| fs::canonicalize(path).ok();
         let programs = self.programs.keys().filter_map(|word| self.program(word).ok()).map(PathBuf::from);
         let programs: Vec<PathBuf> = programs.flat_map(|path| [resolved(&path), Some(path)]).flatten().collect();
-        let folders = programs.iter().filter_map(|path| path.parent()).chain(self.path.iter().map(Path::new));
+        let folders = programs.iter().filter_map(|path| path.parent()).chain(self.path.folders().map(Path::new));
         let folders = folders
             .filter_map(|folder| Some(if folder.ends_with("bin") { folder.parent()? } else { folder }.to_owned()));
         let named = self.share.iter().filter_map(|path| resolved(&Path::new(&self.dir).join(path)));
@@ -176,7 +153,6 @@ impl Description {
             .chain(programs.clone())
             .filter_map(|path| path.into_os_string().into_string().ok())
             .chain([self.dir.clone()])
-            .flat_map(|path| [self.moved.real(&path), path])
             // All of `/tmp` would hide names that the server wants to make.
             .filter(|path| !crate::kernel::WRITABLE.contains(&path.as_str()))
             .collect()

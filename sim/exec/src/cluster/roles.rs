@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
-use sim::NodeId;
+use sim::{FaultClass, NodeId};
 
-use super::{Description, ServedBy, Span, Start, Task};
+use super::{Description, ServedBy, Span, Start, Task, Workload};
 
 /// A process that some machines run. A file without roles has one, whose keys are at its top.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -85,7 +85,20 @@ impl Description {
 
     /// The number of machines that run only clients. They come after the servers.
     pub(crate) fn client_machines(&self) -> u8 {
-        if self.start == Start::SetUp { 0 } else { self.workload.machines }
+        if self.start == Start::SetUp { 0 } else { self.workload.machines() }
+    }
+
+    /// The numbers of client machines that suit the file, the best first. Empty only if the file is invalid.
+    pub(crate) fn possible_client_machines(&self) -> Vec<u8> {
+        let mut all = match self.workload.machines {
+            Some(given) => vec![given],
+            // The class `client_partition` is for clients beside the servers.
+            None if self.workload.has_clients() && !self.faults.names(FaultClass::ClientPartition) => vec![1, 0],
+            None => vec![0],
+        };
+        let with = |count: u8| Workload { machines: Some(count), ..self.workload.clone() };
+        all.retain(|count| Self { workload: with(*count), ..self.clone() }.check().is_ok());
+        all
     }
 
     pub(crate) fn machines(&self) -> u8 {

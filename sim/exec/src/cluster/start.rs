@@ -1,5 +1,6 @@
 //! How a run begins: from empty disks, or from those that the set-up has saved.
 
+use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -82,7 +83,8 @@ impl Cluster {
     /// The same settings without what a seed chooses for its clients and operations, so that seeds share a set-up.
     pub(crate) fn for_set_up(&self) -> Self {
         let workload = Workload {
-            clients: Some(self.0.workload.machines.max(3).into()),
+            clients: Some(self.0.workload.machines().max(3).into()),
+            machines: Some(0),
             keys: 1,
             hot_keys: None,
             value_bytes: 0,
@@ -121,10 +123,10 @@ impl Cluster {
         }
         let machines_of = |role: &Role| (0..cluster.nodes).map(NodeId).filter(|node| role.has(*node)).collect();
         deployment.roles = cluster.role.iter().map(|role| (role.name.clone(), machines_of(role))).collect();
-        deployment.file.clone_from(&cluster.origin.file);
+        deployment.file = cluster.origin.file.as_ref().map(|name| Path::new(&cluster.dir).join(name));
         deployment.choices = cluster.choices_in_words();
         deployment.alternatives.clone_from(&cluster.alternatives);
-        deployment.wrapped_programs.clone_from(&cluster.wrapped_programs);
+        deployment.real_files = Some(cluster.inputs.clone());
         deployment.client_hosts = cluster.client_machines();
         (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
         deployment.has_watches = cluster.workload.watch;

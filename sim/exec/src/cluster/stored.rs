@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer};
+use sim::__private::private_paths::{HOME, home};
 
-use super::{Cluster, Description, FileSystemKind, Span};
+use super::{Cluster, Date, Description, FileSystemKind, Span};
 
 /// The version of the machine model. It grows when machines behave differently, or a default of cluster files changes.
-pub(super) const MODEL: u32 = 7;
+pub(super) const MODEL: u32 = 8;
 /// The first model with today's machines. Later ones have changed only defaults, which [`convert`] restores.
 const FIRST_WITH_CURRENT_MACHINES: u32 = 6;
 
@@ -19,6 +20,7 @@ pub(super) fn first_model() -> u32 {
 impl<'de> Deserialize<'de> for Cluster {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut cluster = Description::deserialize(deserializer)?;
+        cluster.fill_in(HOME, &home().unwrap_or_default());
         convert(&mut cluster);
         Ok(Self(Arc::new(cluster)))
     }
@@ -33,6 +35,11 @@ fn convert(cluster: &mut Description) {
         cluster.file_system.get_or_insert(FileSystemKind::Journalling);
         cluster.excuse_aborts.get_or_insert(true);
     }
+    if cluster.model < 8 {
+        cluster.date.get_or_insert(Date::USUAL);
+        cluster.workload.machines.get_or_insert(0);
+    }
+    cluster.has_whole_path = cluster.model < 8;
     cluster.has_outdated_machines = cluster.model < FIRST_WITH_CURRENT_MACHINES;
     cluster.model = cluster.model.max(MODEL);
 }

@@ -18,8 +18,9 @@ const MAX_BYTES: u64 = 1 << 20;
 pub(crate) struct Suite(pub(crate) Vec<Cluster>);
 
 impl Suite {
-    /// Reads and checks a cluster file. An error is one line, without the name of the file.
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+    /// Reads and checks a cluster file. An error is one line, without the name of the file. If it is read for a `tape`,
+    /// it keeps the programs that the tape has found.
+    pub(crate) fn read(path: &Path, tape: Option<&Description>) -> Result<Self, String> {
         let metadata = std::fs::metadata(path).map_err(|error| error.to_string())?;
         if !metadata.is_file() || metadata.len() > MAX_BYTES {
             return Err(format!("a cluster file is a regular file of at most {} MiB", MAX_BYTES >> 20));
@@ -31,7 +32,11 @@ impl Suite {
         assign_commands(&mut all)?;
         for cluster in &mut all {
             (cluster.dir, cluster.model) = (dir.to_owned(), MODEL);
-            let checked = cluster.check().and_then(|()| cluster.find_programs());
+            if let Some(tape) = tape {
+                (cluster.programs, cluster.path) = (tape.programs.clone(), tape.path.clone());
+            }
+            let checked = if cluster.possible_client_machines().is_empty() { cluster.check() } else { Ok(()) };
+            let checked = checked.and_then(|()| cluster.find_programs());
             checked.map_err(|problem| match &cluster.workload.name {
                 Some(name) if problem.starts_with("workload") => format!("{problem} (in the workload {name})"),
                 _ => problem,
@@ -43,7 +48,11 @@ impl Suite {
             return Err(format!("choices.{name}: no command, variable or file has the placeholder {{{name}}}"));
         }
         let alternatives: BTreeSet<String> = all.iter().flat_map(Description::alternatives_in_words).collect();
-        all.iter_mut().for_each(|cluster| cluster.alternatives.extend(alternatives.clone()));
+        let inputs = Arc::clone(&all[0].inputs);
+        for cluster in &mut all {
+            cluster.alternatives.extend(alternatives.clone());
+            cluster.inputs = Arc::clone(&inputs);
+        }
         Ok(Self(all.into_iter().map(|cluster| Cluster(Arc::new(cluster))).collect()))
     }
 
@@ -76,4 +85,26 @@ fn assign_commands(all: &mut [Description]) -> Result<(), String> {
         check.retain_mut(|check| check.workloads.take().is_none_or(|list| has(&list, name)));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the number of cluster files.
+    fn assert_valid(path: &Path) -> usize {
+        if let Ok(entries) = std::fs::read_dir(path) {
+            return entries.flatten().map(|entry| assert_valid(&entry.path())).sum();
+        }
+        let is_cluster_file = path.extension().is_some_and(|end| end == "toml");
+        // Programs are looked for after all other checks.
+        let problem = is_cluster_file.then(|| Suite::read(path, None).err()).flatten();
+        assert!(problem.as_ref().is_none_or(|problem| problem.ends_with("is not in PATH")), "{path:?}: {problem:?}");
+        is_cluster_file.into()
+    }
+
+    #[test]
+    fn all_cluster_files_of_the_examples_are_valid() {
+        assert!(assert_valid(Path::new("../../examples/real-servers")) >= 4);
+    }
 }

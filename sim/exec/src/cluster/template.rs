@@ -109,7 +109,7 @@ impl<'a> Machine<'a> {
     pub(crate) fn command(self, command: &str) -> Result<(Vec<String>, Vec<String>), String> {
         let words = split(&self.cluster.with_choices(command))?;
         let (first, arguments) = words.split_first().ok_or("a command is empty")?;
-        let program = self.cluster.seen(&self.cluster.program(first)?);
+        let program = self.cluster.view.seen(&self.cluster.program(first)?);
         let env = self.role.map_or(&self.cluster.env, |role| &role.env);
         let usual = [
             ("HOME", DATA.to_owned()),

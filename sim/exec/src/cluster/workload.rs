@@ -67,9 +67,9 @@ pub(crate) struct Workload {
     pub(crate) served_by: ServedBy,
     /// The ids of the servers that clients ask. By default, all.
     pub(crate) nodes: Option<Vec<u8>>,
-    /// The number of machines for clients. Without any, clients run on those of the servers.
-    #[serde(default)]
-    pub(crate) machines: u8,
+    /// The number of machines for clients. Without any, clients run on those of the servers. By default,
+    /// `server/trial.rs` chooses.
+    pub(crate) machines: Option<u8>,
 }
 
 fn default_keys() -> u16 {
@@ -135,6 +135,10 @@ pub(crate) enum ServedBy {
 impl Workload {
     pub(crate) fn has_clients(&self) -> bool {
         self.protocol != Protocol::None
+    }
+
+    pub(crate) fn machines(&self) -> u8 {
+        self.machines.unwrap_or(0)
     }
 
     pub(crate) fn clients(&self) -> u16 {

@@ -233,7 +233,7 @@ impl Kernel {
         }
         self.sites.note_line(&text);
         self.notices.push(match to {
-            Printed::Assertions => Notice::Assertion { line: text },
+            Printed::Assertions => Notice::Assertion { job, line: text },
             Printed::LogFile => Notice::Logged { job, text, is_cut },
             _ => Notice::Line { job, is_error: to == Printed::Errors, text, is_cut },
         });

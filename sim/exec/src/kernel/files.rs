@@ -12,6 +12,7 @@ use syscalls::Sysno;
 use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::descriptors::{FileId, Object};
 use super::facts::USER;
+use super::inputs::Seen;
 use super::paths::{Device, Name, Place};
 use super::scheduler::{NEVER, On};
 use super::time::{SECOND, read_time, timespec};
@@ -116,7 +117,7 @@ impl Kernel {
         Ok(match place {
             Place::Disk(path) => self.status_on_disk(self.disk.find(path, false)?),
             Place::Real(path) => {
-                let real = self.hardware.moved.real(path);
+                let real = self.real_input(path, Seen::Existence);
                 self.real_status(path, &if follows { fs::metadata(real) } else { fs::symlink_metadata(real) }?)
             }
             Place::Text(text, modified_ns) => Status::of_text(text, *modified_ns),

@@ -6,7 +6,7 @@
 //! | Faults | `sites.rs` (at calls), `backlog.rs` (after a pause), `damage.rs` (in files), `disk_errors.rs` (who has met one) |
 //! | Threads and processes | `processes.rs`, `signals.rs`, `senders.rs` (pending signals), `futex.rs` |
 //! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes), `named_pipes.rs`, `aio.rs` |
-//! | Files | `paths.rs`, `moved.rs`, `real_files.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
+//! | Files | `paths.rs`, `moved.rs`, `real_files.rs`, `inputs.rs`, `search_path.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
 //! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `option_table.rs`, `packet_info.rs`, `interfaces.rs` |
 //! | Clocks, and other facts about the machine | `time.rs`, `alarms.rs`, `facts.rs`, `proc.rs` |
 //! | Stacks and debuggers | `threads.rs`, `observer.rs`, `inspection.rs` |
@@ -27,6 +27,7 @@ mod disk_errors;
 mod facts;
 mod files;
 mod futex;
+mod inputs;
 #[cfg(feature = "tools")]
 pub(crate) mod inspection;
 mod interfaces;
@@ -46,6 +47,7 @@ mod processes;
 mod real_files;
 mod rights;
 mod scheduler;
+mod search_path;
 mod senders;
 mod signals;
 mod sites;
@@ -58,6 +60,7 @@ mod unix;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 use sim::Choice;
 use sim::choices::Choices;
@@ -65,10 +68,12 @@ use sim::os::{FileSystem, Network, PendingSync};
 
 pub(crate) use self::accounting::read_stopwatch;
 pub(crate) use self::disk_errors::DiskError;
+pub(crate) use self::inputs::Inputs;
 pub(crate) use self::moved::Moved;
 pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
 pub(crate) use self::real_files::{OTHER_PROGRAMS, USUAL_FOLDERS};
+pub(crate) use self::search_path::SearchPath;
 pub(crate) use self::sites::{Holds, SiteCounts};
 pub(crate) use self::threads::{Crash, signal_name};
 pub(crate) use crate::host::Limit;
@@ -105,8 +110,10 @@ pub(crate) struct Hardware {
     /// Real paths that are visible although they are below a [writable](WRITABLE) directory.
     pub(crate) shared: Vec<String>,
     pub(crate) moved: Moved,
-    /// The real folders of the user's `PATH`.
-    pub(crate) path: Vec<String>,
+    pub(crate) path: SearchPath,
+    pub(crate) inputs: Arc<Inputs>,
+    /// The date of the run, in nanoseconds since 1970.
+    pub(crate) date_ns: u64,
     /// The longest rest of a thread that [only polls](busy_waits).
     pub(crate) busy_wait_step_ns: u64,
     /// The real CPU time that a thread may use between two calls.
@@ -124,7 +131,7 @@ pub(crate) enum Notice {
     /// A job has written text to its output, a file or a device. It need not be whole lines.
     Text { job: Id, sink: Sink, text: String },
     /// A job has written a line to [`SDK_OUTPUT`].
-    Assertion { line: String },
+    Assertion { job: Id, line: String },
     /// The first process of a job has ended.
     Ended { job: Id, end: JobEnd },
     /// A job has asked for a call or a file that Linux has, and the simulator lacks.

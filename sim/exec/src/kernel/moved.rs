@@ -5,6 +5,8 @@
 
 use std::path::Path;
 
+use sim::__private::private_paths::hide;
+
 use super::is_below;
 
 /// Each folder above it stands for the real one, so that programs find what is beside their own folder. The first name
@@ -17,8 +19,8 @@ pub(crate) struct Moved {
     /// Both paths are absolute, and do not end with a slash.
     pub(crate) seen: String,
     pub(crate) real: String,
-    /// For [`FIXED`], how many of the folders above belong to the project. Processes get their paths in that form too.
-    own_above: Option<usize>,
+    /// How many of the folders above belong to the project. Processes get their paths in that form too.
+    own_above: usize,
 }
 
 fn parent(path: &str) -> &str {
@@ -26,33 +28,22 @@ fn parent(path: &str) -> &str {
 }
 
 impl Moved {
-    pub(crate) fn new(seen: String, real: String) -> Self {
-        Self { seen, real, own_above: None }
-    }
-
     /// The folder `real` at the fixed path.
     pub(crate) fn fixed(real: &str, own_above: usize) -> Self {
-        Self { seen: FIXED.to_owned(), real: real.to_owned(), own_above: Some(own_above) }
-    }
-
-    fn is_fixed(&self) -> bool {
-        self.own_above.is_some()
+        Self { seen: FIXED.to_owned(), real: real.to_owned(), own_above }
     }
 
     /// The seen and the real path of each folder that has moved, the innermost first. The root is the empty path.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         let first = (self.seen.as_str(), self.real.trim_end_matches('/'));
-        let all =
-            std::iter::successors(Some(first), |(seen, real)| self.is_fixed().then(|| (parent(seen), parent(real))));
+        let all = std::iter::successors(Some(first), |(seen, real)| Some((parent(seen), parent(real))));
         all.take_while(|(seen, _)| !seen.is_empty())
     }
 
     /// For a `path` that processes see in a moved folder: how far above the innermost that folder is, its real path,
     /// and the rest of `path`.
     fn split<'a>(&'a self, path: &'a str) -> Option<(usize, &'a str, &'a str)> {
-        // One checkout may be inside the other, and its programs may know their real paths.
-        let is_real = is_below(&self.real, &self.seen) && is_below(path, &self.real);
-        let (above, (seen, real)) = self.pairs().enumerate().find(|(_, (seen, _))| is_below(path, seen) && !is_real)?;
+        let (above, (seen, real)) = self.pairs().enumerate().find(|(_, (seen, _))| is_below(path, seen))?;
         Some((above, real, &path[seen.len()..]))
     }
 
@@ -69,19 +60,19 @@ impl Moved {
 
     /// Where processes see the file at the real `path`.
     pub(crate) fn seen(&self, path: &str) -> String {
-        let mut own = self.pairs().take(self.own_above.unwrap_or(0) + 1);
+        let mut own = self.pairs().take(self.own_above + 1);
         let found = own.find(|(_, real)| !real.is_empty() && is_below(path, real));
         found.map_or_else(|| path.to_owned(), |(seen, real)| [seen, &path[real.len()..]].concat())
     }
 
-    /// A text of a process with real paths, for people.
+    /// A text of a process for people, whose paths lead to the real files from the working folder.
     pub(crate) fn shown(&self, text: String) -> String {
-        match self.pairs().last() {
-            Some((top, _)) if self.is_fixed() && text.contains(top) => {
+        hide(&match self.pairs().last() {
+            Some((top, _)) if text.contains(top) => {
                 self.pairs().fold(text, |text, (seen, real)| text.replace(seen, real))
             }
             _ => text,
-        }
+        })
     }
 
     /// What the real `execve` gets for `path`. It has the same length, and may be relative to the real folder.

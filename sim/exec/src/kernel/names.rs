@@ -10,6 +10,7 @@ use sim::os::FileKind;
 use super::Kernel;
 use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::descriptors::{Descriptor, FileId, Object};
+use super::inputs::Seen;
 use super::paths::{Change, Directory, Name, Place, bytes_of_path, read_path};
 
 /// `fcntl` shows this flag for every file that was opened by name.
@@ -44,7 +45,8 @@ impl Kernel {
                 return self.open_inode(call, (inode, false), flags);
             }
             Place::Real(path) => {
-                let metadata = match fs::metadata(self.hardware.moved.real(&path)) {
+                let real = self.real_input(&path, Seen::Content);
+                let metadata = match fs::metadata(&real) {
                     Err(_) if has(libc::O_CREAT) => return Err(Errno::EROFS.into()),
                     metadata => metadata?,
                 };
@@ -53,11 +55,7 @@ impl Kernel {
                     (false, _) if has(libc::O_DIRECTORY) => return Err(Errno::ENOTDIR.into()),
                     (false, false) => return Err(Errno::ENXIO.into()),
                     _ if writes || has(libc::O_TRUNC) => return Err(Errno::EROFS.into()),
-                    _ => Object::Real {
-                        file: File::open(self.hardware.moved.real(&path))?,
-                        path,
-                        length: metadata.len(),
-                    },
+                    _ => Object::Real { file: File::open(real)?, path, length: metadata.len() },
                 }
             }
             Place::Text(..) if writes => return Err(Errno::EACCES.into()),

@@ -13,6 +13,7 @@ use super::alarms::{Alarm, REAL};
 use super::calls::{Answer, Call, OK, Outcome, unsupported};
 use super::descriptors::{Descriptor, FileId, Object};
 use super::disk_errors::{DiskError, FileCalls};
+use super::inputs::Seen;
 use super::paths::{DATA, Directory, Place, is_below, read_path};
 use super::scheduler::{NEVER, On, State, Thread};
 use super::senders::{Pending, Sender};
@@ -186,6 +187,8 @@ impl Kernel {
         self.thread(id).exit_futex = 0;
         let program = std::fs::read_link(tracee.proc_file("exe")).map_err(Limit::of("find a program in /proc"))?;
         let program = self.hardware.moved.seen(&program.to_string_lossy());
+        // They differ for a script.
+        [path, &program].into_iter().for_each(|path| drop(self.real_input(path, Seen::Content)));
         let process = self.process(id);
         (process.space, process.program, process.mapped_file) = (id, program, None);
         process.actions.retain(|_, action| action.is_ignored());
@@ -219,7 +222,7 @@ impl Kernel {
             }
             _ => return Err(Errno::EACCES.into()),
         };
-        std::fs::metadata(self.hardware.moved.real(&path))?;
+        std::fs::metadata(self.real_input(&path, Seen::Existence))?;
         let executed = self.hardware.moved.to_execute(&path);
         let mut rdi = self.sandbox.pages.lend_path(&executed)?;
         // Programs such as Python look for their installation beside their first argument.

@@ -9,6 +9,7 @@ use std::{fs, io};
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::inputs::Seen;
 use super::names::Listing;
 use super::time::SECOND;
 use super::{Kernel, is_below};
@@ -18,14 +19,23 @@ pub(crate) const OTHER_PROGRAMS: &str = "/other-programs";
 /// The end of the `PATH` of each command.
 pub(crate) const USUAL_FOLDERS: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
 
-/// When real files have last changed: 2027-01-01, two weeks before the wall clock starts.
-const MODIFIED_NS: u64 = 1_798_761_600 * SECOND;
+/// Real files have last changed so long before the date of the run. By default, that was on 2027-01-01.
+const AGE_NS: u64 = (14 * 24 + 8) * 3_600 * SECOND;
 
 impl Kernel {
+    /// Where the file is that a process looks for at `path`. It becomes an input of the run.
+    pub(super) fn real_input(&self, path: &str, seen: Seen) -> String {
+        let real = self.hardware.moved.real(path);
+        // To open a folder tells nothing about the names in it.
+        let seen = if seen == Seen::Content && Path::new(&real).is_dir() { Seen::Existence } else { seen };
+        self.hardware.inputs.note(&real, seen);
+        real
+    }
+
     /// Where the link `name` in [`OTHER_PROGRAMS`] leads.
     pub(super) fn other_program(&self, name: &str) -> Option<String> {
         let has_it = |folder: &&str| Path::new(folder).join(name).is_file();
-        let folder = self.hardware.path.iter().map(String::as_str).find(has_it)?;
+        let folder = self.hardware.path.find(name)?;
         let usual = USUAL_FOLDERS.into_iter().find(has_it);
         let is_usual = usual.is_some_and(|usual| fs::canonicalize(usual).ok() == fs::canonicalize(folder).ok());
         (!is_usual && !name.contains('/')).then(|| self.hardware.moved.seen(&format!("{folder}/{name}")))
@@ -45,7 +55,7 @@ impl Kernel {
     pub(super) fn real_time_ns(&self, path: &str, metadata: &fs::Metadata) -> u64 {
         match Path::new(path).extension().is_some_and(|ending| ending == "py") && !self.is_own(path) {
             true => (metadata.mtime() as u64).saturating_mul(SECOND),
-            false => MODIFIED_NS,
+            false => self.hardware.date_ns - AGE_NS,
         }
     }
 
@@ -66,6 +76,7 @@ impl Kernel {
         type Names = Vec<(std::ffi::OsString, u8)>;
         static KNOWN: Mutex<BTreeMap<String, Names>> = Mutex::new(BTreeMap::new());
         let (real, mut known) = (self.hardware.moved.real(path), KNOWN.lock().unwrap_or_else(PoisonError::into_inner));
+        self.hardware.inputs.note_listing(&real);
         if !known.contains_key(&real) {
             let describe = |entry: io::Result<fs::DirEntry>| {
                 let entry = entry?;

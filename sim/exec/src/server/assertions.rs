@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use sim::checkers::About;
 use sim::subject::sometimes_named;
 
-use super::equal_values::Statement;
+use super::equal_values::{Speaker, Statement};
 
 pub(super) const ASSERTIONS: About = About {
     name: "assertions",
@@ -46,11 +46,11 @@ enum Kind {
     Reachability,
 }
 
-/// Takes a line of the file of `host`. An error is the violation of [`ASSERTIONS`].
-pub(super) fn take(line: &str, host: &str) -> Result<(), String> {
+/// Takes a line of the file. An error is the violation of [`ASSERTIONS`].
+pub(super) fn take(line: &str, speaker: Speaker<'_>) -> Result<(), String> {
     let plain = |text: &str| format!("{:.200}", text.replace(char::is_control, " "));
     let assertion = match serde_json::from_str(&with_quoted_floats(line)) {
-        Ok(Line { equal: Some(statement), .. }) => return statement.check(host),
+        Ok(Line { equal: Some(statement), .. }) => return statement.check(speaker),
         Ok(Line { antithesis_assert, .. }) => antithesis_assert,
         // A process that is killed may leave half a line.
         Err(error) if error.is_eof() => None,
@@ -116,7 +116,7 @@ fn with_quoted_floats(mut line: &str) -> String {
 #[cfg(test)]
 mod tests {
     fn take(line: &str) -> Result<(), String> {
-        super::take(line, "n1")
+        super::take(line, super::Speaker { host: "n1", has_peers: false })
     }
 
     fn always(members: &str) -> Result<(), String> {

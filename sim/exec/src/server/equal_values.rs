@@ -17,6 +17,14 @@ pub(super) struct Statement {
     value: Value,
 }
 
+/// The process that makes a statement.
+#[derive(Clone, Copy)]
+pub(super) struct Speaker<'a> {
+    pub(super) host: &'a str,
+    /// True if it speaks for one of several servers. A client, or a command on a single machine, may speak for all.
+    pub(super) has_peers: bool,
+}
+
 /// The first statement about a key. Values may be large, so it has only a hash and the beginning.
 struct First {
     host: String,
@@ -38,13 +46,15 @@ fn shown(text: &str) -> String {
 }
 
 impl Statement {
-    /// `host` is the machine that makes it. An error names the statement that it contradicts.
-    pub(super) fn check(&self, host: &str) -> Result<(), String> {
+    /// An error names the statement that it contradicts.
+    pub(super) fn check(&self, Speaker { host, has_peers }: Speaker<'_>) -> Result<(), String> {
         let (name, key, value) = (shown(&self.name), text_of(&self.key), text_of(&self.value));
         let (place, hash) = (xxh3_128(format!("{:?}{key}", self.name).as_bytes()), xxh3_128(value.as_bytes()));
         with_shared(|Stated(stated): &mut Stated| {
-            // Keys that never repeat would test nothing.
-            sometimes_named(stated.contains_key(&place), &format!("two values of \"{name}\" for one key"));
+            // Keys that never repeat would test nothing. Keys with the name of a server would compare no replicas.
+            let is_compared = stated.get(&place).is_some_and(|first| !has_peers || first.host != host);
+            let whence = if has_peers { ", from different machines" } else { "" };
+            sometimes_named(is_compared, &format!("two values of \"{name}\" for one key{whence}"));
             let first =
                 stated.entry(place).or_insert_with(|| First { host: host.to_owned(), hash, shown: shown(&value) });
             if first.hash == hash {

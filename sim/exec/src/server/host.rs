@@ -14,6 +14,7 @@ use super::clients::Clients;
 use super::commands::Commands;
 use super::coverage::{CONTACT, Coverage};
 use super::drive::{Drive, Sync, given_files};
+use super::equal_values::Speaker;
 use super::leader::LeaderProbe;
 use super::milestones::{self, Fact};
 use super::operations::Operations;
@@ -183,7 +184,7 @@ impl Host {
             self.begin_faults();
         }
         let cluster = &self.place.cluster.0;
-        if cluster.workload.machines > 0 || cluster.start == Start::SetUp {
+        if cluster.workload.machines() > 0 || cluster.start == Start::SetUp {
             self.clients.disconnect(&mut self.kernel)?;
         }
         if cluster.start == Start::SetUp && self.place.node.0 + 1 == cluster.nodes { self.stop() } else { Ok(()) }
@@ -516,8 +517,11 @@ impl Host {
                     output.reports.add(sink, &text, now_ns);
                 }
             }
-            Notice::Assertion { line } => {
-                assertions::take(&line, &self.place.name())
+            Notice::Assertion { job, line } => {
+                let cluster = &self.place.cluster.0;
+                let is_client = self.clients.programs.has(job);
+                let has_peers = cluster.nodes > 1 && (role_of(job).is_some() || !is_client && !cluster.has_lone_task());
+                assertions::take(&line, Speaker { host: &self.place.name(), has_peers })
                     .unwrap_or_else(|problem| out.violate(ASSERTIONS.name, problem));
             }
             Notice::DataName { .. } => {}

@@ -6,6 +6,7 @@
 //! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `last_errors.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `aborts.rs`, `assertions.rs`, `raft_lines.rs` |
 //! | Requests | `clients.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
+//! | From a cluster file to plans | `drawing.rs`, `trial.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
 //! | What a campaign has tested, and what it has cost | `coverage.rs`, `profile.rs`, `storms.rs` |
 
@@ -16,6 +17,7 @@ mod causes;
 mod clients;
 mod commands;
 mod coverage;
+mod drawing;
 mod drive;
 mod equal_values;
 mod health;
@@ -32,11 +34,13 @@ mod service;
 mod set_up;
 mod storms;
 mod tasks;
+mod trial;
 
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use sim::checkers::About;
 use sim::choices::Choices;
@@ -47,14 +51,13 @@ use sim::workload::Workload;
 use sim::{Choice, Input, NodeId, Options, Outputs, Setup, Subject};
 
 use self::boot::Boot;
+pub(crate) use self::drawing::scenario_of_file;
 use self::drive::Drive;
 use self::host::{Host, Phase, Place, Stop};
 use crate::cluster::{Cluster, FileSystemKind};
 use crate::kernel::{Hardware, Kernel, Limit};
 use crate::workload::{Answer, Asked, Command};
 
-/// What wall clocks show at the earliest start of a run: 2027-01-15, 08:00 UTC.
-const EPOCH_NS: u64 = 1_800_000_000 * 1_000_000_000;
 /// The default of `longest_computation`.
 const LONGEST_COMPUTATION_NS: u64 = 60 * 1_000_000_000;
 
@@ -134,7 +137,8 @@ impl Server {
         if kept.boots == 0 {
             kept.skipped_ids = self.boot.skipped_ids;
         }
-        let begins_ns = EPOCH_NS + cluster.begins_after.map_or(0, |time| time.0);
+        let date_ns = cluster.date().0 * 1_000_000_000;
+        let begins_ns = date_ns + cluster.begins_after.map_or(0, |time| time.0);
         let wall_ns = (begins_ns + self.started_ns + self.boot.delay_ns).saturating_add_signed(kept.clock_error_ns);
         if cluster.moves {
             place.addresses[usize::from(place.node.0)] = address(place.node, kept.boots.min(255) as u8);
@@ -155,7 +159,9 @@ impl Server {
             timer_slack_ns: cluster.timer_slack.map_or(0, |time| time.0),
             shared: cluster.shared_paths(),
             moved: cluster.view.clone(),
-            path: cluster.real_path(),
+            path: cluster.path.clone(),
+            inputs: Arc::clone(&cluster.inputs),
+            date_ns,
             busy_wait_step_ns: cluster.busy_wait_step_ns(),
             longest_computation_ns: cluster.longest_computation.map_or(LONGEST_COMPUTATION_NS, |time| time.0),
             has_write_back: cluster.file_system() == FileSystemKind::Ext4,
@@ -262,7 +268,7 @@ impl Subject for Server {
             drive::export,
         )
         .with_deployment(coverage::deployment, set_up::prepare, |server| server.begins = true)
-        .with_tapes(Cluster::for_tape)
+        .with_tapes(Cluster::for_tape, drawing::update)
         .with_awaited_call(|server| server.host.as_mut()?.kernel.sites.made.take()),
     );
 

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use sim::__private::private_paths::without_paths;
 use sim::subject::servers::{count_trace, in_crash_site};
 
 use super::causes::{self, Runtime, Trace};
@@ -208,7 +209,7 @@ impl Output {
     }
 
     /// `text`, followed by the cause and the last lines. To tell failures apart, the first line also has the name of
-    /// the cause, or else the very last line.
+    /// the cause, or else the very last line without its paths.
     ///
     /// `Failure::has_signature` derives the second form from the first, for the signatures that users have stored.
     pub(super) fn after(&self, text: &str) -> String {
@@ -220,8 +221,10 @@ impl Output {
                 _ => self.below(&format!("{text}, after {name}{quoted}")),
             },
             (_, None) => self.below(text),
-            (_, Some(last)) if self.lines.len() == 1 && self.lines[0].long.is_none() => format!("{text}: {last}"),
-            (_, Some(last)) => self.below(&format!("{text}: {last}")),
+            (_, Some(last)) => match without_paths(last) {
+                plain if self.lines.len() == 1 && plain == self.lines[0].whole() => format!("{text}: {plain}"),
+                plain => self.below(&format!("{text}: {plain}")),
+            },
         }
     }
 

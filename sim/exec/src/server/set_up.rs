@@ -11,6 +11,7 @@ use sim::run::{Failure, World};
 use super::Server;
 use super::drive::Kept;
 use crate::cluster::{Cluster, Start};
+use crate::kernel::SearchPath;
 
 /// Wall clocks show this much more at the start of a seed than at the end of the set-up.
 const PAUSE_NS: u64 = 60_000_000_000;
@@ -37,7 +38,10 @@ fn saved_disks(cluster: &Cluster) -> Result<Disks, Failure> {
     /// By their settings. The one that was used last is at the end.
     static KNOWN: Mutex<Vec<(String, Cell)>> = Mutex::new(Vec::new());
     let cluster = &cluster.for_set_up();
-    let settings = serde_json::to_string(cluster).expect("settings are plain data") + &cluster.0.moved.real;
+    // Which folders of `PATH` are used changes as runs go on.
+    let fixed = cluster.changed(|cluster| cluster.path = SearchPath::default());
+    let mut settings = serde_json::to_string(&fixed.0).expect("settings are plain data");
+    settings.extend(cluster.0.path.folders());
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     let place = known.iter().position(|(other, _)| *other == settings);
     let cell = place.map(|place| known.remove(place).1).unwrap_or_default();

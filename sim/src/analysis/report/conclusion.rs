@@ -40,6 +40,7 @@ pub(crate) struct Gap {
 pub(crate) enum Cause {
     Interrupted,
     MissingSeeds,
+    ChangedFiles,
     NeverMet,
     NoVerdict,
     NothingTested,

@@ -8,6 +8,7 @@ use sim_engine::model::findings::{Class, Failure};
 use sim_engine::simulator::checkers::Definition;
 use sim_engine::simulator::subject::SubjectInfo;
 use sim_engine::simulator::trace::Totals;
+use sim_engine::simulator::trace::evidence::Evidence;
 use sim_engine::simulator::trace::fact_counts::FactCounts;
 use sim_engine::simulator::trace::history::reports::RequestCounts;
 use sim_histories::raft_facts::Patterns;
@@ -78,10 +79,17 @@ impl<'a> Ledger<'a> {
         let must_test = failures.is_empty() && !is_replay;
         // Without a workload, `unknown` counts keys and not runs.
         let lacks_verdict = report.unknown >= report.runs.max(1) && checkers.workloads.iter().all(Option::is_some);
+        let Evidence { keys, open_keys, .. } = report.totals.features.evidence;
         if must_test && lacks_verdict {
             let text = "no run has a verdict, since the histories show too little. To see why, replay a seed with \
                 --history FILE, and give that file to `raft-sim check`";
             all.add_gap(Cause::NoVerdict, text.to_owned());
+        } else if must_test && 2 * open_keys > keys {
+            let text = format!(
+                "{open_keys} of {keys} keys were too costly to check for linearizability, so they may hide a \
+                 violation. Use fewer clients or more keys. To test only the rest, opt out of `linearizability`"
+            );
+            all.add_gap(Cause::NoVerdict, text);
         } else if report.unknown > 0 {
             all.warnings.push(open_verdicts(scenario, report.unknown));
         }

@@ -55,6 +55,8 @@ pub(crate) struct RunSource {
     pub(crate) is_standard: bool,
     /// True if the subject is known to be a Raft before any run.
     pub(super) is_raft: bool,
+    /// If it is set, it replaces the date of each plan.
+    pub(super) date_s: Option<u64>,
 }
 
 /// Draws the base plan of a run. `RunSource::plan` then adds further faults to it.
@@ -91,6 +93,7 @@ impl AnyScenario {
                 declared_features: Vec::new(),
                 is_standard: false,
                 is_raft: false,
+                date_s: None,
             },
         };
         scenario.without(&Vec::from_iter(subject.options.without.names()))

@@ -76,7 +76,7 @@ impl RunSource {
             }
         }
         shrink_knobs_of_first_fault_points(&mut plan);
-        plan.without = self.own_opt_outs();
+        (plan.without, plan.date_s) = (self.own_opt_outs(), self.date_s.or(plan.date_s));
         plan.clients = plan.subject().possible_clients(plan.clients);
         // A plan from a wrapped scenario may already ask for recovery stages, so reset them. A long run gets none: it
         // measures the nodes at its end, so all of them must still be running.

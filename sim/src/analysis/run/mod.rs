@@ -22,6 +22,8 @@ pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
 pub(crate) use self::campaign::CampaignReport;
 pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested};
+#[cfg(feature = "command-line")]
+pub(crate) use self::repeating::changed_files;
 pub(crate) use self::repeating::{repeated, repeated_by};
 pub(crate) use self::scenario::Scenario;
 pub(crate) use sim_engine::simulator::trace::Totals;
@@ -72,6 +74,8 @@ impl RunReport {
         totals.features.advice.extend(world.advice_on_missed_milestone(seed));
         totals.features.advice.extend(world.advice_on_preemption(seed));
         totals.features.raft_facts.iter_mut().for_each(|counts| counts.name_seed(seed));
+        totals.features.evidence.keys = world.history().key_count();
+        totals.features.evidence.open_keys = world.observer.keys_left_open().min(totals.features.evidence.keys);
         totals.features.evidence.skipped_puts = world.observer.skipped_puts();
         totals.features.evidence.runs_in_part =
             (world.observer.has_missed_entries() && world.failure().is_none()).into();

@@ -4,9 +4,12 @@ use super::AnyWorld;
 use crate::analysis::run::RunReport;
 use crate::trace::Divergence;
 use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, usual_causes};
+use sim_engine::base::private_paths::hide;
 use sim_engine::base::{Caller, IS_HERMETIC, Interest};
 use sim_engine::model::findings::{Class, Code, Failure, Finding};
 use sim_engine::model::plan::PlanError;
+
+const UNCONTROLLED: &str = "a process has read something that the simulator does not control";
 
 /// Creates a fresh copy of the run, before its first event.
 type NewWorld<'a> = &'a dyn Fn() -> Result<AnyWorld, PlanError>;
@@ -43,6 +46,10 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
     if second == first || must_differ || (grows || is_same_limit) && second.trace_hash == first.trace_hash {
         return Ok(first);
     }
+    let changed = again.plan().settings.real_files().map(|files| files.changed());
+    if let Some(report) = changed.and_then(|changed| of_real_servers(&first, &second, &changed)) {
+        return Ok(report);
+    }
     // A lazily initialised static may draw entropy or keys for a hash map, and so change what its node draws
     // afterwards. Then only the first run differs. If a third run equals the second, the second one counts.
     let keeps_failure = first
@@ -66,6 +73,30 @@ pub(crate) fn repeated_by(first: RunReport, is_sampled: bool, run: Again<'_>) ->
     Ok(RunReport { failure: Some(failure), divergence: divergence.map(Box::new), ..first })
 }
 
+/// The report for two runs of real servers that differ, unless that is a limit of the simulator. `changed` are the real
+/// files that have changed since a run read them.
+fn of_real_servers(first: &RunReport, second: &RunReport, changed: &[String]) -> Option<RunReport> {
+    // The server has failed, whatever it does another time.
+    let has_failed = first.failure.as_ref().is_some_and(|it| !matches!(it.class(), Class::Limit | Class::Undecided));
+    let mut report = if has_failed { first } else { (!changed.is_empty()).then_some(second)? }.clone();
+    let cause = match changed {
+        [] => UNCONTROLLED.to_owned(),
+        _ => changed_files(changed),
+    };
+    if let Some(failure) = &mut report.failure {
+        failure.detail += &format!("\ntwo runs of this seed differ, so it may not replay: {cause}");
+    }
+    Some(report)
+}
+
+/// Says that these real `files` have changed. There is at least one.
+pub(crate) fn changed_files(files: &[String]) -> String {
+    const MAX_NAMED: usize = 5;
+    let (named, others) = files.split_at(files.len().min(MAX_NAMED));
+    let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    hide(&format!("{}{others} {} changed", named.join(", "), if files.len() == 1 { "has" } else { "have" }))
+}
+
 /// Records the run twice more. Returns the failure to report, and the first difference if these two runs have one.
 fn divergence(run: Again<'_>) -> Result<(Failure, Option<Divergence>), PlanError> {
     let (first, second) = (run(true)?, run(true)?);
@@ -79,7 +110,7 @@ fn divergence(run: Again<'_>) -> Result<(Failure, Option<Divergence>), PlanError
     }
     // For real processes, the simulator guarantees determinism. A difference is then its fault, not the subject's.
     let finding = if first.subject().platform.promises_determinism {
-        Finding::Uncontrolled { report: report + "\na process has read something that the simulator does not control" }
+        Finding::Uncontrolled { report: format!("{report}\n{UNCONTROLLED}") }
     } else if first.plan().settings.layout().is_some() {
         let report = format!("{}\n{CAPTURED_STATE}\nother {}", report.trim_end_matches(HASH_ORDER), usual_causes());
         Finding::Diverges { difference, report }

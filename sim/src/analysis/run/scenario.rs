@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
 
@@ -308,6 +308,25 @@ impl<S: Subject> Scenario<S> {
     pub fn with_settings(self, draw: impl Fn(&mut Choice) -> S::Settings + Send + Sync + 'static) -> Self {
         let draw = erasing_settings(SubjectInfo::of::<S>(), draw);
         Self::of(self.erased().with_settings(Arc::new(draw)))
+    }
+
+    /// The same scenario, whose runs begin at this `date` instead of 2030-01-01. Choose one at which your certificates
+    /// are valid. Tapes store it, in whole seconds.
+    ///
+    /// Only the feature `hermetic` lets the simulator control `SystemTime`. Real servers have the key `date` instead.
+    ///
+    /// ```
+    /// use std::time::{Duration, UNIX_EPOCH};
+    ///
+    /// # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
+    /// // 2027-03-01
+    /// scenario.with_date(UNIX_EPOCH + Duration::from_secs(1_803_859_200))
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn with_date(mut self, date: SystemTime) -> Self {
+        self.source.date_s = Some(date.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs());
+        self
     }
 
     /// How its runs choose the next event.

@@ -24,5 +24,5 @@ pub(crate) fn add_supported_faults(nemesis: &mut Nemesis, settings: &AnySettings
 pub(super) fn names_sizes(settings: &AnySettings) -> bool {
     let (node, jitter) = (NodeId(0), Choices::new(0).jitter(NodeId(0), 0, None));
     let setup = Setup { node, nodes: 3, members: NodeSet::all(3), now_ns: 0, settings: &(), jitter };
-    try_start(settings, setup, 0) == Ok(true)
+    try_start(settings, setup, 0, None) == Ok(true)
 }

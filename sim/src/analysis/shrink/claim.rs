@@ -12,8 +12,9 @@ use crate::stored::tape::AnyTape;
 use crate::support::checksums::is_unchanged;
 use crate::support::outputs::{Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at};
 use sim_engine::base::parse_seed;
+use sim_engine::base::private_paths::{HOME, PROJECT, home, project};
 use sim_engine::model::findings::Failure;
-use sim_engine::simulator::subject::{AnySettings, SubjectInfo};
+use sim_engine::simulator::subject::SubjectInfo;
 
 /// What tells the files of one failure from those of all others.
 pub(crate) struct Claim<'a> {
@@ -43,7 +44,8 @@ impl<'a> Claim<'a> {
 
     /// For the failure that `tape` expects.
     pub(crate) fn of_tape(tape: &'a AnyTape) -> Self {
-        let (subject, scenario, cluster) = (tape.subject(), tape.scenario.as_str(), cluster_in(&tape.plan.settings));
+        let (subject, scenario, cluster) =
+            (tape.subject(), tape.scenario.as_str(), tape.plan.settings.cluster_file().map(Path::to_owned));
         Self { subject, scenario, cluster, signature: &tape.expects, failure: None, run: None, in_use: &[] }
     }
 
@@ -128,7 +130,7 @@ pub(crate) fn keep_shorter(folder: &Path, shrunk: &mut AnyShrunk) -> Option<Stri
     let faults = |tape: &AnyTape| (!counts_steps).then(|| tape.plan.fault_count());
     // A tape contains its cluster file, and would hide a later edit of that.
     let modified = |file: &Path| fs::metadata(file).and_then(|found| found.modified()).ok();
-    let is_outdated = cluster_in(&tape.plan.settings).is_some_and(|it| modified(&it) > modified(&folder.join(REPORT)));
+    let is_outdated = tape.plan.settings.cluster_file().is_some_and(|it| modified(it) > modified(&folder.join(REPORT)));
     let is_shorter = (faults(&tape), steps) < (faults(&shrunk.tape), shrunk.steps.1);
     if !is_shorter || is_outdated || tape.label() != shrunk.tape.label() {
         return None;
@@ -142,16 +144,14 @@ pub(crate) fn keep_shorter(folder: &Path, shrunk: &mut AnyShrunk) -> Option<Stri
 
 /// The cluster file from which a scenario of real servers was read.
 pub(crate) fn cluster_of(scenario: &AnyScenario) -> Option<PathBuf> {
-    scenario.subject().platform.has_kernel.then(|| cluster_in(&scenario.plan(0).settings))?
-}
-
-fn cluster_in(settings: &AnySettings) -> Option<PathBuf> {
-    settings.subject.platform.has_kernel.then(|| cluster_file(&settings.to_json().ok()?.parse().ok()?))?
+    scenario.subject().platform.has_kernel.then(|| scenario.plan(0).settings.cluster_file().map(Path::to_owned))?
 }
 
 /// The cluster file that the `settings` of a tape name. Early tapes name none.
 fn cluster_file(settings: &Value) -> Option<PathBuf> {
-    Some(Path::new(settings["dir"].as_str()?).join(settings["origin"]["file"].as_str()?))
+    let mut dir = settings["dir"].as_str()?.replace(PROJECT, &project().to_string_lossy());
+    dir = dir.replace(HOME, &home().unwrap_or_default().to_string_lossy());
+    Some(Path::new(&dir).join(settings["origin"]["file"].as_str()?))
 }
 
 /// True if a result that was made from the `stored` file is one of `own`. A file that has moved is still the same.

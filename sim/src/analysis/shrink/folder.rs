@@ -20,6 +20,7 @@ use crate::support::checksums::{is_unchanged, write_tree, write_with};
 use crate::support::outputs::head_of;
 use crate::support::whole::{Draft, replace, write};
 use crate::trace::{Length, MAX_ON_A_PAGE, Named, Slice, history_lines, with_all_ticks, with_legend};
+use sim_engine::base::private_paths::hide;
 use sim_engine::base::{NodeId, WIDTH, wrapped};
 use sim_engine::model::findings::{Failure, FailureKind};
 use sim_engine::model::plan::parts::Part;
@@ -214,7 +215,9 @@ pub(crate) fn write_run(
     // The tape comes next, since a full disk may have room for little more.
     let mut files = Vec::from_iter(file_names().zip(&contents).chain(pages));
     sim_engine::base::sort_by_key(&mut files, |(name, _)| ![REPORT, TAPE].contains(name));
-    files.iter().try_for_each(|(name, text)| write_with(write, &folder.join(name), text))?;
+    // A tape must keep its settings as they are.
+    let shared = |name, text: &String| if name == TAPE { text.clone() } else { hide(text) };
+    files.iter().try_for_each(|(name, text)| write_with(write, &folder.join(name), &shared(*name, text)))?;
     if world.subject().platform.has_kernel {
         let disks = folder.join(DISKS);
         write_tree(&disks, &mut |draft| write_disks(draft, &shrunk.tape))
@@ -232,7 +235,7 @@ pub(crate) fn write_tape(folder: &Path, name: &str, json: String) -> Result<Path
 
 /// Writes [`ORIGINAL_TEXT`] into `folder`, and returns its file.
 pub(crate) fn write_original_text(folder: &Path, world: &AnyWorld, failure: &Failure) -> Result<PathBuf, String> {
-    let (file, text) = (folder.join(ORIGINAL_TEXT), whole_text(world, failure));
+    let (file, text) = (folder.join(ORIGINAL_TEXT), hide(&whole_text(world, failure)));
     write_with(write, &file, &text).map(|()| file)
 }
 

@@ -84,9 +84,9 @@ pub(in crate::command_line) struct FuzzArgs {
     /// Each 10-second update has its own budget for shrinking, or the whole --shrink-time. If that budget runs out, a
     /// later update shrinks the remaining examples and writes their folders.
     ///
-    /// For real servers, shards and `--forever` detect a new build of the servers by checking the files that the
-    /// cluster file's commands name. They do not notice a change in any other file, such as an imported module or a
-    /// shared library, so use a new `--out` after such a change.
+    /// Shards and `--forever` record each file that real servers read or look for, such as an imported module or a
+    /// shared library. If one changes, `--forever` stops with exit code 6, and its next start counts from 0. A shard
+    /// stops with exit code 2, and does not resume.
     #[arg(long, requires = "out", conflicts_with_all = ["count", "shard", "fail_fast", "enough", "budget_events", "against"])]
     pub(super) forever: bool,
     #[command(flatten)]

@@ -9,6 +9,7 @@ use crate::support::checksums::{amend, is_listed, is_unchanged, write_with};
 use crate::support::outputs::{Place, Reason, choose, is_same_file, obstacle_at};
 use crate::support::whole::{replace, write};
 use sim_engine::base::file_name;
+use sim_engine::base::private_paths::hide;
 
 /// The usual name of the file that `fuzz --out` writes, and `fuzz --against` reads.
 pub(super) const FILE: &str = "campaign.json";
@@ -53,7 +54,7 @@ pub(super) fn write_page(campaign: &Path, html: &str) -> Result<(), String> {
     let place = choose(&usual, &usual, true, &obstacle);
     // A campaign writes its page several times.
     let file = if place.path.exists() { place.path } else { place.announce() };
-    write_with(write, &file, html).map_err(|problem| format!("--out: cannot write {problem}"))
+    write_with(write, &file, &hide(html)).map_err(|problem| format!("--out: cannot write {problem}"))
 }
 
 /// The file in `folder` that the campaign is compared with: its own, or else one from other files.

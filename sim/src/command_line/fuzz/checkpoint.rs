@@ -8,21 +8,25 @@ use std::fs::{self, File, TryLockError};
 use std::io::{BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::plan_hashes::PlanHashes;
+use super::report::Reporter;
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
-use crate::analysis::run::{AnyScenario, CampaignReport};
+use crate::analysis::run::CampaignReport;
 use crate::command_line::files::at;
 use crate::command_line::narrowing::Narrowing;
 use crate::support::outputs::{Obstacle, Reason, choose, obstacle_at, replace};
 use crate::support::text_file;
 use sim_engine::base::Fingerprint;
 use sim_engine::model::plan::Engine;
+use sim_engine::simulator::subject::RealFiles;
 use sim_engine::simulator::trace::advice::Advice;
 use sim_engine::simulator::trace::fact_counts::FactCounts;
 use sim_engine::simulator::trace::stages::StageCounts;
@@ -55,7 +59,8 @@ pub(super) struct Identity {
     pub(super) engine: Engine,
     /// The files that the scenario is drawn from, by the name of their option.
     pub(super) files: BTreeMap<String, PathBuf>,
-    /// The folder in which their relative paths begin. Early versions do not write it.
+    /// The folder in which their relative paths begin, from the root of the checkout. Up to version 0.2.0, it is
+    /// absolute or missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) started_in: Option<String>,
     /// True only in the files of releases that had `fuzz --guided`. Such a campaign has several runs for each seed.
@@ -106,10 +111,9 @@ impl Identity {
     }
 }
 
-/// A hash of the file that this process runs, and of the real programs that the plans of `scenario` do not name.
-pub(super) fn hash_of_program(scenario: &AnyScenario) -> u64 {
-    let wrapped = scenario.plan(0).settings.deployment.map_or(0, |it| Fingerprint::of(&it.wrapped_programs));
-    std::env::current_exe().and_then(fs::read).map_or(0, Fingerprint::of) ^ wrapped
+/// A hash of the file that this process runs.
+pub(super) fn hash_of_program() -> u64 {
+    std::env::current_exe().and_then(fs::read).map_or(0, Fingerprint::of)
 }
 
 /// The content of [`PROGRESS`]. `T` is a [`Tally`], or the part of it that the reader needs.
@@ -127,6 +131,9 @@ pub(super) struct Progress<T> {
     raft_facts: Option<Box<FactCounts>>,
     #[serde(default, skip_serializing_if = "StageCounts::is_empty")]
     stages: StageCounts,
+    /// What real servers have read. Up to version 0.2.0, it is missing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    real_files: Option<Value>,
     /// The valid length of [`RUNS`].
     runs_bytes: u64,
     pub(super) results: T,
@@ -149,6 +156,11 @@ impl<T: DeserializeOwned> Progress<T> {
             Some(shard) if !shard.is_valid() => Err(at(&path)(format!("there is no shard {shard}"))),
             _ => Ok(progress),
         }
+    }
+
+    /// The real files that have changed since its runs read them. If there are none, `today` adopts them all.
+    pub(super) fn changed_files(&self, today: Option<&Arc<dyn RealFiles>>) -> Vec<String> {
+        today.zip(self.real_files.as_ref()).and_then(|(today, record)| today.adopt(record).err()).unwrap_or_default()
     }
 }
 
@@ -211,6 +223,7 @@ pub(super) struct Checkpoints {
     folder: PathBuf,
     identity: Identity,
     features: &'static [&'static str],
+    real_files: Option<Arc<dyn RealFiles>>,
     runs_bytes: u64,
     last: Instant,
     _lock: File,
@@ -224,17 +237,16 @@ pub(super) enum Earlier {
     /// Results of another build of the program, or of other files of the scenario.
     Outdated {
         next_seed: u64,
+        /// The real files that are known to differ.
+        changed: Vec<String>,
     },
 }
 
 impl Checkpoints {
     /// # Errors
     /// If the folder cannot be written, is in use, is damaged, or belongs to another campaign.
-    pub(super) fn open(
-        folder: &Path,
-        identity: Identity,
-        features: &'static [&'static str],
-    ) -> Result<(Self, Earlier), String> {
+    pub(super) fn open(folder: &Path, identity: Identity, reporter: &Reporter<'_>) -> Result<(Self, Earlier), String> {
+        let (features, real_files) = (reporter.scenario.subject().features, reporter.real_files.clone());
         fs::create_dir_all(folder).map_err(at(folder))?;
         let lock =
             File::options().write(true).create(true).truncate(false).open(folder.join("lock")).map_err(at(folder))?;
@@ -242,8 +254,15 @@ impl Checkpoints {
         if matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
             return Err(at(folder)("another process is using this folder"));
         }
-        let mut opened =
-            Self { folder: folder.to_owned(), identity, features, runs_bytes: 0, last: Instant::now(), _lock: lock };
+        let mut opened = Self {
+            folder: folder.to_owned(),
+            identity,
+            features,
+            real_files,
+            runs_bytes: 0,
+            last: Instant::now(),
+            _lock: lock,
+        };
         if !folder.join(PROGRESS).exists() {
             return Ok((opened, Earlier::Nothing));
         }
@@ -263,8 +282,10 @@ impl Checkpoints {
         if let Some(difference) = stored.difference(own).or_else(other_shard).or_else(other_file) {
             return Err(advise(format!("{} has a campaign with {difference}", folder.display())));
         }
-        if !stored.has_plans_of(own) || stored.program != own.program {
-            return Ok((opened, Earlier::Outdated { next_seed: progress.results.next_seed() }));
+        let is_same_build = stored.has_plans_of(own) && stored.program == own.program;
+        let changed = progress.changed_files(opened.real_files.as_ref());
+        if !is_same_build || !changed.is_empty() {
+            return Ok((opened, Earlier::Outdated { next_seed: progress.results.next_seed(), changed }));
         }
         opened.runs_bytes = progress.runs_bytes;
         let mut tally = progress.into_tally(folder, features).map_err(advise)?;
@@ -307,6 +328,7 @@ impl Checkpoints {
             advice,
             raft_facts,
             stages,
+            real_files: self.real_files.as_ref().map(|files| files.record()),
             runs_bytes,
             results: tally,
         };

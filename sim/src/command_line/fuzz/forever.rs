@@ -8,6 +8,7 @@ use super::checkpoint::{Checkpoints, Earlier, Identity};
 use super::running::Fuzzer;
 use super::tally::{Keep, Tally};
 use super::triage::Triage;
+use crate::analysis::run::changed_files;
 use crate::command_line::output::{tell, warn};
 use crate::command_line::protocol::Outcome;
 
@@ -16,13 +17,15 @@ const MAX_FAILURES: usize = 100;
 
 pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcome {
     let (reporter, seeds) = (&fuzzer.reporter, identity.own_seeds());
-    let (mut checkpoints, earlier) = Checkpoints::open(out, identity, reporter.scenario.subject().features)?;
+    let (mut checkpoints, earlier) = Checkpoints::open(out, identity, reporter)?;
     let mut triage = Triage::read_if_there(out, reporter)?;
     let mut tally = match earlier {
         Earlier::Nothing => Tally::new(seeds.start),
         Earlier::Same(tally) => *tally,
-        Earlier::Outdated { next_seed } => {
-            tell("The program or its files have changed: counts start from 0, and earlier failures are tried again.");
+        Earlier::Outdated { next_seed, changed } => {
+            let change =
+                if changed.is_empty() { "The program or its files have changed" } else { &changed_files(&changed) };
+            tell(&format!("{change}: counts start from 0, and earlier failures are tried again."));
             Tally::new(next_seed)
         }
     };

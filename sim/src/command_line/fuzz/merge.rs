@@ -16,6 +16,7 @@ use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
 use crate::analysis::report::conclusion::{Cause, Gap};
+use crate::analysis::run::changed_files;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::files::at;
@@ -23,6 +24,7 @@ use crate::command_line::numbers::counted;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
+use sim_engine::base::private_paths::project;
 use sim_engine::base::sort_by_key;
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
@@ -94,7 +96,7 @@ impl Shards {
     pub(in crate::command_line) fn file(&self, option: &str) -> Option<PathBuf> {
         let given = self.identity.files.get(option)?;
         let mut places = vec![given.clone()];
-        places.extend(self.identity.started_in.iter().map(|folder| Path::new(folder).join(given)));
+        places.extend(self.identity.started_in.iter().map(|folder| project().join(folder).join(given)));
         let shard = self.copies.values().flatten().next().and_then(|(folder, _)| folder.canonicalize().ok());
         let names: Vec<_> = given.iter().collect();
         for above in shard.iter().flat_map(|shard| shard.ancestors().skip(1).take(MAX_LEVELS as usize + 1)) {
@@ -109,11 +111,20 @@ impl Shards {
         let mut reporter = Reporter::new(session, &args.report, chosen, found, seeds.clone(), Sample::Whole(None))?;
         reporter.is_guided = is_guided;
         reporter.has_other_plans = !self.identity.has_plans(PlanHashes::of(&reporter.scenario));
-        let program = hash_of_program(&reporter.scenario);
+        let program = hash_of_program();
+        let mut changed = Vec::new();
+        for (_, copies) in &self.copies {
+            changed
+                .extend(copies.iter().flat_map(|(_, progress)| progress.changed_files(reporter.real_files.as_ref())));
+        }
+        sort_by_key(&mut changed, Clone::clone);
+        changed.dedup();
         // Another version may draw other plans. The same build does so only if it has got the wrong files.
         if reporter.has_other_plans && self.identity.program == program {
-            return Err("the shards ran other plans than these files give; merge with their files".to_owned());
+            let cause = if changed.is_empty() { String::new() } else { format!(" ({})", changed_files(&changed)) };
+            return Err(format!("the shards ran other plans than these files give{cause}; merge with their files"));
         }
+        reporter.changed_since_shards = changed;
         self.check_copies()?;
         // This is no error: two machines may build the same code differently.
         let foreign =

@@ -46,6 +46,7 @@ pub(super) use self::triage::{signatures, signatures_in};
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use sim_engine::base::map_of;
+use sim_engine::base::private_paths::{from_project, hide};
 
 pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     let (started, seeds) = (Instant::now(), seeds_of(session, args, &found)?);
@@ -95,14 +96,21 @@ fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
         without: args.target.without.clone(),
         narrowing: args.target.narrowing.clone(),
         engine: reporter.scenario.engine(),
-        files: map_of(reporter.session.files.0.iter().map(|(option, path)| ((*option).to_owned(), path.clone()))),
-        started_in: here.and_then(|folder| folder.into_os_string().into_string().ok()),
+        files: map_of(
+            reporter
+                .session
+                .files
+                .0
+                .iter()
+                .map(|(option, path)| ((*option).to_owned(), hide(&path.to_string_lossy()).into())),
+        ),
+        started_in: here.and_then(|folder| from_project(&folder).into_os_string().into_string().ok()),
         is_guided: false,
         seeds: reporter.seeds.clone(),
         shard: args.shard,
         plans,
         plans_anywhere,
-        program: hash_of_program(&reporter.scenario),
+        program: hash_of_program(),
     }
 }
 

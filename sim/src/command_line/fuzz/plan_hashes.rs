@@ -8,7 +8,7 @@ use sim_engine::base::Fingerprint;
 /// Hashes of a few plans. They change with the code of the scenario, and with the files that it is drawn from.
 #[derive(Clone, Copy)]
 pub(super) struct PlanHashes {
-    /// For real servers, it also changes with `PATH` and with the folders of their files.
+    /// For real servers, it also changes with the folders of their files.
     pub(super) plans: u64,
     /// It does not. Only real servers have it, and early versions do not write it.
     pub(super) plans_anywhere: Option<u64>,

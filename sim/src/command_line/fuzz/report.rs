@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
@@ -20,7 +21,7 @@ use crate::analysis::report::adapter_hints::hints_at;
 use crate::analysis::report::conclusion::{Cause, Conclusion, Gap};
 use crate::analysis::report::ledger::{Ledger, unserved};
 use crate::analysis::run::MAY_NOT_REPLAY;
-use crate::analysis::run::{AnyScenario, RunReport, check_faults};
+use crate::analysis::run::{AnyScenario, RunReport, changed_files, check_faults};
 use crate::analysis::shrink::claim::Claim;
 use crate::analysis::shrink::folder::{ORIGINAL_TAPE, write_tape};
 use crate::command_line::args::Target;
@@ -34,6 +35,7 @@ use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::support::outputs::{Place, check_folder};
 use sim_engine::base::{Fingerprint, run_name};
+use sim_engine::simulator::subject::RealFiles;
 
 /// Everything that a report needs besides the results.
 pub(super) struct Reporter<'a> {
@@ -68,6 +70,10 @@ pub(super) struct Reporter<'a> {
     pub(super) has_other_plans: bool,
     /// Why some seeds were not run.
     pub(super) left_out: Option<Gap>,
+    /// `None` unless the subject is real servers.
+    pub(super) real_files: Option<Arc<dyn RealFiles>>,
+    /// Those of them that have changed since the shards ran.
+    pub(super) changed_since_shards: Vec<String>,
     /// Doubts about the shards.
     pub(super) warnings: Vec<String>,
     interrupts: &'static AtomicU8,
@@ -117,6 +123,13 @@ impl<'a> Reporter<'a> {
         Ok(Self {
             session,
             args,
+            real_files: scenario
+                .subject()
+                .platform
+                .has_kernel
+                .then(|| scenario.plan(0).settings.real_files().cloned())
+                .flatten(),
+            changed_since_shards: Vec::new(),
             scenario,
             note,
             narrowed: target.narrowing.remark(),
@@ -180,12 +193,37 @@ impl<'a> Reporter<'a> {
             let text = "an earlier build has used up the seeds, so nothing was tested. Name another --out";
             conclusion.add_gap(Cause::NothingTested, text.to_owned());
         }
+        self.judge_files(&mut conclusion);
         let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure).collect();
         conclusion.warnings.extend(self.known.warnings(&found).into_iter().chain(self.warnings.clone()));
         for way in earlier.iter().flat_map(|earlier| &earlier.ways) {
             conclusion.warnings.extend(found.iter().filter_map(|failure| failure.renamed_from(&way.signature)));
         }
         (checkers, conclusion)
+    }
+
+    /// The real files that have changed since a run of this process read them.
+    pub(super) fn changed_files(&self) -> Vec<String> {
+        self.real_files.as_ref().map(|files| files.changed()).unwrap_or_default()
+    }
+
+    fn judge_files(&self, conclusion: &mut Conclusion) {
+        match (&self.changed_since_shards[..], &self.changed_files()[..]) {
+            ([], []) => {}
+            ([], changed) if self.is_endless => {
+                let text = format!("{}, so the campaign has stopped. The same command goes on", changed_files(changed));
+                conclusion.add_gap(Cause::ChangedFiles, text);
+            }
+            ([], changed) => conclusion.warnings.push(format!("{} during the campaign", changed_files(changed))),
+            (changed, _) => {
+                let text = format!(
+                    "{} since the shards ran, so their results are those of other files. Run them again, with \
+                     another --out",
+                    changed_files(changed)
+                );
+                conclusion.add_gap(Cause::ChangedFiles, text);
+            }
+        }
     }
 
     /// False if only the program of the shards can repeat the example of `group`.

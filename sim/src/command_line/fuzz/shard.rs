@@ -7,6 +7,7 @@ use super::checkpoint::{Checkpoints, Earlier, Identity, folder_of_shard};
 use super::running::Fuzzer;
 use super::shard_number::Shard;
 use super::tally::{Keep, Tally};
+use crate::analysis::run::changed_files;
 use crate::command_line::again::path_argument;
 use crate::command_line::exit;
 use crate::command_line::numbers::{counted, grouped, readable};
@@ -16,17 +17,18 @@ use crate::command_line::protocol::Outcome;
 pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &Path) -> Outcome {
     let seeds = identity.own_seeds();
     let folder = folder_of_shard(&out.join(format!("shard-{}-of-{}", shard.index, shard.count)));
-    let (mut checkpoints, earlier) = Checkpoints::open(&folder, identity, fuzzer.reporter.scenario.subject().features)?;
+    let (mut checkpoints, earlier) = Checkpoints::open(&folder, identity, &fuzzer.reporter)?;
+    let outdated = |results: String| {
+        format!("{} has results {results}; name another --out, or delete this folder to start again", folder.display())
+    };
+    let of_files = |changed: &[String]| outdated(format!("of other files: {}", changed_files(changed)));
     let (mut tally, is_resumed) = match earlier {
         Earlier::Nothing => (Tally::new(seeds.start), false),
         Earlier::Same(tally) => (*tally, true),
-        Earlier::Outdated { .. } => {
-            return Err(format!(
-                "{} has results of another build of the program, or of other files of the scenario; name another --out, \
-                 or delete this folder to start again",
-                folder.display()
-            ));
+        Earlier::Outdated { changed, .. } if changed.is_empty() => {
+            return Err(outdated("of another build of the program, or of other files of the scenario".to_owned()));
         }
+        Earlier::Outdated { changed, .. } => return Err(of_files(&changed)),
     };
     tally.keep = Keep::Everything;
     let stored = tally.seed_count();
@@ -38,6 +40,9 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &P
         fuzzer.run(&mut tally, seeds.end, &mut |tally, is_over| {
             if is_over || checkpoints.is_due() { checkpoints.write(tally) } else { Ok(()) }
         })?;
+    }
+    if let changed @ [_, ..] = &fuzzer.reporter.changed_files()[..] {
+        return Err(of_files(changed));
     }
     let (done, left, failed) = (tally.seed_count(), seeds.end - tally.next_seed(), tally.failed(|_| true));
     if fuzzer.args.report.json {

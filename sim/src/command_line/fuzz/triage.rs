@@ -21,8 +21,10 @@ use crate::analysis::shrink::folder::{ORIGINAL_TAPE, TAPE};
 use crate::command_line::files::at;
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
+use crate::interfaces::cargo_test::updating::update;
 use crate::stored::tape::{AnyTape, Evidence};
 use crate::support::text_file;
+use sim_engine::base::private_paths::{from_project, hide, project};
 use sim_engine::base::sort_by_key;
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::subject::TapePaths;
@@ -229,7 +231,8 @@ impl Triage {
         let folder_of = |way: &DistinctFailure| {
             way.folder.clone().unwrap_or_else(|| reporter.folder_of_seed(way.seed, &way.signature))
         };
-        let earlier_cluster = earlier.as_ref().and_then(|earlier| earlier.files.first()).map(PathBuf::from);
+        let earlier_cluster =
+            earlier.as_ref().and_then(|earlier| earlier.files.first()).map(|file| project().join(file));
         let (mut unfixed, mut replaced) = (Vec::new(), Vec::new());
         for way in earlier.into_iter().flat_map(|earlier| earlier.ways) {
             let renamed = failures.iter().find(|failure| failure.has_signature(&way.signature));
@@ -282,7 +285,8 @@ impl Triage {
             })
         } else {
             let mut pairs = self.files.iter().zip(&own);
-            self.files.len() == own.len() && pairs.all(|(stored, own)| is_same_input(stored.as_ref(), own.as_ref()))
+            self.files.len() == own.len()
+                && pairs.all(|(stored, own)| is_same_input(&project().join(stored), &project().join(own)))
         };
         self.subject == scenario.subject().name && self.scenario == scenario.name && has_same_files
     }
@@ -347,7 +351,7 @@ impl Triage {
         };
         let text = serde_json::to_string_pretty(&all)
             .map_err(|error| format!("--out: cannot write {}: {error}", path.display()));
-        campaign_files::write_results(path, &(text? + "\n"))
+        campaign_files::write_results(path, &hide(&(text? + "\n")))
     }
 
     /// The list of distinct failures, for people. Empty if there are none.
@@ -384,13 +388,13 @@ impl Triage {
     }
 }
 
-/// The absolute paths of the files that the scenario is drawn from: the cluster file of real servers, or those of
-/// options such as `--conf`.
+/// The files that the scenario is drawn from: the cluster file of real servers, or those of options such as `--conf`.
+/// Their paths begin at the root of the checkout. Up to version 0.2.0, they are absolute.
 fn files_of(Reporter { session, scenario, .. }: &Reporter<'_>) -> Vec<String> {
-    let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_default().display().to_string();
+    let stored = |path: &PathBuf| from_project(&std::path::absolute(path).unwrap_or_default()).display().to_string();
     match cluster_of(scenario) {
-        Some(file) => vec![absolute(&file)],
-        None => session.files.0.iter().map(|(_, path)| absolute(path)).collect(),
+        Some(file) => vec![stored(&file)],
+        None => session.files.0.iter().map(|(_, path)| stored(path)).collect(),
     }
 }
 
@@ -482,7 +486,7 @@ fn check_again(
     may_go_on: &dyn Fn() -> bool,
 ) -> Result<Option<Failure>, String> {
     let file = folder.join(if way.folder.is_some() { TAPE } else { ORIGINAL_TAPE });
-    let (tape, recorded) = if file.exists() {
+    let (mut tape, mut recorded) = if file.exists() {
         let paths = TapePaths { tape: None, cluster: session.files.get(scenario.subject().name) };
         let json = text_file::read(&file).map_err(at(&file))?;
         let tape = AnyTape::from_json_at(scenario.subject(), &json, paths).map_err(at(&file))?;
@@ -492,6 +496,7 @@ fn check_again(
     } else {
         (scenario.failing_tape(way.seed, &way.signature), None)
     };
+    update(&mut tape, &mut recorded).map_err(at(&file))?;
     let doubts = Doubts::of(&tape, recorded.as_ref(), Search { jobs: args.jobs(), may_go_on, ..Search::USUAL })
         .map_err(at(&file))?;
     match doubts.failure() {

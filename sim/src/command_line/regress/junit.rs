@@ -9,6 +9,7 @@ use super::{Checked, Verdict, count};
 use crate::support::outputs::{Reason, choose, named_file, obstacle_at};
 use crate::support::whole::{self, is_stream};
 use sim_engine::base::escaping::escaped;
+use sim_engine::base::private_paths::hide;
 
 /// The file for `--junit`, whose folder this creates.
 pub(super) fn choose_file(named: &Path) -> Result<PathBuf, String> {
@@ -52,7 +53,7 @@ fn write_suite(file: &Path, [tests, failures, errors]: [usize; 3], cases: &str) 
          <testsuite name=\"regress\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\">\n\
          {cases}</testsuite>\n</testsuites>\n"
     );
-    whole::write(file, &xml)
+    whole::write(file, &hide(&xml))
 }
 
 /// An inconclusive tape is an `error`. CI systems would show a `skipped` one as green.

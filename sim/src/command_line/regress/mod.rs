@@ -74,6 +74,8 @@ pub(super) struct Case<'a> {
     /// About its file. They were printed when it was read.
     pub(super) warnings: Vec<String>,
     pub(super) recorded: Option<Evidence>,
+    /// True if `tape` has the settings of a cluster file that has changed since.
+    pub(super) is_updated: bool,
 }
 
 /// The result for one tape.
@@ -166,7 +168,10 @@ fn check(
     conclusion.warnings.iter().for_each(|warning| warn(&format!("{path}: {warning}")));
     conclusion.warnings.extend_from_slice(&case.warnings);
     let (summary, mut details) = if let Some(failure) = &doubts.own_failure {
-        let details = format!("  {}\n\n{}", failure.with_detail(2), replay_line(session, tape, &path));
+        // `replay` plays the settings in the file of a tape.
+        let updated = case.is_updated.then(|| save_for_replay(session, tape, in_use)).flatten();
+        let replay = updated.unwrap_or_else(|| replay_line(session, tape, &path));
+        let details = format!("  {}\n\n{replay}", failure.with_detail(2));
         match verdict {
             Verdict::Inconclusive => ("its run has no verdict".to_owned(), details),
             _ if failure.has_signature(&tape.expects) => ("its run still fails".to_owned(), details),

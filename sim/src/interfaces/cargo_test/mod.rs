@@ -14,6 +14,7 @@ pub(crate) mod screen;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 pub(crate) mod tapes;
+pub(crate) mod updating;
 mod workers;
 
 use std::env;

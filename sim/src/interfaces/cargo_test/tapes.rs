@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use super::screen::{Screen, files_of};
+use super::updating::update;
 use crate::analysis::report::conclusion::Cause;
 use crate::analysis::report::nearby::{Doubts, Search};
 use crate::analysis::run::AnyWorld;
@@ -12,6 +13,9 @@ use crate::stored::tape::{self, AnyTape, Evidence};
 use sim_engine::base::{Environment, wrapped};
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::subject::{Subject, SubjectInfo};
+
+const WITHOUT_COUNTS: &str = " Shrink the run again on the code with the bug, or call `regress --record` there. To demand \
+    only that the tape's own run passes, set its \"expects\" to \"clean\".";
 
 /// Plays a tape in a test, and fails the test if the run fails. `json` is the content of the tape's file.
 ///
@@ -24,12 +28,16 @@ use sim_engine::simulator::subject::{Subject, SubjectInfo};
 /// the same each time, and only the expected failure counts in them.
 ///
 /// The tape [records](tape::Variations) how often variations failed while the bug existed. The rarer that was, the more
-/// are tried. If too few can be tried to confirm a fix, the test passes with a warning.
+/// are tried. If the runs show neither the bug nor a fix, the test is inconclusive, and fails with the reason. If the
+/// code with the bug is gone, set the tape's `expects` to `clean`. Only its own run must then pass.
+///
+/// A tape of real servers is played with today's cluster file.
 ///
 /// If the run leaves some decisions of the tape unused, the test prints a warning, even if it passes.
 ///
 /// # Panics
-/// If the run fails, a variation has the expected failure, or `json` is not a tape of the subject `S`.
+/// If the run fails, a variation has the expected failure, the runs do not show a fix, or `json` is not a tape of the
+/// subject `S`.
 #[track_caller]
 pub fn check_tape<S: Subject>(json: &str) {
     check_any_tape(SubjectInfo::of::<S>(), json);
@@ -44,9 +52,10 @@ fn check_any_tape(subject: &SubjectInfo, json: &str) {
 }
 
 fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
-    let tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
+    let mut tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
     tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
-    let recorded = Evidence::read(json).map_err(|problem| problem.to_string())?;
+    let mut recorded = Evidence::read(json).map_err(|problem| problem.to_string())?;
+    update(&mut tape, &mut recorded).map_err(|problem| format!("tape: {problem}"))?;
     let doubts = Doubts::of(&tape, recorded.as_ref(), Search::USUAL).map_err(|problem| problem.to_string())?;
     let conclusion = doubts.conclusion(&tape);
     conclusion.warnings.iter().for_each(|warning| warn(warning));
@@ -57,12 +66,13 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     if let Some(nearby) = &doubts.results.nearby {
         return Err(failure_text(&tape, &nearby.failure, nearby.record().as_ref(), &(nearby.differences() + "\n\n")));
     }
-    match conclusion.gaps.first() {
-        // A tape from `Tape::write` has no counts, and a warning in each run of its test would not give it any.
-        Some(gap) if gap.cause == Cause::FewVariations && recorded.is_none() => println!("{}.", gap.text),
-        Some(gap) => warn(&gap.text),
-        None if tape.expects_failure() => println!("{}.", doubts.evidence()),
-        None => {}
+    if let Some(gap) = conclusion.gaps.first() {
+        let advice = if gap.cause == Cause::FewVariations { WITHOUT_COUNTS } else { "" };
+        let head = format!("the tape of {} in the scenario {} is inconclusive", subject.name, tape.label());
+        return Err(format!("{head}\n\n{}", wrapped(&format!("{}.{advice}", gap.text), 0)));
+    }
+    if tape.expects_failure() {
+        println!("{}.", doubts.evidence());
     }
     Ok(())
 }

@@ -309,7 +309,7 @@
 //! | In a node or its dependencies | With the feature |
 //! |---|---|
 //! | `Instant::now` | the node's clock; with tokio, in steps of 10 µs. If a fault sets the clock back, it stands still |
-//! | `SystemTime::now`, `time`, `gettimeofday`, `timespec_get` | 2030-01-01 00:00 UTC plus the node's clock, with every clock fault |
+//! | `SystemTime::now`, `time`, `gettimeofday`, `timespec_get` | the [date of the run](crate::Scenario::with_date) plus the node's clock, with every clock fault |
 //! | the order of the standard `HashMap` and `HashSet` | derived from the seed, the node, and how often the node has started |
 //! | `getrandom` 0.1 to 0.4, `Uuid::new_v4`, `getentropy`, `arc4random`, `/dev/urandom` | the same |
 //! | `rand::rng()` and `thread_rng()` | one generator for each run, seeded by the first node that uses it |

@@ -26,10 +26,11 @@ pub use sim_engine::model::plan::decisions::{Decision, Decisions, Jitter, Messag
 use sim_engine::model::plan::{LONGEST_NS, Plan, PlanError};
 use sim_engine::simulator::checkers::to_switch_off;
 use sim_engine::simulator::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
+use sim_engine::simulator::world::nodes::machines::try_start;
 use sim_engine::stored::plans::{StoredPlan, count_roles};
 
 /// The format of the tapes that this version writes. It reads all earlier ones too.
-pub const VERSION: u32 = 5;
+pub const VERSION: u32 = 6;
 
 /// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
 const OS_MODEL: u32 = 2;
@@ -307,11 +308,11 @@ impl AnyTape {
         let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
         let tape = Self::of_written(subject, subject.message_kinds, written, settings)?;
-        let Self { plan: Plan { nodes, members, ref settings, .. }, seed, .. } = tape;
+        let Self { plan: Plan { nodes, members, ref settings, date_s, .. }, seed, .. } = tape;
         let jitter = Choices::new(seed).jitter(NodeId(0), 0, None);
         let setup = Setup { node: NodeId(0), nodes, members, now_ns: 0, settings: &(), jitter };
         // Otherwise a node that cannot start would be reported as a crash of the protocol, although the tape is wrong.
-        if let Err(problem) = sim_engine::simulator::world::nodes::machines::try_start(settings, setup, seed) {
+        if let Err(problem) = try_start(settings, setup, seed, date_s) {
             return Err(TapeError(format!("plan.settings: no node starts with them: {}", problem.replace('\n', " "))));
         }
         Ok(tape.strict_as_expected())

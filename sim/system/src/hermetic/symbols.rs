@@ -14,8 +14,6 @@ use crate::endings::{Ending, notice};
 use crate::machine::{Machine, REFUSED, Refused};
 
 const NS_PER_S: u64 = 1_000_000_000;
-/// `SystemTime` at the start of a run: 2030-01-01 00:00:00 UTC.
-const EPOCH_NS: u64 = 1_893_456_000 * NS_PER_S;
 /// The monotonic clock at the start of a run: an hour, since programs subtract from it.
 const UPTIME_NS: u64 = 3_600 * NS_PER_S;
 
@@ -107,7 +105,7 @@ fn read_clock(clock: clockid_t) -> Option<u64> {
         }
         let shown_ns = match clock {
             libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_REALTIME_ALARM | libc::CLOCK_TAI => {
-                machine.wall_ns.saturating_add(EPOCH_NS).saturating_sub(machine.wall_lag_ns)
+                machine.wall_ns.saturating_add(machine.date_s * NS_PER_S).saturating_sub(machine.wall_lag_ns)
             }
             _ => machine.steady_ns.saturating_add(UPTIME_NS),
         };

@@ -1,14 +1,16 @@
 //! A program that is no map from keys to values is judged by its own model.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use sim::linearizability::{Model, Op, Verdict, WORK, check};
 use sim::program::{Node, Process, Program};
 use sim::run::Failure;
 use sim::{Campaign, Choice, Nemesis, Scenario};
 
-/// Answers each request with the next number.
-struct Counter;
+/// Answers each request with the next number. Its checker may take so many steps.
+struct Counter<const STEPS: u64 = WORK>;
 
-impl Model for Counter {
+impl<const STEPS: u64> Model for Counter<STEPS> {
     type Input = String;
     type Output = String;
     type State = usize;
@@ -22,7 +24,7 @@ impl Model for Counter {
     }
 }
 
-impl Program for Counter {
+impl<const STEPS: u64> Program for Counter<STEPS> {
     /// True if the count survives a crash.
     type Settings = bool;
     type Message = ();
@@ -58,7 +60,7 @@ impl Program for Counter {
     }
 
     fn check_model(history: &[Op<String, String>]) -> Verdict {
-        check(&Self, history, WORK)
+        check(&Self, history, STEPS)
     }
 }
 
@@ -76,4 +78,16 @@ fn only_a_counter_that_forgets_its_count_violates_its_model() {
     assert_eq!(first_failure(true), None);
     let detail = first_failure(false).expect("a failure").detail;
     assert!(detail.contains("is not linearizable in the subject's model"), "{detail}");
+}
+
+#[test]
+fn a_test_whose_histories_are_too_costly_is_inconclusive() {
+    let nemesis = Nemesis { nodes: vec![(1, 1)], clients: (3, 3), ..Nemesis::plain(&[]) };
+    let scenario = Scenario::<Process<Counter<0>>>::from_nemesis("calm", nemesis, true, (100_000_000, 200_000_000));
+    if crate::Environment::read().unwrap().seed.is_none() {
+        let panic = catch_unwind(AssertUnwindSafe(|| sim::check(&scenario, 5))).expect_err("nothing was checked");
+        let text = panic.downcast_ref::<String>().expect("a text");
+        assert!(text.contains("keys were too costly"), "{text}");
+        sim::check(&scenario.without(&["linearizability"]), 5);
+    }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Class, Code, Finding, Signature};
+use crate::base::private_paths::hide;
 use crate::base::{WIDTH, wrapped_within};
 
 /// Marks the last line of a failure's detail as the hint that names an opt-out. A detail has such a line if a correct
@@ -80,7 +81,7 @@ impl Failure {
     #[doc(hidden)]
     pub fn of(finding: &Finding, remark: &str, event: u64, at_ns: u64) -> Self {
         let code = finding.code();
-        let mut detail = finding.text();
+        let mut detail = hide(&finding.text());
         let end_of_first_line = detail.find('\n').unwrap_or(detail.len());
         detail.insert_str(end_of_first_line, remark);
         Self {

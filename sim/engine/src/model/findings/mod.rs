@@ -54,7 +54,7 @@ pub use self::failure::{Failure, FailureKind};
 pub(crate) use self::fields::FieldKind;
 pub use self::fields::{Awaited, Call, Concerns};
 pub(crate) use self::signature::Signature;
-pub use self::signature::{checker_in, for_any_checkout, without_numbers};
+pub use self::signature::{checker_in, without_numbers};
 pub use self::table::{Code, Finding};
 
 use self::fields::Field;

@@ -7,13 +7,14 @@
 //! ```
 //!
 //! A signature has the checker, and the codes of the finding and of its parts. If the finding has texts that tell its
-//! causes apart, their first lines follow, with `#` for each number.
+//! causes apart, their first lines follow, with `#` for each number and for each path in the user's folders.
 
 use std::fmt;
 use std::path::Path;
 
 use super::fields::Field;
 use super::{Code, Failure, FailureKind, Finding};
+use crate::base::private_paths::without_private_paths;
 
 /// In the signature of a panic, this stands for the part of its message that differs from run to run.
 const ANY_TEXT: &str = "[...]";
@@ -60,7 +61,8 @@ fn collect(finding: &Finding, codes: &mut Vec<Code>, texts: &mut Vec<String>) {
             match field {
                 Field::Part(part) => collect(part, codes, texts),
                 Field::Foreign(text) | Field::Cause(text) => {
-                    texts.push(without_numbers(text.lines().next().unwrap_or_default()));
+                    let line = for_any_checkout(text.lines().next().unwrap_or_default());
+                    texts.push(without_numbers(&without_private_paths(&line)));
                 }
                 _ => {}
             }
@@ -165,16 +167,14 @@ impl Failure {
     }
 }
 
-/// If `signature` ends with the absolute path of a panic's file, replaces the folders of that path by `ANY_TEXT`, so
-/// that the signature matches in any checkout. Other signatures stay as they are.
-pub fn for_any_checkout(signature: &str) -> String {
-    let place =
-        signature.rsplit_once(" at ").filter(|(_, place)| place.ends_with(".rs:#") && !place.contains(ANY_TEXT));
-    match place.and_then(|(text, place)| Some((text, place, place.rfind(['/', '\\'])?))) {
-        Some((text, place, name)) if Path::new(place).is_absolute() => {
-            format!("{text} at {ANY_TEXT}{}", &place[name..])
-        }
-        _ => signature.to_owned(),
+/// If `line` ends with the absolute path of a panic's file, replaces the folders of that path by `ANY_TEXT`, so that
+/// it is the same in any checkout. Other lines stay as they are.
+pub(crate) fn for_any_checkout(line: &str) -> String {
+    let is_place = |place: &str| without_digits(place).ends_with(".rs:#") && Path::new(place).is_absolute();
+    let place = line.rsplit_once(" at ").filter(|(_, place)| is_place(place));
+    match place.and_then(|(text, place)| Some((text, &place[place.rfind(['/', '\\'])?..]))) {
+        Some((text, name)) => format!("{text} at {ANY_TEXT}{name}"),
+        None => line.to_owned(),
     }
 }
 
@@ -298,11 +298,22 @@ mod tests {
     #[cfg(unix)]
     fn a_panic_outside_the_workspace_is_known_in_another_checkout() {
         let panic = |path| panic(&format!("lost at {path}:7"));
-        let stored = for_any_checkout(&panic("/home/a/raft/src/log.rs").signature);
+        let stored = panic("/home/a/raft/src/log.rs").signature;
         assert_eq!(stored, "crash/panics: panic: lost at [...]/log.rs:#");
         assert!(panic("/builds/raft/src/log.rs").fits_signature(&stored));
         assert!(!panic("src/vote.rs").fits_signature(&stored));
-        assert_eq!(for_any_checkout(&panic("src/log.rs").signature), panic("src/log.rs").signature);
+        assert!(panic("/builds/raft/src/log.rs").has_signature("crash/panics: panic: lost at /a/src/log.rs:#"));
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn a_failure_has_no_path_of_the_checkout_but_keeps_others() {
+        let failure = panic(&format!("GET /kv cannot open {}/Cargo.toml", env!("CARGO_MANIFEST_DIR")));
+        assert_eq!(failure.signature, "crash/panics: panic: GET /kv cannot open #");
+        assert!(failure.detail.ends_with("GET /kv cannot open ./Cargo.toml"), "{}", failure.detail);
+        assert!(!failure.has_signature("crash/panics: panic: GET /other cannot open /a/Cargo.toml"));
+        let failure = panic(concat!("no ", env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"));
+        assert!(failure.has_signature("crash/panics: panic: no /home/a/Cargo.toml"));
     }
 
     #[test]

@@ -154,6 +154,10 @@ pub struct Plan<Settings> {
     pub without: Vec<&'static str>,
     /// How the next event is chosen.
     pub engine: Engine,
+    /// What `SystemTime` shows at the start with the feature `hermetic`, in seconds since 1970. By default, that is
+    /// 2030-01-01. Real servers have their date in their settings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub date_s: Option<u64>,
 }
 
 impl<Settings> Plan<Settings> {
@@ -178,6 +182,7 @@ impl<Settings> Plan<Settings> {
             recovery: None,
             without: Vec::new(),
             engine: Engine::Time,
+            date_s: None,
         }
     }
 
@@ -202,6 +207,7 @@ impl<Settings> Plan<Settings> {
             recovery: self.recovery.clone(),
             without: self.without.clone(),
             engine: self.engine,
+            date_s: self.date_s,
         }
     }
 

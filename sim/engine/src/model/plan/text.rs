@@ -82,6 +82,7 @@ impl Plan<&dyn Debug> {
             .field("recovery", &self.recovery)
             .field("without", &self.without)
             .field("engine", &self.engine)
+            .field("date_s", &self.date_s)
             .finish()
     }
 }

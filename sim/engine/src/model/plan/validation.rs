@@ -6,6 +6,9 @@ use super::{
 };
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeSet};
 
+/// 2200-01-01. Clocks count nanoseconds, and a run must not reach the largest number of them.
+const LATEST_DATE_S: u64 = 7_258_118_400;
+
 impl<Settings> Plan<Settings> {
     /// Checks everything that the types do not guarantee.
     ///
@@ -34,6 +37,9 @@ impl<Settings> Plan<Settings> {
         }
         if self.duration_ns == 0 || self.duration_ns > LONGEST_NS {
             return wrong("duration_ns", format!("{} is not between 1 and {LONGEST_NS}", self.duration_ns));
+        }
+        if let Some(date_s) = self.date_s.filter(|date_s| !(1..=LATEST_DATE_S).contains(date_s)) {
+            return wrong("date_s", format!("{date_s} seconds since 1970 is no date between 1970 and 2200"));
         }
         if self.clock_drift_ppm.len() != usize::from(self.nodes) {
             return wrong(

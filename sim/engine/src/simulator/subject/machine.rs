@@ -1,14 +1,19 @@
 //! Hooks for a subject whose nodes are whole machines with real processes, such as the subject of `sim-exec`.
 
+use std::fmt::Debug;
 use std::io;
-use std::path::Path;
+use std::panic::RefUnwindSafe;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
+
+use serde_json::Value;
 
 use super::{AnyPatterns, Subject};
 use crate::base::{NodeId, RequestId};
 use crate::histories::workload::Workload;
 use crate::model::findings::Failure;
-use crate::model::plan::{CallTrigger, Fault};
+use crate::model::plan::{CallTrigger, Fault, Plan};
 use crate::simulator::context::{RemarkKind, RunContext};
 
 /// The value of [`Subject::MACHINE`].
@@ -27,10 +32,37 @@ pub struct Machine<S: Subject> {
     pub(super) begin: fn(&mut S),
     pub(super) awaited_call: fn(&mut S) -> Option<(u32, String)>,
     pub(super) locate: Locate<S::Settings>,
+    pub(super) update: Update<S::Settings>,
 }
 
 /// The function `locate` of `Machine::with_tapes`. Its arguments are the settings, the tape and the cluster file.
 type Locate<Settings> = fn(&Settings, Option<&Path>, Option<&Path>) -> Result<Settings, String>;
+
+/// The function `update` of `Machine::with_tapes`.
+type Update<Settings> = fn(&Settings) -> Result<Option<Updated<Settings>>, String>;
+
+/// What a cluster file makes of the settings of a tape, if it has changed since.
+pub struct Updated<Settings> {
+    /// Those of the file, with what the tape's seed has chosen.
+    pub settings: Settings,
+    /// Some plans of the file, to which that of the tape must be fitted. Empty if the file draws the same as then.
+    pub plans: Vec<Plan<Settings>>,
+}
+
+/// The real files that the runs of a cluster file have read so far.
+pub trait RealFiles: Debug + Send + Sync + RefUnwindSafe {
+    /// Those that have changed since a run first read them.
+    fn changed(&self) -> Vec<String>;
+
+    /// The files and their hashes, for a checkpoint.
+    fn record(&self) -> Value;
+
+    /// Adds the files in the `record` of an earlier process.
+    ///
+    /// # Errors
+    /// Those that have changed since. Nothing is added then.
+    fn adopt(&self, record: &Value) -> Result<(), Vec<String>>;
+}
 
 /// The arguments for [`Machine::with_tapes`].
 #[derive(Clone, Copy, Default)]
@@ -61,6 +93,7 @@ impl<S: Subject> Machine<S> {
             begin: |_| {},
             awaited_call: |_| None,
             locate: |settings, _, _| Ok(settings.clone()),
+            update: |_| Ok(None),
         }
     }
 
@@ -81,16 +114,16 @@ impl<S: Subject> Machine<S> {
         Self { describe, prepare, begin, ..self }
     }
 
-    /// Adds the hook for settings that contain paths of real files. `locate` is called for each tape that is read. It
+    /// Adds the hooks for settings that contain paths of real files. `locate` is called for each tape that is read. It
     /// gets the settings, the path of the tape if that is known, and the file that the user has named with the
     /// subject's option, if any. It returns the settings with the paths on the computer that reads the tape, or one
-    /// line that says what is missing.
+    /// line that says what is missing. `update` gets that result before the tape serves as a regression test.
     ///
     /// The key `origin` of such settings may describe the computer that made the run. The shards of a campaign may
     /// differ in it.
     #[must_use]
-    pub const fn with_tapes(self, locate: Locate<S::Settings>) -> Self {
-        Self { locate, ..self }
+    pub const fn with_tapes(self, locate: Locate<S::Settings>, update: Update<S::Settings>) -> Self {
+        Self { locate, update, ..self }
     }
 
     /// Adds the hook for machines that count system calls for a [`CallTrigger`]. `awaited_call` is called after each
@@ -127,8 +160,8 @@ pub struct Deployment {
     pub has_checks: bool,
     /// The processes that a kill or a pause can hit [one by one](Fault::role): the name of each, and its machines.
     pub roles: Vec<(String, Vec<NodeId>)>,
-    /// The name of the file that describes the cluster, for the titles and the folders of reports.
-    pub file: Option<String>,
+    /// The file that describes the cluster. Its name is in the titles and the folders of reports.
+    pub file: Option<PathBuf>,
     /// Each entry is `(feature, condition, warning)`. A campaign prints the warning if no run has the feature. If the
     /// condition names another feature, it does so only if some run has that one. No run has the feature `""`.
     pub expected: &'static [(&'static str, Option<&'static str>, &'static str)],
@@ -137,9 +170,9 @@ pub struct Deployment {
     pub choices: Vec<String>,
     /// Every value that `choices` can contain, for any seed. A campaign counts the runs with each value.
     pub alternatives: Vec<String>,
-    /// The hashes of programs that commands start through another, such as a shell. If one changes, a campaign does not
-    /// continue its earlier runs.
-    pub wrapped_programs: Vec<String>,
+    /// If one of these changes, a campaign does not continue its earlier runs.
+    #[doc(hidden)]
+    pub real_files: Option<Arc<dyn RealFiles>>,
     /// The patterns that find Raft facts in log lines. `None` unless the servers must log such facts.
     #[doc(hidden)]
     pub raft_patterns: Option<AnyPatterns>,

@@ -64,9 +64,9 @@ pub use disk::Disk;
 pub use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
 #[doc(hidden)]
-pub use machine::TapePaths;
-#[doc(hidden)]
 pub use machine::{Deployment, Machine, MachineEvent, count_exit, note_asked_server, note_on_request, sometimes_named};
+#[doc(hidden)]
+pub use machine::{RealFiles, TapePaths, Updated};
 #[doc(hidden)]
 pub use names::kind_of;
 pub(crate) use names::name_of;

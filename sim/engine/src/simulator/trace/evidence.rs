@@ -19,6 +19,10 @@ pub struct Evidence {
     pub runs_in_part: u64,
     /// Puts that were committed again, and that a state machine was seen to skip.
     pub skipped_puts: u64,
+    /// The keys of all runs that were checked for linearizability. The history of a subject's own model counts as one.
+    pub keys: u64,
+    /// Those of them that were too costly to check.
+    pub open_keys: u64,
 }
 
 /// The latest entry and the highest commit index that a node has ever had. What the node loads or commits again after a
@@ -34,7 +38,7 @@ pub(crate) struct Furthest {
 
 impl Evidence {
     /// Each count, with its name in the files of campaigns.
-    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 7] {
+    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 9] {
         [
             ("leader_appends", &mut self.leader_appends),
             ("compared_entries", &mut self.compared_entries),
@@ -43,6 +47,8 @@ impl Evidence {
             ("answers", &mut self.answers),
             ("runs_in_part", &mut self.runs_in_part),
             ("skipped_puts", &mut self.skipped_puts),
+            ("keys", &mut self.keys),
+            ("open_keys", &mut self.open_keys),
         ]
     }
 

@@ -5,7 +5,7 @@
 
 pub mod advice;
 mod causes;
-pub(crate) mod evidence;
+pub mod evidence;
 pub mod fact_counts;
 #[doc(hidden)]
 pub mod history;

@@ -59,7 +59,7 @@ impl Simulator {
             queue: Queue::new(),
             alarms: Alarms::new(nodes),
             hosts: PerHost::from_fn(nodes, |node| Host::new(choices, node)),
-            machines: super::Machines::new(choices.seed(), nodes),
+            machines: super::Machines::new(choices.seed(), nodes, plan.date_s),
             paused: HostSet::NONE,
 
             links: Links::of(&plan, choices),

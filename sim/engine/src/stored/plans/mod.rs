@@ -41,6 +41,7 @@ pub struct StoredPlan<Settings> {
     recovery: Option<RecoveryPhase>,
     #[serde(default)]
     engine: Engine,
+    date_s: Option<u64>,
     faults: Option<Vec<TimedFault>>,
     heal: Option<Heal>,
 }
@@ -75,6 +76,7 @@ impl<Settings> StoredPlan<Settings> {
             recovery: self.recovery.or(self.heal.map(RecoveryPhase::from)),
             without: Vec::new(),
             engine: self.engine,
+            date_s: self.date_s,
         };
         let added = steps::add_faults(&mut plan, &self.faults.unwrap_or_default(), roles);
         added.map(|()| plan).map_err(|problem| PlanError { field: "faults", problem })

@@ -8,7 +8,8 @@ pub(super) mod texts;
 
 use self::crashes::Sentence;
 use self::texts::text_of;
-use crate::model::findings::signature::BETWEEN_TEXTS;
+use crate::base::private_paths::without_paths;
+use crate::model::findings::signature::{BETWEEN_TEXTS, for_any_checkout};
 use crate::model::findings::{Code, Failure, FieldKind, Signature, checker_in, without_numbers};
 
 /// In a template, this stands for a field that today's signatures leave out, such as a host.
@@ -22,6 +23,12 @@ impl Failure {
     /// stored also answers to today's signature.
     #[doc(hidden)]
     pub fn has_signature(&self, signature: &str) -> bool {
+        // Up to version 0.2.0, a signature could have absolute paths.
+        let had_paths = || self.had_signature(&without_paths(&for_any_checkout(signature)));
+        self.had_signature(signature) || had_paths()
+    }
+
+    fn had_signature(&self, signature: &str) -> bool {
         if self.fits_signature(signature) {
             return true;
         }

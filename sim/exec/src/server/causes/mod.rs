@@ -8,6 +8,7 @@ mod usage;
 
 use std::ops::Range;
 
+use sim::__private::private_paths::without_paths;
 use sim::subject::servers::in_crash_site;
 
 pub(super) use self::runtimes::{frame_of_faulthandler, last_panic, last_trace, message_of_new_trace};
@@ -66,17 +67,17 @@ impl Trace {
     }
 }
 
-/// `message` with `#` in the place of each number, id and absolute path, and of each list of those.
+/// `message` with `#` in the place of each number, id and path, and of each list of those.
 pub(super) fn kind_of(message: &str) -> String {
-    let (mut plain, mut rest) = (String::new(), message.trim());
+    let message = without_paths(message.trim());
+    let (mut plain, mut rest) = (String::new(), message.as_str());
     while let Some(first) = rest.chars().next() {
-        let is_path = first == '/' && (plain.is_empty() || plain.ends_with([' ', '"', '\'', '=', '(']));
-        let ends = |one: char| if is_path { " \"':,)".contains(one) } else { !one.is_ascii_alphanumeric() };
+        let end = rest.find(|one: char| !one.is_ascii_alphanumeric()).unwrap_or(rest.len());
         let word;
-        (word, rest) = rest.split_at(rest.find(ends).unwrap_or(rest.len()).max(first.len_utf8()));
+        (word, rest) = rest.split_at(end.max(first.len_utf8()));
         let is_hex = word.trim_start_matches("0x").bytes().all(|byte| byte.is_ascii_hexdigit());
         let has_digit = word.bytes().any(|byte| byte.is_ascii_digit());
-        if is_path || has_digit && (is_hex || word.len() > LONGEST_NAME) {
+        if has_digit && (is_hex || word.len() > LONGEST_NAME) {
             plain.push('#');
         } else {
             plain.extend(word.chars().map(|one| if one.is_ascii_digit() { '#' } else { one }));

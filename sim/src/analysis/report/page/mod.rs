@@ -20,6 +20,7 @@ use super::notes::notes_on;
 use super::story::Story;
 use crate::analysis::run::AnyWorld;
 use crate::trace::{Contradiction, List, Slice};
+use sim_engine::base::private_paths::{from_project, hide};
 use sim_engine::base::{NodeId, quoted};
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::checkers;
@@ -179,15 +180,17 @@ fn page_of(
     page_with(&serde_json::to_string(&data).unwrap_or_default())
 }
 
-/// `cd FOLDER && ` for the current folder. The commands on a page have paths that are relative to it, and the reader of
-/// the page is elsewhere. Empty if the folder is unknown.
+/// `cd FOLDER && `, which leads from the root of the checkout to the current folder. The commands on a page have paths
+/// that are relative to that. Empty if the two are the same.
 pub(crate) fn change_of_folder() -> String {
-    std::env::current_dir().map_or(String::new(), |folder| format!("cd {} && ", quoted(&folder.to_string_lossy())))
+    let folder = from_project(&std::env::current_dir().unwrap_or_default());
+    let has_way = folder.is_relative() && !folder.as_os_str().is_empty();
+    if has_way { format!("cd {} && ", quoted(&folder.to_string_lossy())) } else { String::new() }
 }
 
 /// Puts JSON into the template. `<` only occurs in strings, and would otherwise let a text end the script that it is in.
 fn page_with(json: &str) -> String {
-    TEMPLATE.replacen(PLACE, &json.replace('<', "\\u003c"), 1)
+    TEMPLATE.replacen(PLACE, &hide(json).replace('<', "\\u003c"), 1)
 }
 
 /// The data of the run in a page, without other runs that the page shows beside it. `None` if the text is no such page,

@@ -10,7 +10,7 @@ use crate::analysis::coverage::states;
 use crate::analysis::run::RunReport;
 use crate::command_line::fuzz::report::Reporter;
 use crate::command_line::fuzz::running::{Fuzzer, Take};
-use crate::command_line::fuzz::tally::Tally;
+use crate::command_line::fuzz::tally::{Keep, Tally};
 use crate::support::Threads;
 use sim_engine::base::Interest;
 use sim_engine::model::findings::Code;
@@ -56,10 +56,12 @@ impl Fuzzer<'_> {
         let confirmed = Mutex::new(tally.groups().iter().map(|group| group.failure.signature.clone()).collect());
         let runner = &Runner { reporter: &self.reporter, interest: Interest::default(), confirmed };
         let (seeds, must_stop) = (tally.next_seed()..end, || runner.reporter.interrupts() >= 2);
+        // A checkpoint must not mix the runs of two versions of a file.
+        let has_checkpoints = tally.keep != Keep::Failures;
         let take = |run: Result<Run, PlanError>| {
             let Run { report, states, is_unfinished, requests, costs } = run.map_err(|problem| problem.to_string())?;
             // A campaign that is resumed runs this seed again.
-            if is_unfinished && must_stop() {
+            if is_unfinished && must_stop() || has_checkpoints && !self.reporter.changed_files().is_empty() {
                 return Ok(false);
             }
             tally.costs.add(costs);

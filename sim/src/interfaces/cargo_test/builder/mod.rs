@@ -7,7 +7,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, Location};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
@@ -93,6 +93,7 @@ pub struct Test {
     after: Vec<AfterRun>,
     timeout: Duration,
     within: Duration,
+    date: Option<SystemTime>,
     options: Options,
     /// `None` unless the hosts state facts of Raft.
     raft_patterns: Option<Patterns>,
@@ -113,6 +114,7 @@ impl Test {
             after: Vec::new(),
             timeout: Duration::from_millis(200),
             within: Duration::from_secs(300),
+            date: None,
             options: Options::new(),
             raft_patterns: None,
             without: Vec::new(),
@@ -349,6 +351,11 @@ impl Test {
         Self { within, ..self }
     }
 
+    /// Sets the date at which runs begin, as [`Scenario::with_date`] describes.
+    pub fn date(self, date: SystemTime) -> Self {
+        Self { date: Some(date), ..self }
+    }
+
     /// Opts out of these checkers, fault classes and stages, as [`Scenario::without`] describes.
     pub fn without(mut self, names: &[&str]) -> Self {
         self.without.extend(names.iter().map(|name| (*name).to_owned()));
@@ -438,7 +445,8 @@ impl Test {
         let systems = System::of_one_scenario(tests.iter().map(|test| test.layout(name)).collect());
         let mut scenarios = Vec::from_iter(systems.into_iter().map(|system| self.scenario_of(name, system)));
         let largest = scenarios.pop().expect("there is a size");
-        if scenarios.is_empty() { largest } else { largest.or(&scenarios) }
+        let scenario = if scenarios.is_empty() { largest } else { largest.or(&scenarios) };
+        self.date.into_iter().fold(scenario, Scenario::with_date)
     }
 
     /// This test with only the first `size` hosts of the role `name`.

@@ -50,7 +50,7 @@ enum Part {
 }
 
 /// The plans of a test. It draws only as many as a tape needs.
-pub(super) struct Today<'a> {
+pub(crate) struct Today<'a> {
     /// Never empty.
     drawn: Vec<AnyPlan>,
     rest: Box<dyn Iterator<Item = AnyPlan> + 'a>,
@@ -62,7 +62,7 @@ pub(super) struct Today<'a> {
 
 impl<'a> Today<'a> {
     /// `None` if there is no plan.
-    pub(super) fn new(plans: Box<dyn Iterator<Item = AnyPlan> + 'a>) -> Option<Self> {
+    pub(crate) fn new(plans: Box<dyn Iterator<Item = AnyPlan> + 'a>) -> Option<Self> {
         let mut today = Self { drawn: Vec::new(), rest: plans, parts: Vec::new(), targets: Vec::new() };
         today.draw().map(|()| today)
     }
@@ -125,7 +125,7 @@ impl<'a> Today<'a> {
         self.drawn.get(place)
     }
 
-    pub(super) fn first(&self) -> &AnyPlan {
+    pub(crate) fn first(&self) -> &AnyPlan {
         &self.drawn[0]
     }
 
@@ -146,11 +146,12 @@ impl<'a> Today<'a> {
     }
 
     /// Removes from a run what the test does not have. An error names something that the run cannot do without.
-    pub(super) fn fit(&mut self, plan: &mut AnyPlan, decisions: &mut Decisions) -> Result<(), String> {
+    pub(crate) fn fit(&mut self, plan: &mut AnyPlan, decisions: &mut Decisions) -> Result<(), String> {
         self.fit_cluster(plan, decisions);
         self.fit_decisions(plan, decisions)?;
         self.fit_faults(plan);
         self.fit_times(plan);
+        plan.date_s = self.first().date_s;
         plan.operations.retain(|timed| self.has(Part::Operation(class_of(&timed.operation))));
         if decisions.otherwise != Otherwise::Nothing {
             match (self.limit(Part::Clients, client_count(plan.clients)), &mut plan.clients) {

@@ -11,7 +11,7 @@ use crate::stored::tape::{AnyTape, Evidence, Origin, RememberedTape, Seed};
 use crate::support::outputs::{Obstacle, Reason, choose, head_of, replace};
 use sim_engine::base::caller::{Caller, ExitAction};
 use sim_engine::base::{Environment, file_name, short_hash};
-use sim_engine::model::findings::{Failure, checker_in, for_any_checkout};
+use sim_engine::model::findings::{Failure, checker_in};
 use sim_engine::model::plan::Engine;
 
 /// What a tape expects if its run hangs or ends the process. Such a run has no failure.
@@ -86,7 +86,7 @@ impl<'a> Memory<'a> {
 }
 
 fn as_stored(scenario: &str, tape: &AnyTape, expects: &str) -> AnyTape {
-    AnyTape { scenario: scenario.to_owned(), expects: for_any_checkout(expects), ..tape.clone() }
+    AnyTape { scenario: scenario.to_owned(), expects: expects.to_owned(), ..tape.clone() }
 }
 
 fn origin_of(seed: u64, whole: &AnyTape) -> Origin {

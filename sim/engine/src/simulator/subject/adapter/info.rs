@@ -3,6 +3,7 @@
 use std::any::{Any, type_name};
 use std::fmt::{self, Debug};
 use std::panic::AssertUnwindSafe;
+use std::path::Path;
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -15,7 +16,7 @@ use crate::histories::workload::Rules;
 use crate::model::findings::Failure;
 use crate::model::plan::{Clients, ProcessRole, Wording};
 use crate::simulator::subject::{
-    AnyPatterns, Deployment, Disk, Layout, Options, Platform, Subject, TapePaths, has_values,
+    AnyPatterns, Deployment, Disk, Layout, Options, Platform, RealFiles, Subject, TapePaths, Updated, has_values,
 };
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
@@ -65,6 +66,7 @@ pub struct SubjectInfo {
     deployment: fn(&dyn Any) -> Option<Deployment>,
     prepare: fn(&AnySettings) -> Result<(), Failure>,
     locate: fn(&mut AnySettings, TapePaths<'_>) -> Result<(), String>,
+    update: fn(&AnySettings) -> Result<Option<Updated<AnySettings>>, String>,
 }
 
 type UseAdapter<'a> = &'a mut dyn FnMut(&mut dyn AnyAdapter);
@@ -142,6 +144,17 @@ impl SubjectInfo {
                         Ok(())
                     },
                     None => |_, _| Ok(()),
+                },
+                update: match S::MACHINE {
+                    Some(_) => |settings| {
+                        let updated = S::MACHINE.map_or(Ok(None), |machine| (machine.update)(settings.get()))?;
+                        let erased = |own| AnySettings::new(&settings.subject, own);
+                        Ok(updated.map(|Updated { settings, plans }| Updated {
+                            settings: erased(settings),
+                            plans: plans.iter().map(|plan| plan.with_settings(erased(plan.settings.clone()))).collect(),
+                        }))
+                    },
+                    None => |_| Ok(None),
                 },
             }
         }
@@ -255,11 +268,29 @@ impl AnySettings {
         (self.subject.locate)(self, paths)
     }
 
+    /// `None` unless these are the settings of a tape whose cluster file has changed.
+    pub fn updated(&self) -> Result<Option<Updated<Self>>, String> {
+        (self.subject.update)(self)
+    }
+
+    /// `None` unless the nodes are machines.
+    pub fn real_files(&self) -> Option<&Arc<dyn RealFiles>> {
+        self.deployment.as_ref()?.real_files.as_ref()
+    }
+
+    /// `None` unless the nodes are machines. Early tapes do not name their file.
+    pub fn cluster_file(&self) -> Option<&Path> {
+        self.deployment.as_ref()?.file.as_deref()
+    }
+
+    fn name_of_cluster_file(&self) -> Option<&str> {
+        self.cluster_file()?.file_name()?.to_str()
+    }
+
     /// What runs, for the title of a report.
     pub fn title(&self, scenario: &str) -> String {
         let name = self.subject.name;
-        match self.deployment.as_ref().and_then(|deployment| deployment.file.as_ref()).zip(scenario.strip_prefix(name))
-        {
+        match self.name_of_cluster_file().zip(scenario.strip_prefix(name)) {
             Some((file, options)) => format!("{file}{options}"),
             None => format!("{name} in the scenario {scenario}"),
         }
@@ -267,8 +298,7 @@ impl AnySettings {
 
     /// `scenario` as in the folder of a run. All cluster files have one scenario, so the file's name replaces that.
     pub fn folder_label(&self, scenario: &str) -> String {
-        let file = self.deployment.as_ref().and_then(|deployment| deployment.file.as_ref());
-        match file.zip(scenario.strip_prefix(self.subject.name)) {
+        match self.name_of_cluster_file().zip(scenario.strip_prefix(self.subject.name)) {
             Some((file, options)) => file.strip_suffix(".toml").unwrap_or(file).to_owned() + options,
             None => scenario.to_owned(),
         }

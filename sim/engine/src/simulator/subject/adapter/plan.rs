@@ -71,6 +71,10 @@ impl AnyPlan {
             );
             return Err(PlanError { field: "nodes", problem });
         }
+        if self.date_s.is_some() && self.subject().platform.has_kernel {
+            let problem = "real servers take their date from the key `date` of their cluster file".to_owned();
+            return Err(PlanError { field: "date_s", problem });
+        }
         let roles = self.settings.roles();
         if let Some(role) = self.faults().filter_map(|fault| fault.role).find(|role| usize::from(*role) >= roles.len())
         {

@@ -44,6 +44,12 @@ impl History {
         (self.recorder.entries().filter(has_result).count() + calls) as u64
     }
 
+    /// The number of keys that have an answer. The requests for the subject's own model count as one more.
+    #[doc(hidden)]
+    pub fn key_count(&self) -> u64 {
+        self.at_answers.len() as u64 + u64::from(self.recorder.count(Interface::Model) > 0)
+    }
+
     /// How often clients have sent a request again.
     pub(crate) fn repeats(&self) -> u64 {
         self.repeats

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use sim_system::{Machine, has_tried_real_machine, take_paths, take_refused};
 
 use crate::base::hermetic::{
-    IS_UNREAL, MISSED_FILE, Stream, describe, describe_missed, machine_of_simulator, on_new_thread,
+    IS_UNREAL, MISSED_FILE, Stream, describe, describe_missed, machine_of_simulator, on_new_thread, show_date,
 };
 use crate::base::logs::OutsideNodes;
 use crate::base::panics::{print_backtrace, without_task_ids};
@@ -44,13 +44,13 @@ pub(crate) struct Machines {
 }
 
 impl Machines {
-    pub(crate) fn new(seed: u64, nodes: u8) -> Self {
+    pub(crate) fn new(seed: u64, nodes: u8, date_s: Option<u64>) -> Self {
         let of_nodes = if IS_HERMETIC { vec![Machine::new(seed, [0; 3], 0); nodes.into()] } else { Vec::new() };
         Self {
             seed,
             pulse: Pulse::unwatched(),
             of_nodes,
-            of_simulator: machine_of_simulator(seed, 0),
+            of_simulator: machine_of_simulator(seed, 0).with_date(date_s),
             salt: 0,
             has_drawn: false,
             is_unreal: false,
@@ -95,6 +95,7 @@ impl Simulator {
     /// the subject.
     pub fn enter(&mut self) -> Scope {
         let mut scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
+        show_date(self.cluster.plan.date_s);
         self.machines.pulse = scope.pulse;
         let names = Some(self.cluster.plan.settings.names()).filter(|names| !names.all().is_empty());
         scope.names = names.map(|names| names.enter());
@@ -141,7 +142,8 @@ impl Simulator {
             let Machines { seed, salt, .. } = self.machines;
             // Each start of each node gets its own entropy: the node is in the high 32 bits, its incarnation below.
             let start = u64::from(node.0) << 32 | u64::from(self.hosts[node].incarnation);
-            self.machines.of_nodes[node.index()] = Machine::new(seed, [Stream::Node as u64, start, salt], local_ns);
+            let machine = Machine::new(seed, [Stream::Node as u64, start, salt], local_ns);
+            self.machines.of_nodes[node.index()] = machine.with_date(self.cluster.plan.date_s);
         }
         self.enter_node(node, local_ns);
         confine(&self.cluster.subject);
@@ -198,7 +200,8 @@ impl Simulator {
     pub(crate) fn enter_client(&self, client: u16, choice: &Choice) {
         if IS_HERMETIC {
             let stream = [Stream::Command as u64, client.into(), choice.position()];
-            Machine::install(Some(Machine::new(self.machines.seed, stream, self.cluster.now_ns)));
+            let machine = Machine::new(self.machines.seed, stream, self.cluster.now_ns);
+            Machine::install(Some(machine.with_date(self.cluster.plan.date_s)));
         }
     }
 
@@ -304,12 +307,13 @@ pub(crate) fn drop_copies(adapter: &mut dyn AnyAdapter) {
 /// Starts a node outside of any run, to see whether it accepts `settings`. Returns `Ok(true)` if it does and [names a
 /// size](AnyNode::names_sizes). If the node panics or tries to use the real machine, the result is `Ok(false)`, since
 /// the run itself reports that.
-pub fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64) -> Result<bool, String> {
+pub fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64, date_s: Option<u64>) -> Result<bool, String> {
     let mut setup = Some(setup);
     let mut result = Ok(false);
     on_new_thread(seed, &mut || {
         let Some(setup) = setup.take() else { return };
         let scope = Scope::of_run(settings.subject.name, seed, 0);
+        show_date(date_s);
         let node = setup.node;
         let _names = settings.names().enter();
         settings.with_adapter(1, |adapter| {
