@@ -12,6 +12,7 @@ mod compatibility;
 mod known_failures;
 mod log_forms;
 mod long_campaigns;
+mod lost_logs;
 mod narrowing;
 mod outputs;
 mod pages;

@@ -128,6 +128,35 @@ fn the_rest_of_the_plan_does_not_hide_a_server_that_stays_behind() {
     assert!(detail.contains("n1 stays at index 1") && detail.contains("times like n1: tries again"), "{detail}");
 }
 
+/// Each server starts in term 3 only once, and then in term 2.
+#[test]
+fn a_server_keeps_what_it_has_loaded_unless_its_page_cache_is_lost() {
+    const MS: u64 = 1_000_000;
+    if !sim_exec::is_available() {
+        return;
+    }
+    let script = "[ -e {data}/ran ] && term=2 || term=3; mkdir -p {data}/ran; sync; \
+                  echo \"newRaft {id} [peers: [], term: $term, commit: 0, applied: 0, lastindex: 0, lastterm: 0]\"";
+    let failure = |script: &str, effect| {
+        let steps = vec![Step::at(100 * MS, Fault::new(HostSet::all(2), effect, 20 * MS))];
+        let text = format!(
+            "nodes = 2\ntimeout = '100ms'\nraft = 'etcd'\ncommand = '''sh -c '{script}; sleep 999' '''\n\
+             faults = {{ classes = [], runs = 'light', warm_up = '0s', duration = '200ms', recovery = '2s' }}"
+        );
+        let file = folder().join("starts.toml");
+        fs::create_dir_all(folder()).and_then(|()| fs::write(&file, text)).expect("the folder is writable");
+        let plan = sim_exec::scenario(file).expect("the file is valid").plan(1);
+        let mut world = World::<Server>::recording(Plan { bursts: Vec::new(), steps, ..plan }, 1).expect("a plan");
+        finish(&mut world);
+        world.failure().map(|failure| failure.checker.clone())
+    };
+    assert_eq!(failure(script, Effect::Kill).as_deref(), Some("monotonic_term"));
+    assert_eq!(failure(script, Effect::Crash), None);
+    let complains = "echo \"tocommit(9) is out of range\"";
+    assert_eq!(failure(complains, Effect::Kill).as_deref(), Some("promises"));
+    assert_eq!(failure(&format!("{complains}; exit 2"), Effect::Kill).as_deref(), Some("crash"));
+}
+
 #[test]
 fn a_wrong_key_is_named() {
     for (keys, part) in [

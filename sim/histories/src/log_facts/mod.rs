@@ -135,8 +135,16 @@ impl FactReader for LogFacts {
         self.checker.damage_disk(node.index());
     }
 
+    fn lose_power(&mut self, node: NodeId) {
+        self.checker.lose_power(node.index());
+    }
+
     fn end_run(&mut self) {
         self.checker.finish();
+    }
+
+    fn check_starts(&mut self) {
+        self.checker.check_starts();
     }
 
     fn take_contradictions(&mut self) -> Vec<Contradiction> {

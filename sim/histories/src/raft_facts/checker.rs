@@ -16,6 +16,7 @@ use super::reader::Patterns;
 use super::restriction::Restriction;
 use super::results::{Doubt, Results};
 use super::sequence::{Reading, Sequence, Unreadable, Win};
+use super::starts::Starts;
 use sim_engine::base::{Role, visible};
 use sim_engine::simulator::trace::fact_counts::Lines;
 use sim_engine::simulator::trace::quotes::Quote;
@@ -44,6 +45,7 @@ pub struct Checker {
     /// The sources whose disks a fault has damaged.
     damaged: Vec<usize>,
     groups: BTreeMap<Option<String>, Group>,
+    starts: Starts,
     /// How often each source has been interrupted.
     interruptions: Vec<u64>,
     pub results: Results,
@@ -52,12 +54,13 @@ pub struct Checker {
 impl Checker {
     /// `lines` says what is known of the lines that it gets.
     pub fn new(patterns: &Patterns, lines: Lines) -> Self {
-        let (damaged, groups, interruptions, results) = Default::default();
+        let (damaged, groups, starts, interruptions, results) = Default::default();
         Self {
             reading: Reading::new(patterns, lines >= Lines::InOrder),
             lines,
             damaged,
             groups,
+            starts,
             interruptions,
             results,
         }
@@ -70,6 +73,11 @@ impl Checker {
             let servers = sequences.keys().filter(|(own, _)| *own == source).filter_map(|(_, server)| *server);
             servers.for_each(|server| elections.forget_votes(server));
         }
+    }
+
+    /// Called when the host `source` loses its power.
+    pub(crate) fn lose_power(&mut self, source: usize) {
+        self.starts.lose_power(source);
     }
 
     /// Called when the process of `source` ends, or one of its lines cannot be read. Later lines take nothing from
@@ -100,6 +108,10 @@ impl Checker {
             self.skip(quote, why);
             return false;
         }
+        if matches!(fact.kind, Kind::Loaded | Kind::LostLog) {
+            self.starts.take(fact, quote);
+            return false;
+        }
         let (speaker, results) = (&quote.speaker, &mut self.results);
         let group = self.groups.entry(fact.group.clone()).or_default();
         let sequence = group.sequences.entry((speaker.source, speaker.server)).or_default();
@@ -116,6 +128,10 @@ impl Checker {
             None => Win::Certain,
         };
         counts::count(&mut results.counts, fact, speaker);
+        sequence.loading = match fact.kind {
+            Kind::Started | Kind::Wiped => self.starts.take(fact, quote),
+            _ => sequence.loading.filter(|loading| self.starts.load(*loading, fact, quote)),
+        };
         if let (Kind::Leads, Some(term)) = (fact.kind, fact.term) {
             group.claim(term, quote, results);
             return false;
@@ -164,6 +180,11 @@ impl Checker {
             group.completeness.finish(&mut self.results);
             group.ordered.finish(self.lines, &self.interruptions, &mut self.results);
         }
+    }
+
+    /// Called after the last line. Finds the servers that have lost a term or entries.
+    pub fn check_starts(&mut self) {
+        self.starts.check(self.reading.has_all_lines, &self.damaged, &mut self.results);
     }
 }
 

@@ -51,6 +51,10 @@ pub enum Kind {
     Follows,
     /// A reply has raised the server's term. Up to version 3.2, etcd then names its sender as the leader.
     HearsReply,
+    /// A library has loaded its state. The index is its commit index.
+    Loaded,
+    /// A library says that entries are missing which were acknowledged or committed.
+    LostLog,
     // The rest are remains of facts. They are only counted.
     /// A crash or a logger may have cut its line, or joined it with another. The text says what is wrong.
     Cut(&'static str),
@@ -107,6 +111,8 @@ pub(super) const OF_LIBRARIES: &[Form] = &[
     Form { name: "leads", kind: Kind::Leads, needed: &[], optional: &[] },
     Form { name: "follows", kind: Kind::Follows, needed: &[Leader], optional: &[] },
     Form { name: "hears", kind: Kind::HearsReply, needed: &[Term, Leader], optional: &[] },
+    Form { name: "loaded", kind: Kind::Loaded, needed: &[], optional: &[Term, Index, LastIndex] },
+    Form { name: "lost", kind: Kind::LostLog, needed: &[], optional: &[] },
 ];
 
 impl Kind {
@@ -114,7 +120,7 @@ impl Kind {
     pub(crate) fn is_fact(self) -> bool {
         let completes = matches!(self, Self::Term | Self::Group | Self::Server | Self::Cluster | Self::NewCluster);
         let is_hint = matches!(self, Self::Asks | Self::Leads | Self::Follows | Self::HearsReply);
-        !completes && !is_hint && self.cut().is_none()
+        !completes && !is_hint && !matches!(self, Self::Loaded | Self::LostLog) && self.cut().is_none()
     }
 
     /// Why the line cannot be read, if it may be cut.

@@ -21,6 +21,18 @@ const ETCD: Table = &[
     ),
     ("committed", r"newRaft (?<server>\w+) \[peers: \[[\w,]*\], term: (?<in_term>\d+), commit: (?<index>\d+), applied"),
     (
+        "loaded",
+        r"newRaft (?<server>\w+) \[peers: \[[\w,]*\], term: (?<term>\d+), commit: (?<index>\d+), applied(?:: \d+, lastindex: (?<last_index>\d+), lastterm)?",
+    ),
+    // The library panics with these.
+    ("lost", r"tocommit\(\d+\) is out of range"),
+    ("lost", r"\d\)\]\. Was the raft log corrupted"),
+    ("lost", r"state\.commit \d+ is out of range"),
+    ("lost", r"after\(\d+\) is out of range \[committed"),
+    ("lost", r"entry \d+ conflict with committed entry"),
+    ("lost", r"missing log entry \[last: \d"),
+    ("lost", r"entries\[\d+:\d+\) is unavailable from storage"),
+    (
         "names",
         r"raft\.node: (?<server>\w+) (?:elected leader|changed leader from \w+ to) (?<leader>\w+) at term (?<term>\d+)",
     ),
@@ -41,6 +53,8 @@ const ID: (&str, &str) = ("ID ", r"(?:(?:\b|\\[nt])(?<server>[0-9a-f]+) )?");
 const TIKV: Table = &[
     ("leader", r#"became leader at term (?<term>\d+)"\](?: \[\w+=\w+\])*? \[region_id=(?<group>\d+)\]"#),
     ("leader", r#"became leader at term \d+"(?<group>)\]"#),
+    ("lost", r"\d doesn't exist, may lose data"),
+    ("lost", r"unexpected raft log index: last_index \d"),
 ];
 
 /// The crate `raft` is a port of etcd's Raft. It has kept these messages, and puts ids into fields.
@@ -56,6 +70,15 @@ const RAFT: Table = &[
     ),
     ("asks", "broadcasting vote request"),
     ("committed", r#"newRaft && [^ \w] ?termIS(?<in_term>\d+) && \bcommitIS(?<index>\d+)"#),
+    ("loaded", r"newRaft && [^ \w] ?termIS(?<term>\d+) && \bcommitIS(?<index>\d+) && last.indexIS(?<last_index>\d+)"),
+    ("loaded", r"newRaft && [^ \w] ?termIS(?<term>\d+) && \bcommitIS(?<index>\d+)"),
+    ("lost", r"to_commit \d+ is out of range"),
+    ("lost", r"hs\.commit \d+ is out of range"),
+    ("lost", r"after \d+ is out of range \[committed"),
+    ("lost", r"entry \d+ conflict with committed entry"),
+    ("lost", r"raft logs should be continuous, last index: \d"),
+    ("lost", r"entries\[\d+:\d+\] is unavailable from storage"),
+    ("lost", r"last committed entry at \d+ is missing"),
     ("group", r"region_idIS(?<group>\d+)"),
     ("server", r"raft_idIS(?<server>\d+)"),
 ];
@@ -79,6 +102,12 @@ const HASHICORP: Table = &[
     ("follower", "entering [fF]ollower state"),
     ("follows", r#"entering follower state && leader-address(?:=|\\?": ?\\?")(?<leader>[\w.:\[\]-]+)"#),
     ("handover", "starting leadership transfer"),
+    // A start logs only the index of its configuration. A server that has had one never loses all of them.
+    ("loaded", r#"[iI]nitial configuration && \bindexIS(?<last_index>0)\W && (?:serversIS\\?"?|\): )\[\]"#),
+    ("loaded", r"[iI]nitial configuration && \bindexIS(?<index>[1-9]\d*)"),
+    // In other lines, `log not found` is normal: a follower lags, or the leader has compacted its log.
+    ("lost", "panic: log not found"),
+    ("lost", r"failed to get last log at index \d+: log not found"),
     ("server", "(?<server>server-[0-9a-f-]{36}): "),
     ("server", r"Node at (?<server>[^0\[ ]\S*|\[[^:]\S*) \["),
 ];

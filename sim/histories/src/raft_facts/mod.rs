@@ -12,6 +12,7 @@
 //! |---|---|
 //! | nothing | `elections.rs`, `entries.rs`, `completeness.rs`, `restriction.rs` |
 //! | each server's are in order | `promises.rs`, `members.rs`, `following.rs`; `ordered.rs` calls them |
+//! | the same, or else a loss may be undecided | `starts.rs` |
 //! | none is missing | `quorums.rs`, `commit_rule.rs` |
 
 // Only `check`, tests of services and real servers have patterns.
@@ -41,6 +42,7 @@ mod restriction;
 mod results;
 mod search;
 mod sequence;
+mod starts;
 #[cfg(all(test, feature = "check"))]
 mod tests;
 #[cfg(all(test, feature = "check"))]

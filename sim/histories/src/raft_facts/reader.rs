@@ -120,10 +120,17 @@ impl Reader {
         let (mut found, mut kinds) = (Vec::new(), Vec::new());
         for Compiled { form, search, .. } in &self.patterns.all {
             if is_wanted(form.kind) && !kinds.contains(&form.kind) {
-                let matches = search(line, is_cut);
+                let mut matches = search(line, is_cut);
+                matches.retain(|(_, fact)| is_worth_keeping(form.kind, fact));
                 kinds.extend(matches.first().map(|_| form.kind));
                 // A line may say the same twice, and its cluster comes before its other facts.
-                let place = if matches!(form.kind, Kind::Cluster | Kind::NewCluster) { 0 } else { found.len() };
+                let has_index = |(_, fact): &Found| fact.as_ref().is_ok_and(|fact| fact.index.is_some());
+                let place = match form.kind {
+                    Kind::Cluster | Kind::NewCluster => 0,
+                    // A start comes before the indexes that it has loaded.
+                    Kind::Started => found.iter().position(has_index).unwrap_or(found.len()),
+                    _ => found.len(),
+                };
                 found.splice(place..place, matches);
             }
         }
@@ -141,8 +148,17 @@ impl Reader {
                 Ok(None) if !headings.is_empty() => self.patterns.context(kind, headings, false, false),
                 own => own,
             });
-        let mut read = |fact: Result<Fact, String>| self.add_context(fact?, [&server, &group], is_cut);
-        found.into_iter().map(|(start, fact)| (start, read(fact))).collect()
+        let complete = |(start, fact): Found| {
+            let Ok(fact) = fact else { return Some((start, fact)) };
+            let kind = fact.kind;
+            let mut fact = self.add_context(fact, [&server, &group], is_cut);
+            // A panic counts even without the fields of its logger.
+            if kind == Kind::LostLog && !fact.as_ref().is_ok_and(|fact| fact.kind == kind) {
+                fact = Ok(Fact::new(kind));
+            }
+            is_worth_keeping(kind, &fact).then_some((start, fact))
+        };
+        found.into_iter().filter_map(complete).collect()
     }
 
     fn add_context(
@@ -179,6 +195,11 @@ impl Reader {
         }
         Ok(fact)
     }
+}
+
+/// What a library has loaded is dropped if it cannot be read. Its line has another fact, which counts as unreadable.
+fn is_worth_keeping(kind: Kind, fact: &Result<Fact, String>) -> bool {
+    kind != Kind::Loaded || fact.as_ref().is_ok_and(|fact| fact.kind == kind)
 }
 
 fn unreadable(why: &'static str, may_be_cut: bool) -> Result<Fact, String> {

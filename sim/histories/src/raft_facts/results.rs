@@ -22,6 +22,12 @@ pub enum Doubt {
     GuessedId,
     /// One win is in two sources, in two forms.
     LoggedTwice,
+    /// The server has lost its disk on purpose, and no line says so.
+    Wipe,
+    /// The two lines are not in their order. The contradiction is undecided.
+    OrderOfLines,
+    /// The two lines are in two sources, and the second may be the older one. The contradiction is undecided.
+    OrderOfFiles,
 }
 
 #[derive(Clone, Debug)]

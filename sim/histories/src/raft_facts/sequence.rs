@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::fact::{Fact, Kind};
 use super::reader::Patterns;
+use super::starts::Loading;
 use sim_engine::base::Role;
 use sim_engine::simulator::trace::quotes::Quote;
 
@@ -12,7 +13,7 @@ use sim_engine::simulator::trace::quotes::Quote;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Reading {
     /// True if no line is missing. Only then may a fact take its term from an earlier line.
-    has_all_lines: bool,
+    pub(super) has_all_lines: bool,
     /// True if patterns find the current term, and requests for votes.
     has_terms: bool,
     has_requests: bool,
@@ -64,6 +65,8 @@ pub(super) struct Sequence {
     term: Option<u64>,
     request: Option<Request>,
     highest_term: u64,
+    /// Its start, until it states more than what it has loaded.
+    pub(super) loading: Option<Loading>,
     /// The term and the sender of the last [reply that has raised its term](Kind::HearsReply).
     reply: (Option<u64>, Option<String>),
     /// Its [unproven](Win::Unproven) wins by term. They count at the end.
@@ -87,7 +90,8 @@ impl Sequence {
         {
             (self.term, self.request) = (None, None);
         }
-        if !reading.has_all_lines {
+        // A much lower term at a start is a finding of its own.
+        if !reading.has_all_lines && fact.kind != Kind::Started {
             self.check_whole_term(fact)?;
         }
         if matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) && fact.term.is_none() {

@@ -14,7 +14,7 @@ fn check(patterns: &Patterns, is_in_order: bool, lines: &[&str]) -> (String, Fac
     check_with(patterns, if is_in_order { Lines::InOrder } else { Lines::Any }, lines)
 }
 
-/// The lines `1 crashes` and `1 is damaged` stand for faults.
+/// The lines `1 crashes`, `1 loses power` and `1 is damaged` stand for faults.
 pub(super) fn check_with(patterns: &Patterns, known: Lines, lines: &[&str]) -> (String, FactCounts) {
     let (mut checker, mut readers) = (Checker::new(patterns, known), vec![Reader::new(patterns); 9]);
     let mut all_names = vec![Vec::new(); 9];
@@ -23,6 +23,7 @@ pub(super) fn check_with(patterns: &Patterns, known: Lines, lines: &[&str]) -> (
         match &line[2..] {
             "crashes" => checker.interrupt(source),
             "is damaged" => checker.damage_disk(source),
+            "loses power" => checker.lose_power(source),
             _ => {}
         }
         for (fact, text) in readers[source].read(&line[2..], false) {
@@ -38,6 +39,7 @@ pub(super) fn check_with(patterns: &Patterns, known: Lines, lines: &[&str]) -> (
         }
     }
     checker.finish();
+    checker.check_starts();
     (checker.results.contradictions.first().map_or(String::new(), |it| it.finding.text()), checker.results.counts)
 }
 

@@ -32,6 +32,7 @@ fn each_rule_fails_once_enough_is_known_of_the_lines() {
         (InOrder, "1 voted term=7 for=b; 1 crashes; 1 follower term=0; 1 voted term=2 for=b", "restarts in term 2"),
         (InOrder, "1 acknowledged index=0 in_term=7; 1 started term=6", "restarts in term 6"),
         (InOrder, "1 voted server=a term=7 for=a; 1 leader term=7; 1 started term=6", "restarts in term 6"),
+        (Any, "1 started term=7 last_index=5; 1 snapshot index=5; 1 started term=8 last_index=4", "had entry 5"),
         (InOrder, "1 voted term=7 for=b; 1 started term=7 vote=None", "without that vote"),
         (InOrder, "1 voted term=7 for=2; 1 started term=7 vote=0", "without that vote"),
         (InOrder, "1 acknowledged index=5 in_term=2; 1 started term=2 last_index=4", "ends at index 4"),
@@ -99,6 +100,11 @@ fn what_a_correct_server_may_print_passes() {
         "1 voted term=7 for=b; 1 wiped; 1 started term=0 vote=none; 1 voted term=7 for=c; 1 voted term=8 for=c",
         "1 voted term=7 for=b; 1 is damaged; 1 started term=0 vote=none; 1 voted term=7 for=c; 2 leader term=7",
         "1 is damaged; 1 acknowledged index=5 in_term=7; 1 started term=0 last_index=0",
+        "1 started term=7 last_index=5; 1 snapshot index=5; 1 is damaged; 1 started term=0 last_index=0",
+        // The first start has read from the page cache.
+        "1 started term=7; 1 loses power; 1 started term=6",
+        // It crashes while it replaces the entries from 4 on.
+        "1 started term=7 last_index=5; 1 committed index=5; 1 started term=7 last_index=3",
         // A later leader has removed what was not committed.
         "2 committed index=3 in_term=2; 1 acknowledged index=5 in_term=2; 1 started term=3 last_index=3",
         // The line of the vote was lost in a crash.

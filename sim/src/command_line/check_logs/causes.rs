@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use sim_engine::base::visible;
+use sim_engine::base::{Names, visible};
 use sim_engine::simulator::trace::quotes::Place;
-use sim_histories::raft_facts::Doubt;
 use sim_histories::raft_facts::logs::{Cluster, Statement, first_fall};
+use sim_histories::raft_facts::{Contradiction, Doubt};
 
 /// No input can rule these out.
 pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft groups or servers, or of a cluster that \
@@ -41,7 +41,27 @@ fn explained(doubt: Doubt) -> &'static str {
         Doubt::LoggedTwice => {
             "one win is logged in two forms; then leave out one of them. Otherwise two servers have the same id"
         }
+        Doubt::Wipe => {
+            "a disk that was emptied or restored on purpose. Then put the line `raft-fact: wiped :end` before that \
+             start, or find a line that tells of it with --pattern wiped=REGEX"
+        }
+        Doubt::OrderOfLines => "lines that are not in their order. If each server's are, add --all-lines",
+        Doubt::OrderOfFiles => "files that are not in their order. Join them, the older one first, and add --all-lines",
     }
+}
+
+/// What decides a `contradiction` that holds only in one order of its lines. `None` if it holds in any.
+pub(super) fn unknown_order(Contradiction { finding, quotes, doubt }: &Contradiction) -> Option<String> {
+    let doubt = doubt.filter(|doubt| matches!(doubt, Doubt::OrderOfLines | Doubt::OrderOfFiles))?;
+    let _names = Names::new(quotes.iter().map(|quote| quote.speaker.shown()).collect()).enter();
+    let [one, other] = quotes.each_ref().map(|quote| quote.shown_place());
+    Some(format!(
+        "{} ({one} and {other}). That breaks {}, unless the cause is {}. Another possible cause is {}",
+        finding.text(),
+        finding.checker(),
+        explained(doubt),
+        explained(Doubt::Wipe)
+    ))
 }
 
 fn other_ids([one, other]: [&Statement; 2]) -> Option<String> {

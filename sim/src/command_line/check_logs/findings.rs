@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::causes;
 use super::table::Focus;
 use sim_engine::simulator::trace::fact_counts::FactCounts;
 use sim_histories::raft_facts::logs::{Ambiguities, Cluster, InCluster, Order, Servers};
@@ -9,7 +10,7 @@ use sim_histories::raft_facts::{Checker, Contradiction};
 
 const ELECTION_SAFETY: &str = "election_safety";
 
-/// The first contradiction of each checker that an unknown form of lines may explain, with what decides it.
+/// The first contradiction of each checker that an unknown form or order of lines may explain, with what decides it.
 #[derive(Default)]
 pub(super) struct Undecided(pub(super) Vec<(&'static str, String)>);
 
@@ -53,6 +54,7 @@ impl Findings {
             }
         }
         checker.finish();
+        checker.check_starts();
         findings.take(&mut checker, without, &ambiguities);
         Self { counts: checker.results.counts, ..findings }
     }
@@ -63,9 +65,11 @@ impl Findings {
             if without.contains(&code.checker()) || self.seen.contains(&(code as usize, focus)) {
                 continue;
             }
-            if let Some((_, count)) = self.firsts.iter_mut().find(|(first, _)| first.finding.code() == code) {
+            let unknown_order = causes::unknown_order(&contradiction);
+            let known = self.firsts.iter_mut().find(|(first, _)| first.finding.code() == code);
+            if let Some((_, count)) = known.filter(|_| unknown_order.is_none()) {
                 *count += 1;
-            } else if let Some(text) = ambiguities.of(&contradiction) {
+            } else if let Some(text) = ambiguities.of(&contradiction).or(unknown_order) {
                 self.undecided.add(code.checker(), text);
                 continue;
             } else {

@@ -218,12 +218,13 @@ impl Report {
         };
         let mut text = format!("{} of {servers} from {files}{apart}:\n", counted(counts.facts, "fact"));
         let (unsure, rules): (Vec<_>, Vec<_>) = RULES.iter().partition(|rule| rule.may_lack_lines(counts));
-        for rule in &rules {
+        for rule in &RULES {
             let missing = rule.missing_lines(counts);
             let result = match (rule.evidence)(counts) {
-                _ if self.without.contains(&rule.checker) => "switched off".to_owned(),
                 _ if self.violations.iter().any(|violation| violation.checker == rule.checker) => "VIOLATED".to_owned(),
                 _ if self.undecided.has(rule.checker) => "UNDECIDED".to_owned(),
+                _ if rule.may_lack_lines(counts) => continue,
+                _ if self.without.contains(&rule.checker) => "switched off".to_owned(),
                 _ if !rule.is_active(counts) => "NOT CHECKED".to_owned(),
                 0 => format!("NOT TESTED: no {}", rule.unit),
                 count => {

@@ -85,7 +85,8 @@ impl Table {
         servers.dedup();
         let group = lines[0].fact.as_ref().map_or(&None, |fact| &fact.group);
         let (mut rows, mut seen, mut digests, mut left_out) = (Vec::new(), BTreeSet::new(), Vec::new(), 0);
-        for line in cluster.completed() {
+        // Such a line has the fact `committed` too.
+        for line in cluster.completed().filter(|line| !line.fact.as_ref().is_ok_and(|it| it.kind == Kind::Loaded)) {
             let marked = lines.into_iter().find(|it| line.is_quoted_by(&it.quote));
             let is_marked = marked.is_some();
             let Some(fact) = line.fact.as_ref().ok().filter(|it| is_marked || it.group == *group && focus.has(it))

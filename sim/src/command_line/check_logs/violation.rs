@@ -10,8 +10,8 @@ use crate::command_line::numbers::grouped;
 use sim_engine::base::Names;
 use sim_engine::model::findings::Code;
 use sim_engine::simulator::trace::quotes::Quote;
-use sim_histories::raft_facts::Contradiction;
 use sim_histories::raft_facts::logs::{Cluster, Statement};
+use sim_histories::raft_facts::{Contradiction, Doubt};
 
 #[derive(Serialize)]
 pub(super) struct Violation {
@@ -29,7 +29,7 @@ pub(super) struct Violation {
     /// The further tests or clusters that have one.
     other_clusters: Vec<String>,
     #[serde(skip)]
-    table: String,
+    table: Option<String>,
 }
 
 impl Violation {
@@ -57,7 +57,8 @@ impl Violation {
             causes: causes::of(*doubt, statements, cluster),
             count,
             other_clusters: Vec::new(),
-            table: Table::new(Focus::of(finding), statements, cluster).text(),
+            // The facts of other servers say nothing about what one has lost.
+            table: (*doubt != Some(Doubt::Wipe)).then(|| Table::new(Focus::of(finding), statements, cluster).text()),
         })
     }
 
@@ -72,7 +73,7 @@ impl Violation {
         let mut lines: Vec<String> = self.cluster.iter().map(|title| format!("In {title}:")).collect();
         lines.push(fitted(&format!("{checker}: {detail}")));
         lines.extend([one].into_iter().chain((one != other).then_some(other)).map(|line| format!("| {line}")));
-        lines.push(table.clone());
+        lines.extend(table.clone());
         lines.extend(self.causes.iter().map(|cause| fitted(&format!("Possible cause: {cause}."))));
         if self.count > 1 {
             let places = match self.other_clusters[..] {

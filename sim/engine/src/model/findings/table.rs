@@ -278,6 +278,9 @@ findings! {
         ReturnsToOldEntries { node: Host, index: Index, term: Term, entry_term: Term, last_term: Term }
             "{node} has counted towards the quorum for entry {index} of term {entry_term} in term {term}, but now its \
              log ends with an entry of term {last_term}",
+        RestartsWithoutCommitted { node: Host, last: Number, index: Index }
+            "{node} restarts with a log that ends at index {last}, but an earlier start had entry {index} as committed",
+        ReportsLostEntries { node: Host } "{node} reports that acknowledged or committed entries are lost",
         CandidacyNotDurable { node: Host, term: Term, last: Index, last_term: Term }
             "{node} asks for votes in term {term} with last entry {last} of term {last_term}, but has persisted \
              neither the new term nor that entry. After a crash, it could win the term with a shorter log",

@@ -47,6 +47,7 @@ impl Simulator {
             let _ = self.check_workload_so_far();
         }
         self.settle_last_reads();
+        self.check_starts();
     }
 
     /// Fails a slow run if its history so far is wrong. Returns the number of events after which to call this again.

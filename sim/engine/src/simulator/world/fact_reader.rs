@@ -19,8 +19,12 @@ pub trait FactReader: Send + Sync + UnwindSafe + RefUnwindSafe {
     fn end_process(&mut self, node: NodeId, trace: &mut Trace);
     /// Called when a fault damages the disk of `node`. From now on, it may break what it has promised.
     fn damage_disk(&mut self, node: NodeId);
+    /// Called when the host of `node` loses its page cache.
+    fn lose_power(&mut self, node: NodeId);
     /// Called when the run ends, possibly several times.
     fn end_run(&mut self);
+    /// Called at the end of a run that has not failed. Looks for servers that have lost a term or entries.
+    fn check_starts(&mut self);
     /// The broken rules that it has found since the last call.
     fn take_contradictions(&mut self) -> Vec<Contradiction>;
     fn counts(&self) -> &FactCounts;

@@ -55,7 +55,8 @@ fn counters(fact: &Fact) -> [Option<(Counter, u64)>; 2] {
         Kind::Role(Role::Leader) => [with(Counter::Wins, fact.term), campaign(true)],
         Kind::Role(_) | Kind::Voted | Kind::NamesLeader => [with(Counter::Term, fact.term), None],
         Kind::Appended => [with(Counter::Appended, fact.index), None],
-        Kind::Committed => [with(Counter::Committed, fact.index), None],
+        // A library logs its commit index only at a start, and need not have stored the latest one.
+        Kind::Committed if !fact.is_of_library => [with(Counter::Committed, fact.index), None],
         Kind::Applied => [with(Counter::Applied, fact.index), None],
         _ => [None, None],
     }
@@ -71,9 +72,19 @@ impl Order {
         let key = |counter| {
             (speaker.source, speaker.server.filter(|_| counter != Counter::Wins), counter, fact.group.clone())
         };
+        let new = || Steps { source: speaker.source_name(), ..Steps::default() };
+        let forgotten: &[Counter] = match fact.kind {
+            Kind::Started => &[Counter::Committed, Counter::Applied],
+            Kind::Wiped => &[Counter::Term, Counter::Campaign, Counter::Appended, Counter::StatedTerm],
+            _ => &[],
+        };
+        forgotten.iter().for_each(|counter| _ = self.latest.remove(&key(*counter)));
+        if fact.kind == Kind::Wiped {
+            // The line that tells of the wipe may come after the first role, whose step backwards it explains.
+            self.steps.entry(speaker.source).or_insert_with(new).of_one_server[0] += 1;
+        }
         for &(counter, value) in counters(fact).iter().flatten() {
             if let Some(before) = self.latest.insert(key(counter), value).filter(|before| *before != value) {
-                let new = || Steps { source: speaker.source_name(), ..Steps::default() };
                 let Steps { of_one_server, between_winners, .. } = self.steps.entry(speaker.source).or_insert_with(new);
                 let steps = if counter == Counter::Wins { between_winners } else { of_one_server };
                 steps[usize::from(value < before)] += 1;

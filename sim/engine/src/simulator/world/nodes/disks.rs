@@ -238,6 +238,7 @@ impl Simulator {
     /// Called when the power of `node` fails. Writes that an earlier process left in the page cache are lost, unless
     /// the node has written them again since.
     pub(crate) fn lose_cache(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+        self.excuse_unsynced_data(node);
         if self.cluster.subject.has_cache && adapter.disk(node).has_cached_writes() {
             let seed = self.cluster.subject.has_files.then(|| self.draw_damage(node, |choice| choice.below(u64::MAX)));
             adapter.disk_mut(node).lose_cached_writes(seed);

@@ -183,6 +183,13 @@ impl Simulator {
         }
     }
 
+    /// Called when the host of `node` loses its page cache.
+    pub(crate) fn excuse_unsynced_data(&mut self, node: NodeId) {
+        if let Some(stated) = &mut self.stated {
+            stated.reader.lose_power(node);
+        }
+    }
+
     /// The leader and its term, by the log lines. Of the servers that are up and say that they lead, it is the one with
     /// the latest term.
     pub(crate) fn stated_leadership(&self) -> Option<(NodeId, u64)> {
@@ -218,6 +225,15 @@ impl Simulator {
     pub(crate) fn finish_facts(&mut self) {
         let Some(stated) = &mut self.stated else { return };
         stated.reader.end_run();
+        stated.may_be_contradicted = true;
+        self.fail_if_contradicted();
+    }
+
+    /// Called when the run has ended. A lost log mostly leads to a panic or to harm, and that failure says more.
+    #[cold]
+    pub(crate) fn check_starts(&mut self) {
+        let Some(stated) = self.stated.as_mut().filter(|_| self.failure.is_none()) else { return };
+        stated.reader.check_starts();
         stated.may_be_contradicted = true;
         self.fail_if_contradicted();
     }
