@@ -33,7 +33,7 @@ fn log_files_get_a_verdict_and_bad_input_gets_one_error() {
     for (name, text) in [
         ("a", "\u{feff}starts\r\n08:00 \x1b[32mINFO\x1b[0m raft-fact: leader \x1b[3mterm\x1b[0m=2 :end\r\n"),
         ("b", "{\"msg\":\"raft-fact: leader term=2 :end\"}"),
-        ("c", "raft-fact: leader term=3 :end\nI lead 2\r\nraft-fact: leader term=2"),
+        ("c", "raft-fact: leader term=3 :end\nI lead 2\r\nraft-fact: follower term=2"),
         ("d", "raft-fact: leader term=2 id=4 :end\nraft-fact: voted term=2 for=d :end\nI follow 2\n"),
         ("e", "raft-fact: voted term=2 for=d :end\nI follow 2\n"),
         ("silent", "starts\n"),
@@ -264,6 +264,40 @@ fn a_whole_fact_must_be_readable_but_a_line_may_be_cut() {
         (&[a, "b: <leader term=1>; <aplied index=1>"], 1, "two leaders"),
     ];
     expect_of_folders("check-unreadable", "facts", rows);
+}
+
+#[test]
+fn a_win_that_cannot_be_read_is_no_pass_beside_others() {
+    let (etcd, hashicorp) = ("a: a1 became leader at term 3", "a: election won: term=3 tally=2");
+    for (library, one, other, code, part) in [
+        ("facts", "a: <leader term=3>", "b: <follower term=2>; <leader term=3", 6, "the win at ./b:2 was not checked"),
+        ("facts", "a: <leader term=3>", "b: <follower term=2>; <leader te<follower term=4>", 6, "the win at ./b:2"),
+        ("etcd", etcd, "b: b2 became leader at term 3x", 6, "the win at ./b:1"),
+        ("etcd", etcd, "b: b2 became leader at term %!d", 6, "the win at ./b:1"),
+        ("etcd", etcd, "b: b2 became follower at term 90; b2 became leader at term 3", 6, "add --all-lines"),
+        ("etcd --all-lines", etcd, "b: b2 became follower at term 90; b2 became leader at term 3", 1, "two leaders"),
+        ("hashicorp", hashicorp, "b: election won: tally=2", 6, "write a pattern that finds its term"),
+        ("hashicorp", hashicorp, "b: entering candidate state: term=3; election won: tally=2", 6, "add --all-lines"),
+        ("hashicorp --all-lines", hashicorp, "b: entering candidate state: term=3; election won: tally=2", 1, ""),
+    ] {
+        expect_of_folders("check-unread-wins", library, &[(&[one, other], code, part)]);
+    }
+    let copied = ["a: <leader term=3>", "b.log.1: <leader ter", "b.log: <leader term=4>"];
+    expect_of_folders("check-unread-wins", "facts", &[(&copied, 0, "")]);
+}
+
+#[test]
+fn a_term_in_an_earlier_line_gets_only_the_advice_that_helps() {
+    let here = folder("check-earlier-term");
+    for name in ["a", "b"] {
+        fs::write(here.join(name), "asks in term 4\nvotes for me\ntakes over\n").expect("the folder is writable");
+    }
+    let check = r"raft-sim check a b --pattern 'term=in term (?<term>\d+)' --pattern 'leader=takes over' \
+        --pattern 'voted=votes for (?<for>\w+)'";
+    let text = words(&shell(&here, check).stdout).replace('\n', " ");
+    let gaps: Vec<_> = text.split("INCOMPLETE").skip(1).collect();
+    assert!(gaps.len() == 2 && gaps.iter().all(|gap| gap.contains("add --all-lines")), "{text}");
+    expect(&here, &format!("{check} --all-lines"), 1, "two leaders in term 4");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use super::fact::{Fact, Kind};
 use super::ordered::{Line, Ordered};
 use super::reader::Patterns;
 use super::restriction::Restriction;
-use super::results::{Doubt, Results};
+use super::results::{Doubt, Results, Unread};
 use super::sequence::{Reading, Sequence, Unreadable, Win};
 use super::starts::Starts;
 use sim_engine::base::{Role, visible};
@@ -100,11 +100,35 @@ impl Checker {
         self.results.counts.unreadable.count(&|| format!("{}: {}", visible(problem), quote.shown()));
     }
 
+    /// Takes a matched `fact` that earlier lines do not complete.
+    fn take_incomplete(&mut self, quote: &Arc<Quote>, fact: &Fact, problem: Unreadable) {
+        counts::count_patterns(&mut self.results.counts, fact);
+        let is_win = fact.kind == Kind::Role(Role::Leader);
+        let unread = |why, needs_all_lines| Unread { quote: Arc::clone(quote), why, is_win, needs_all_lines };
+        match problem {
+            Unreadable::Cut(why) => {
+                if is_win {
+                    self.results.add_unread(unread(why, false));
+                }
+                self.skip(quote, why);
+            }
+            Unreadable::Malformed(why) => self.take_unreadable(quote, &why),
+            // Later lines may need the same term, so the source is not interrupted.
+            Unreadable::NeedsAllLines(why) => {
+                self.results.add_unread(unread(why, true));
+                self.results.counts.unreadable.count(&|| format!("{why}: {}", quote.shown()));
+            }
+        }
+    }
+
     /// Takes what a reader has found, and adds what earlier lines say. Returns true if it is a
     /// fact.
     pub fn take(&mut self, quote: &Arc<Quote>, fact: &mut Fact) -> bool {
         if let Some(why) = fact.kind.cut() {
             counts::count(&mut self.results.counts, fact, &quote.speaker);
+            if fact.was_win {
+                self.results.add_unread(Unread { quote: Arc::clone(quote), why, is_win: true, needs_all_lines: false });
+            }
             self.skip(quote, why);
             return false;
         }
@@ -118,10 +142,7 @@ impl Checker {
         let interruptions = self.interruptions.get(speaker.source).copied().unwrap_or(0);
         let win = match fact.is_matched.then(|| sequence.complete(fact, quote, self.reading, interruptions)) {
             Some(Err(problem)) => {
-                match problem {
-                    Unreadable::Cut(why) => self.skip(quote, why),
-                    Unreadable::Malformed(why) => self.take_unreadable(quote, &why),
-                }
+                self.take_incomplete(quote, fact, problem);
                 return false;
             }
             Some(Ok(win)) => win,
@@ -157,8 +178,11 @@ impl Checker {
             }
             results.counts.unattributed.count(&|| quote.shown());
         }
-        if let (Kind::Role(_), Some(term)) = (fact.kind, fact.term) {
+        if let (Kind::Role(role), Some(term)) = (fact.kind, fact.term) {
             sequence.note_term(term);
+            if role == Role::Leader {
+                results.note_win(quote);
+            }
             if let Win::Unproven = win {
                 sequence.unproven.insert(term, Arc::clone(quote));
                 return true;

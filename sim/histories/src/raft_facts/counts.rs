@@ -138,11 +138,16 @@ pub fn missing_facts<'a>(
     all.into_iter().map(|(line, checkers)| (format!("raft-fact: {line} :end"), checkers)).collect()
 }
 
-/// Called for all that a reader finds.
-pub(super) fn count(counts: &mut FactCounts, fact: &Fact, speaker: &Speaker) {
+/// Notes the patterns that have found `fact`, whether or not it is of use.
+pub(super) fn count_patterns(counts: &mut FactCounts, fact: &Fact) {
     if fact.is_matched || fact.own_patterns != 0 {
         *counts.matched_patterns.get_or_insert(0) |= fact.own_patterns;
     }
+}
+
+/// Called for all that a reader finds.
+pub(super) fn count(counts: &mut FactCounts, fact: &Fact, speaker: &Speaker) {
+    count_patterns(counts, fact);
     if let Kind::Unended(name) = fact.kind {
         counts.add_unended(name, 1);
     }

@@ -241,6 +241,8 @@ pub struct Fact {
     pub(super) own_patterns: u64,
     /// True if nothing follows its term in its line.
     pub(super) ends_with_term: bool,
+    /// True if it is the remains of the fact `leader`.
+    pub(super) was_win: bool,
 }
 
 impl Fact {
@@ -266,11 +268,17 @@ impl Fact {
             is_of_library: false,
             own_patterns: 0,
             ends_with_term: false,
+            was_win: false,
         }
     }
 
     pub(super) fn cut(why: &'static str) -> Self {
         Self::new(Kind::Cut(why))
+    }
+
+    /// If it is the remains of a fact, notes that `kind` of fact.
+    pub(super) fn remains_of(self, kind: Kind) -> Self {
+        Self { was_win: self.was_win || self.kind.cut().is_some() && kind == Kind::Role(Role::Leader), ..self }
     }
 
     /// Reads the `text` between the two markers.

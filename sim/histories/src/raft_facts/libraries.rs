@@ -10,6 +10,7 @@ type Table = &'static [(&'static str, &'static str)];
 /// Each line begins with the id of its server. Where a pattern has `ID `, it takes that id if it is there.
 const ETCD: Table = &[
     ("leader", r"ID became leader at term (?<term>\d+)"),
+    ("leader", "ID became leader at term"),
     ("candidate", r"ID became candidate at term (?<term>\d+)"),
     ("pre-candidate", r"ID became pre-candidate at term (?<term>\d+)"),
     ("follower", r"ID became follower at term (?<term>\d+)"),
@@ -60,6 +61,7 @@ const TIKV: Table = &[
 /// The crate `raft` is a port of etcd's Raft. It has kept these messages, and puts ids into fields.
 const RAFT: Table = &[
     ("leader", r"became leader at term (?<term>\d+)"),
+    ("leader", "became leader at term"),
     ("candidate", r"became candidate at term (?<term>\d+)"),
     ("pre-candidate", r"became pre-candidate at term (?<term>\d+)"),
     ("follower", r"became follower at term (?<term>\d+)"),

@@ -54,4 +54,4 @@ pub use self::fact::{Fact, Kind};
 pub use self::reader::Patterns;
 pub(crate) use self::reader::Reader;
 #[cfg(feature = "check")]
-pub use self::results::{Contradiction, Doubt};
+pub use self::results::{Contradiction, Doubt, Unread};

@@ -83,7 +83,8 @@ impl Pattern {
             let first = (&self.parts[0], &captures);
             let parts: Vec<_> = [first].into_iter().chain(others.iter().map(|(part, found)| (*part, found))).collect();
             let start = captures.get(0).map_or(0, |whole| whole.start());
-            all.push((start, problem.map_or_else(|| self.read(&parts, line, is_cut), |why| Ok(Fact::cut(why)))));
+            let fact = problem.map_or_else(|| self.read(&parts, line, is_cut), |why| Ok(Fact::cut(why)));
+            all.push((start, fact.map(|fact| fact.remains_of(self.kind))));
         }
         all
     }

@@ -151,7 +151,7 @@ impl Reader {
         let complete = |(start, fact): Found| {
             let Ok(fact) = fact else { return Some((start, fact)) };
             let kind = fact.kind;
-            let mut fact = self.add_context(fact, [&server, &group], is_cut);
+            let mut fact = self.add_context(fact, [&server, &group], is_cut).map(|fact| fact.remains_of(kind));
             // A panic counts even without the fields of its logger.
             if kind == Kind::LostLog && !fact.as_ref().is_ok_and(|fact| fact.kind == kind) {
                 fact = Ok(Fact::new(kind));
@@ -213,12 +213,12 @@ fn add_stated(line: &str, is_cut: bool, all: &mut Vec<Found>) {
     while let Some((start, _)) = markers.find(|(_, marker)| *marker == Marker::Begin) {
         let text = &line[start + BEGIN.len()..];
         let fact = match markers.next() {
-            Some((_, Marker::Begin)) => Ok(Fact::cut(NO_END)),
             Some((end, Marker::End)) => Fact::parse(&line[start + BEGIN.len()..end]),
-            None => match Form::named(text.split_ascii_whitespace().next().unwrap_or_default(), &[FORMS]) {
-                Ok(form) if !is_cut => Ok(Fact::new(Kind::Unended(form.name))),
-                _ => Ok(Fact::cut(NO_END)),
-            },
+            next => Ok(match Form::named(text.split_ascii_whitespace().next().unwrap_or_default(), &[FORMS]) {
+                Ok(form) if !is_cut && next.is_none() => Fact::new(Kind::Unended(form.name)).remains_of(form.kind),
+                Ok(form) => Fact::cut(NO_END).remains_of(form.kind),
+                Err(_) => Fact::cut(NO_END),
+            }),
         };
         let is_whole = fact.as_ref().is_ok_and(|fact| fact.kind.cut().is_none());
         all.push((start, fact));

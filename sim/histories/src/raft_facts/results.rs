@@ -5,7 +5,7 @@ use std::sync::Arc;
 use sim_engine::base::NodeId;
 use sim_engine::model::findings::{Checked, Finding};
 use sim_engine::simulator::trace::fact_counts::FactCounts;
-use sim_engine::simulator::trace::quotes::Quote;
+use sim_engine::simulator::trace::quotes::{Place, Quote};
 
 /// How a correct Raft could have left two contradicting lines in log files.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,11 +46,23 @@ impl Contradiction {
     }
 }
 
+/// A line of a file that cannot be read, and that may hide a violation.
+#[derive(Clone, Debug)]
+pub struct Unread {
+    pub quote: Arc<Quote>,
+    pub why: &'static str,
+    /// Otherwise it is a vote.
+    pub is_win: bool,
+    /// True if it can be read once no line may be missing.
+    pub needs_all_lines: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Results {
     pub counts: FactCounts,
     /// The caller takes them.
     pub contradictions: Vec<Contradiction>,
+    pub unread: Vec<Unread>,
 }
 
 /// The hosts by which a finding names the servers of two lines.
@@ -60,6 +72,19 @@ fn hosts_of(quotes: [&Arc<Quote>; 2]) -> (NodeId, NodeId) {
 }
 
 impl Results {
+    /// A run goes on without the line, since its crashes cut many, and other runs make up for it.
+    pub(super) fn add_unread(&mut self, unread: Unread) {
+        self.unread.extend(unread.quote.speaker.host().is_none().then_some(unread));
+    }
+
+    /// Called for each `win` that is read. A rotated file may end with a part of a line that the next file has whole.
+    pub(super) fn note_win(&mut self, win: &Quote) {
+        self.unread.pop_if(|Unread { quote: cut, .. }| {
+            let is_in_next_file = matches!((&cut.place, &win.place), (Place::Line(a, _), Place::Line(b, _)) if a != b);
+            is_in_next_file && cut.speaker.source == win.speaker.source && win.text.starts_with(&cut.text)
+        });
+    }
+
     /// `finding` gets the hosts of the two `quotes`.
     pub(super) fn add(
         &mut self,

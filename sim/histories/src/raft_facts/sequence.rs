@@ -54,6 +54,8 @@ pub(super) enum Win {
 pub(super) enum Unreadable {
     Cut(&'static str),
     Malformed(String),
+    /// It could be read if no line were missing.
+    NeedsAllLines(&'static str),
 }
 
 /// The lines of one server in one group and source.
@@ -95,13 +97,13 @@ impl Sequence {
             self.check_whole_term(fact)?;
         }
         if matches!(fact.kind, Kind::Role(Role::Leader) | Kind::Voted) && fact.term.is_none() {
-            let why = match reading.has_all_lines {
-                true => "it has no term, and neither has the fact before it",
-                false => "it has no term, and in a file the line with its term may be missing",
-            };
+            if self.term.is_some() && !reading.has_all_lines {
+                return Err(Unreadable::NeedsAllLines("it has no term, and the line with its term may be missing"));
+            }
+            let why = "it has no term, and neither has the fact before it";
             // The patterns of libraries also match the beginnings of their lines.
             let problem = if fact.own_patterns == 0 { Unreadable::Cut(why) } else { Unreadable::Malformed(why.into()) };
-            fact.term = Some(self.term.filter(|_| reading.has_all_lines).ok_or(problem)?);
+            fact.term = Some(self.term.ok_or(problem)?);
         }
         match fact.kind {
             Kind::Term => self.term = fact.term,
@@ -125,7 +127,9 @@ impl Sequence {
     fn check_whole_term(&mut self, fact: &Fact) -> Result<(), Unreadable> {
         let Some(term) = fact.term.filter(|_| fact.group.is_none() && fact.index.is_none()) else { return Ok(()) };
         if fact.ends_with_term && (1..=self.highest_term.saturating_add(1) / 10).contains(&term) {
-            return Err(Unreadable::Cut("its `term` may be cut, since an earlier line has a much higher one"));
+            let why = "its `term` may be cut, since an earlier line has a much higher one";
+            let is_win = fact.kind == Kind::Role(Role::Leader);
+            return Err(if is_win { Unreadable::NeedsAllLines(why) } else { Unreadable::Cut(why) });
         }
         self.highest_term = self.highest_term.max(term);
         Ok(())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use sim_engine::base::{Names, visible};
 use sim_engine::simulator::trace::quotes::Place;
 use sim_histories::raft_facts::logs::{Cluster, Statement, first_fall};
-use sim_histories::raft_facts::{Contradiction, Doubt};
+use sim_histories::raft_facts::{Contradiction, Doubt, Unread};
 
 /// No input can rule these out.
 pub(super) const ALWAYS: &str = "If such lines are of different tests, Raft groups or servers, or of a cluster that \
@@ -62,6 +62,15 @@ pub(super) fn unknown_order(Contradiction { finding, quotes, doubt }: &Contradic
         explained(doubt),
         explained(Doubt::Wipe)
     ))
+}
+
+/// What makes a line readable.
+pub(super) fn unread(Unread { quote, why, is_win, needs_all_lines }: &Unread) -> String {
+    let remedy = match needs_all_lines {
+        true => "If no line is missing, and each server's are in order, add --all-lines",
+        false => "Restore the whole line, write a pattern that finds its term, or remove it to check the others",
+    };
+    format!("the {} at {} was not checked: {why}. {remedy}", if *is_win { "win" } else { "vote" }, quote.shown_place())
 }
 
 fn other_ids([one, other]: [&Statement; 2]) -> Option<String> {

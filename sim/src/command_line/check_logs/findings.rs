@@ -31,6 +31,8 @@ pub(super) struct Findings {
     /// Each with the number of terms or indexes that have one of its kind.
     pub(super) firsts: Vec<(Contradiction, u64)>,
     pub(super) undecided: Undecided,
+    /// True if some wins or votes can be read only with `--all-lines`.
+    pub(super) needs_all_lines: bool,
     pub(super) servers: Servers,
     pub(super) counts: FactCounts,
     /// Many lines may repeat one mistake.
@@ -56,6 +58,13 @@ impl Findings {
         checker.finish();
         checker.check_starts();
         findings.take(&mut checker, without, &ambiguities);
+        for unread in &checker.results.unread {
+            let rule = if unread.is_win { ELECTION_SAFETY } else { "one_vote" };
+            if !without.contains(&rule) && !findings.undecided.has(rule) {
+                findings.undecided.add(rule, causes::unread(unread));
+                findings.needs_all_lines |= unread.needs_all_lines;
+            }
+        }
         Self { counts: checker.results.counts, ..findings }
     }
 

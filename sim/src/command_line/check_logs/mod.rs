@@ -58,6 +58,8 @@ struct Report {
     raft_facts: FactCounts,
     #[serde(skip)]
     undecided: Undecided,
+    #[serde(skip)]
+    needs_all_lines: bool,
     #[serde(flatten)]
     conclusion: Conclusion,
 }
@@ -169,16 +171,19 @@ impl Report {
             self.conclusion.gravest = Some(Class::Safety);
         }
         findings.undecided.0.iter().for_each(|(checker, text)| self.undecided.add(checker, text.clone()));
+        self.needs_all_lines |= findings.needs_all_lines;
         self.clusters += usize::from(findings.counts.facts > 0);
         self.raft_facts.add(&findings.counts);
     }
 
     fn conclude(&mut self, patterns: &Patterns, has_several_servers: bool, order: &Order, logs: &Logs) {
         let Logs { skipped, alike, .. } = logs;
-        let Self { raft_facts: counts, conclusion, violations, without, undecided, .. } = self;
+        let Self { raft_facts: counts, conclusion, violations, without, undecided, needs_all_lines, .. } = self;
         let is_tested = RULES.iter().any(|rule| !without.contains(&rule.checker) && (rule.evidence)(counts) > 0);
         let why = patterns.why_untested(counts).or((!has_several_servers).then_some(ONE_SERVER));
         let why = why.or((!is_tested).then_some("only the rules that are switched off have facts"));
+        // The lines and the patterns are right then, and the gap of the unread line names the option.
+        let why = why.filter(|_| !*needs_all_lines);
         let mut gaps = Vec::from_iter(why.map(|why| (Cause::NothingTested, why.to_owned())));
         gaps.extend(undecided.0.iter().map(|(_, text)| (Cause::NoVerdict, text.clone())));
         if let Some([one, other]) = alike {

@@ -72,6 +72,7 @@ impl Writer<'_> {
             fact.is_of_library,
             fact.ends_with_term,
             fact.members.is_some(),
+            fact.was_win,
         ];
         let tag = if fact.cluster.is_some() || fact.kind == Kind::NewCluster { OF_CLUSTER } else { FACT };
         self.0.extend_from_slice(&[
@@ -147,6 +148,7 @@ impl Parser<'_> {
             is_matched: has(flags, 2),
             is_of_library: has(flags, 3),
             ends_with_term: has(flags, 4),
+            was_win: has(flags, 6),
             members: self.optional(has(flags, 5), Self::members)?,
         }))
     }
@@ -187,6 +189,7 @@ mod tests {
             Fact { is_matched: true, ..cut() },
             Fact { is_of_library: true, ..cut() },
             Fact { ends_with_term: true, ..cut() },
+            Fact { was_win: true, ..cut() },
         ];
         let (mut bytes, mut kinds, mut all) = (Vec::new(), Vec::new(), Vec::new());
         for fact in facts.map(Fact::parse).into_iter().chain(flagged.map(Ok)) {
