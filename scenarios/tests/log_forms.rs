@@ -159,6 +159,7 @@ fn the_files_of_one_server_are_one_log() {
         ("n#", "@400000006b5c0f1a2b3c4d5e.u", "@400000006b5c0f1b00000000.s", "", 1),
         ("n#", "consul-1799064000123456789.log", "consul.log", "", 1),
         ("n#", "raft.log.2027-01-04", "raft.log.2027-01-05", "", 1),
+        ("n#", "raft.log-20270104-1799064000", "raft.log", "", 1),
         ("n#", "raft.1.log", "raft.log", "", 6),
         ("n#", "0.log", "1.log", "", 6),
         ("n#", "first", "second", "", 6),
@@ -170,6 +171,27 @@ fn the_files_of_one_server_are_one_log() {
         let files = [file("1", older, "b"), file("1", newer, "c"), file("2", newer, "b")];
         let part = if code == 1 { "votes for c in term 4, after voting for b" } else { "may be parts of one" };
         expect_of_folders("forms-files", "facts", &[(&files.each_ref().map(String::as_str), code, part)]);
+    }
+}
+
+#[test]
+fn no_name_of_an_older_part_hides_a_second_vote() {
+    let syslog = |host: &str| format!("Jan  4 12:00:00 {host} raftd: ");
+    for (prefixes, fields) in [
+        ([String::new(), String::new()], ["", ""]),
+        ([String::new(), String::new()], [" server=a", " server=a"]),
+        ([String::new(), String::new()], ["", " server=a"]),
+        ([syslog("n1"), syslog("n2")], ["", ""]),
+    ] {
+        for (suffix, code) in [("-20270104-1799064000", 1), (".crashed", 6), ("_04.01.2027", 6)] {
+            let [own, others] = &prefixes;
+            let files = [
+                format!("raft.log{suffix}: {own}<voted term=4 for=b{}>", fields[0]),
+                format!("raft.log: {own}<voted term=4 for=c{}>", fields[1]),
+                format!("other: {others}<leader term=4 server=b>"),
+            ];
+            expect_of_folders("forms-suffixes", "facts", &[(&files.each_ref().map(String::as_str), code, "")]);
+        }
     }
 }
 

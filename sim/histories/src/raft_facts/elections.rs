@@ -180,8 +180,12 @@ impl Term {
             (Some(own), _) if own != second.name => None,
             (None, Some(leader)) if leader.is_stated && leader.name().is_some_and(|own| own != second.name) => None,
             (own, _) if own.is_some() || is_named || leader.is_some_and(|it| it.is_called(&second.name)) => {
-                results.counts.votes_for_leaders.count(&described);
-                return true;
+                if first.quote.speaker.source == second.quote.speaker.source {
+                    results.counts.votes_for_leaders.count(&described);
+                    return true;
+                }
+                // The vote for the leader may be the first one.
+                Some(Doubt::OrderOfFiles)
             }
             (_, Some(leader)) if leader.is_called(&first.name) => leader.name().is_none().then_some(Doubt::GuessedId),
             _ if !is_over => return false,

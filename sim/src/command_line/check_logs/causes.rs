@@ -55,13 +55,18 @@ pub(super) fn unknown_order(Contradiction { finding, quotes, doubt }: &Contradic
     let doubt = doubt.filter(|doubt| matches!(doubt, Doubt::OrderOfLines | Doubt::OrderOfFiles))?;
     let _names = Names::new(quotes.iter().map(|quote| quote.speaker.shown()).collect()).enter();
     let [one, other] = quotes.each_ref().map(|quote| quote.shown_place());
-    Some(format!(
-        "{} ({one} and {other}). That breaks {}, unless the cause is {}. Another possible cause is {}",
-        finding.text(),
-        finding.checker(),
-        explained(doubt),
-        explained(Doubt::Wipe)
-    ))
+    let (text, checker) = (finding.text(), finding.checker());
+    Some(match checker {
+        "one_vote" => format!(
+            "{one} and {other} are two votes of one server in a term. That breaks one_vote, unless the vote for the \
+             leader is the later one. Join the files, the older one first"
+        ),
+        _ => format!(
+            "{text} ({one} and {other}). That breaks {checker}, unless the cause is {}. Another possible cause is {}",
+            explained(doubt),
+            explained(Doubt::Wipe)
+        ),
+    })
 }
 
 /// What makes a line readable.

@@ -78,14 +78,17 @@ impl Logs {
         for (line, sign) in signs.into_iter().filter(|(line, _)| sources.may_be_of_runner(line.stream)) {
             ambiguities.add_sign(Arc::clone(&spool.files[line.file]), line.number, sign);
         }
-        let unnamed: Vec<_> = sources.unnamed_logs().map(|log| logs[log].name()).collect();
+        let alike = sources.logs_by_prefix().find_map(|numbers| {
+            let [unnamed, named] = numbers.map(|numbers| Vec::from_iter(numbers.iter().map(|log| logs[*log].name())));
+            Some(rotation::perhaps_one_log(&unnamed, &named)?.map(str::to_owned))
+        });
         Ok(Self {
             checker: Checker::new(patterns, known),
             files: spool.files.len() - skipped.len(),
             silent,
             skipped: [skipped, links].concat(),
             shared_prefix: sources.shared_prefix(),
-            alike: rotation::perhaps_one_log(&unnamed).map(|names| names.map(str::to_owned)),
+            alike,
             ambiguities,
             spool,
             sources,

@@ -12,11 +12,12 @@ use super::words::letters;
 use crate::workload::TextStream;
 use sim_engine::base::sorting;
 
-/// A date, perhaps with a time, or a Unix time. `exact` has the seconds.
+/// A date, perhaps with a time, or a Unix time, perhaps after a date. `exact` has the seconds.
 static STAMP: LazyLock<Regex> = LazyLock::new(|| {
-    const DATE: &str = r"20\d\d-?[01]\d-?[0-3]\d(?:[-T_]?\d\d(?:[-:.]?\d\d(?<exact>[-:.]?\d\d(?:\.\d+)?)?)?)?";
+    const DATE: &str = r"20\d\d-?[01]\d-?[0-3]\d";
+    const TIME: &str = r"[-T_]?\d\d(?:[-:.]?\d\d(?<exact>[-:.]?\d\d(?:\.\d+)?Z?)?)?";
     const UNIX: &str = r"(?<unix>(?:1[5-9]|2\d)\d{8}(?:\d{3}){0,3})\b";
-    Regex::new(&format!(r"(?:[-._]|\b)(?:{UNIX}|{DATE})")).expect("the pattern is valid")
+    Regex::new(&format!(r"(?:[-._]|\b)(?:(?:{DATE}[-._])?{UNIX}|{DATE}(?:{TIME})?)")).expect("the pattern is valid")
 });
 
 /// The folder of a file with its separator, and the name without `.gz`.
@@ -163,8 +164,25 @@ pub(super) fn joined(files: Vec<File>) -> Vec<Log> {
     logs.into_iter().map(sorted).collect()
 }
 
-/// Two of `paths` that may be parts of one log, in a form that [`joined`] does not know.
-pub(super) fn perhaps_one_log<'a>(paths: &[&'a str]) -> Option<[&'a str; 2]> {
+/// Two logs that may be parts of one, in a form that [`joined`] does not know. `unnamed` has the paths of the logs whose
+/// lines name no server, and `named` those of the others.
+pub(super) fn perhaps_one_log<'a>(unnamed: &[&'a str], named: &[&'a str]) -> Option<[&'a str; 2]> {
+    among_unnamed(unnamed)
+        .or_else(|| with_suffix(unnamed, &[unnamed, named].concat()))
+        .or_else(|| with_suffix(named, unnamed))
+}
+
+/// One of `paths` that is one of `others` with a suffix, as `raft.log.crashed` is. A name without an ending may well
+/// begin that of another server, as `db` begins `db-2`.
+fn with_suffix<'a>(paths: &[&'a str], others: &[&'a str]) -> Option<[&'a str; 2]> {
+    let others = BTreeSet::from_iter(others.iter().copied().filter(|other| split(other).1.contains('.')));
+    paths.iter().find_map(|&path| {
+        let mut ends = path.match_indices(|c: char| !c.is_alphanumeric() && c != '/');
+        ends.find_map(|(end, _)| Some([path, others.get(&path[..end])?]))
+    })
+}
+
+fn among_unnamed<'a>(paths: &[&'a str]) -> Option<[&'a str; 2]> {
     with_like_names(paths).or_else(|| in_folder_of_server(paths)).or_else(|| with_same_lasting_words(paths))
 }
 
@@ -241,6 +259,11 @@ mod tests {
             ("x-20270104/a.log x/a.log", "x-20270104/a.log; x/a.log"),
             ("a.log a.2027-01-04.10.log a.2027-01-04.9.log", "a.2027-01-04.9.log a.2027-01-04.10.log a.log"),
             ("a.log a-1799064000123456789.log", "a-1799064000123456789.log a.log"),
+            (
+                "a.log a.log-20270104-1799064009 a.log-20270104-1799064000.gz",
+                "a.log-20270104-1799064000.gz a.log-20270104-1799064009 a.log",
+            ),
+            ("a.log a.log.20270104T120000Z", "a.log.20270104T120000Z a.log"),
             ("a-1799064000.log a-1799064001.log", "a-1799064000.log; a-1799064001.log"),
             ("a1-1799064000 a1-1799064001 a2-1799064000", "a1-1799064000 a1-1799064001; a2-1799064000"),
         ] {
@@ -252,7 +275,7 @@ mod tests {
 
     #[test]
     fn numbers_alone_make_no_files_parts_of_one_log() {
-        let is_doubtful = |names: &str| perhaps_one_log(&names.split(' ').collect::<Vec<_>>()).is_some();
+        let is_doubtful = |names: &str| perhaps_one_log(&names.split(' ').collect::<Vec<_>>(), &[]).is_some();
         for names in ["1.log 2.log", "node.1 node.2", "a/n1.log a/n2.log b/n3.log", "a/raft.log b/raft.log", "a b r t"]
         {
             assert!(!is_doubtful(names), "{names}");
@@ -266,7 +289,7 @@ mod tests {
 
     #[test]
     fn paths_may_be_of_one_server_unless_a_lasting_word_differs() {
-        let is_doubtful = |names: &str| perhaps_one_log(&names.split(' ').collect::<Vec<_>>()).is_some();
+        let is_doubtful = |names: &str| perhaps_one_log(&names.split(' ').collect::<Vec<_>>(), &[]).is_some();
         for [one, other] in [
             ["n#-3f2a1b4c5d6e.log", "n#-9e2a1b4c5d6f.log"],
             ["3f2a1b4c-1111-4222-8333-444455556666/n#", "9e2a1b4c-1111-4222-8333-444455557777/n#"],

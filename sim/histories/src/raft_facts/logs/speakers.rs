@@ -190,13 +190,15 @@ impl Sources {
         self.count() == 1 || self.marked_by(stream) == 0 || self.are_several_servers_marked_by(stream)
     }
 
-    /// The logs that are taken for one server, although no line names it.
-    pub(super) fn unnamed_logs(&self) -> impl Iterator<Item = usize> {
-        let unnamed = self
-            .numbers
-            .iter()
-            .filter(|(stream, source)| stream.prefix.is_none() && self.all[**source].named.is_empty());
-        unnamed.map(|(stream, _)| stream.log).filter(|log| self.in_logs[*log] == 1)
+    /// For each prefix, the logs that have a source with it: those in which no line names its server, and the others.
+    pub(super) fn logs_by_prefix(&self) -> impl Iterator<Item = [Vec<usize>; 2]> {
+        let mut all: BTreeMap<_, [Vec<usize>; 2]> = BTreeMap::new();
+        for (Stream { log, prefix }, source) in &self.numbers {
+            if prefix.is_some() || self.in_logs[*log] == 1 {
+                all.entry(prefix).or_default()[usize::from(!self.all[*source].named.is_empty())].push(*log);
+            }
+        }
+        all.into_values()
     }
 
     /// A prefix that two logs have. It may be no prefix at all, but a column of their logger.
