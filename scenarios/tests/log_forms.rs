@@ -385,3 +385,75 @@ fn the_groups_of_a_library_are_known_or_get_their_pattern() {
         expect_advice_to_decide("forms-groups", "etcd", &file(one, other), 0);
     }
 }
+
+/// Each server has a file, whose lines are in `form`. `#` stands for the group, and `%` for the message.
+fn check_groups(test: &str, form: &str, files: &[(&str, &str)], options: &str) -> (Option<i32>, String) {
+    let here = folder(test);
+    for (number, (group, message)) in files.iter().enumerate() {
+        let line = form.replace('#', group).replace('%', message).replace('<', "raft-fact: ").replace('>', " :end");
+        fs::write(here.join(format!("file{number}")), line + "\n").expect("the folder is writable");
+    }
+    let output = shell(&here, &format!("raft-sim check . {options}"));
+    (output.status.code(), words(&output.stdout).replace('\n', " "))
+}
+
+#[test]
+fn any_word_may_name_a_group_and_both_advised_patterns_decide() {
+    let own = r"--pattern 'follower=sees (?<leader>\w+) in term (?<term>\d+)'";
+    for (options, message) in [
+        (own, "sees n$ in term 3"),
+        ("--raft etcd", "a$ became leader at term 3"),
+        ("--raft facts", "<leader server=x$ term=3>"),
+    ] {
+        let [one, two, three] = ["1", "2", "3"].map(|server| message.replace('$', server));
+        for (form, names) in [
+            ("10:00:01 queue '#' on host '/': %", ["red", "blue", "red-2"]),
+            ("10:00:01 queue 'q' on host '/#': %", ["red", "blue", "green"]),
+            ("10:00:01 INFO [#] %", ["red", "blue", "green"]),
+            ("10:00:01 % table=#", ["3", "11899496", "5"]),
+            ("10:00:01 [n1,s1,#] %", ["r12/1", "r13/2", "r14/1"]),
+            ("10:00:01 [#] %", ["00001:00002", "00002:00002", "00003:00002"]),
+            ("10:00:01 topic=# %", ["s1", "term", "s2"]),
+            (r##"{"tenant":"#","msg":"%"}"##, ["t1", "t2", "t3"]),
+        ] {
+            let apart = [(names[0], &*one), (names[1], &two), (names[2], &three)];
+            let (code, text) = check_groups("forms-any-group", form, &apart, options);
+            let advice = text.split("--pattern '").skip(1).filter_map(|rest| rest.split('\'').next());
+            let advice: Vec<_> = advice.map(|pattern| format!("{options} --pattern '{pattern}'")).collect();
+            let (Some(6), [if_apart, if_one]) = (code, &advice[..]) else { panic!("{form} {one}: {text}") };
+            let together = [apart[0], apart[1], (names[1], &three)];
+            let codes = [(&apart, if_apart), (&together, if_apart), (&apart, if_one)];
+            let codes =
+                codes.map(|(files, options)| check_groups("forms-any-group", form, files, options).0 == Some(1));
+            assert_eq!(codes, [false, true, true], "{form} {one}: {text}");
+        }
+    }
+}
+
+#[test]
+fn the_usual_words_of_loggers_and_servers_name_no_group() {
+    let wins = ["a1 became leader at term 3", "b2 became leader at term 3"];
+    let named = ["raft.node: c3 elected leader a1 at term 3", wins[1]];
+    for (form, words) in [
+        ("raft2027/01/0# 12:00:00 INFO: %", ["4", "5"]),
+        ("# 12:00:00 %", ["Jan 31", "Feb 1"]),
+        ("Jan  4 12:00:00 #: %", ["alpha etcd[12]", "beta etcd[345]"]),
+        ("# | %", ["alpha-1", "beta-1"]),
+        ("I0104 12:00:00.5 # raft.go:12] %", ["4711", "815"]),
+        ("[#] %", ["node-1", "node-2"]),
+        ("[#] %", ["10.0.0.1:70", "10.0.0.2:70"]),
+        ("[pool-1-thread-#] %", ["1", "2"]),
+        (r#"{"caller":"raft.go:#","msg":"%","pod":"x#","request_id":"r#"}"#, ["12", "70"]),
+        (r##"{"log":"%\n","stream":"#"}"##, ["stdout", "stderr"]),
+    ] {
+        for messages in [wins, named] {
+            let (code, text) = check_groups(
+                "forms-no-group",
+                form,
+                &[(words[0], messages[0]), (words[1], messages[1])],
+                "--raft etcd",
+            );
+            assert_eq!(code, Some(1), "{form}: {text}");
+        }
+    }
+}

@@ -79,9 +79,8 @@ fn a_start_keeps_the_term_and_the_committed_entries_of_earlier_ones() {
 #[test]
 fn the_starts_of_each_library_and_those_in_facts_are_compared() {
     let raft = |group: u8, index: u8| {
-        format!(
-            r#"[newRaft] ["last term"=3] ["last index"={index}] [commit={index}] [term=3] [raft_id=2] [region_id={group}]"#
-        )
+        let log = format!(r#"["last term"=3] ["last index"={index}] [commit={index}]"#);
+        format!("[newRaft] {log} [term=3] [raft_id=2] [region_id={group}]")
     };
     let (raft_wins, wins) = (r#"["became leader at term 9"] [raft_id=1] [region_id=4]"#, "<leader term=9>");
     let (empty, joined) = ("initial configuration: index=0 servers=[]", "initial configuration: index=7 servers=[{a}]");

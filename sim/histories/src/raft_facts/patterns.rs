@@ -26,7 +26,12 @@ impl Patterns {
         let pattern = pattern.map_err(|problem| format!("the pattern `{text:.200}`: {problem}"))?;
         let literals = pattern.parts.iter().map(|part| &part.literal);
         let literal = literals.max_by_key(|literal| literal.len()).cloned().unwrap_or_default();
-        self.all.push(Compiled { form, literal, search: Arc::new(move |line, is_cut| pattern.search(line, is_cut)) });
+        self.all.push(Compiled {
+            form,
+            text: text.into(),
+            literal,
+            search: Arc::new(move |line, is_cut| pattern.search(line, is_cut)),
+        });
         Ok(())
     }
 }

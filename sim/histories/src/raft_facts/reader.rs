@@ -19,6 +19,7 @@ pub(super) type Search = dyn Fn(&str, bool) -> Vec<Found> + Send + Sync + RefUnw
 #[derive(Clone)]
 pub(super) struct Compiled {
     pub(super) form: &'static Form,
+    pub(super) text: Arc<str>,
     pub(super) search: Arc<Search>,
     /// Each line that it matches has this text. It may be empty.
     pub(super) literal: String,

@@ -136,7 +136,7 @@ impl Starts {
         self.all.retain(|start| start.line.quote.speaker.source != source);
     }
 
-    /// `is_in_order` is true if the lines of each server are. `damaged` has the sources whose disks a fault has damaged.
+    /// `is_in_order` is true if the lines of each server are. `damaged` has the sources with damaged disks.
     pub(super) fn check(&self, is_in_order: bool, damaged: &[usize], results: &mut Results) {
         let speaker = |start: &Start| Arc::clone(&start.line.quote.speaker);
         let mut starts = Vec::from_iter(self.all.iter().filter(|start| !damaged.contains(&speaker(start).source)));

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use regex_lite::{Regex, escape};
 
+use super::groups::{self, Shared, is_usual_group};
 use super::prefixes::process_of_syslog;
 use super::signs::Sign;
 use super::words::{Word, is_end_of_time, is_level, is_location, is_of_thread, is_time, letters, names_a_test, words};
@@ -22,13 +23,14 @@ use sim_engine::simulator::trace::quotes::{Place, Quote};
 
 /// These rules hold whichever servers have printed the lines.
 const OF_ANY_SERVERS: [&str; 3] = ["log_matching", "leader_completeness", "state_machine_safety"];
-/// What systems with several Raft groups call them.
-const GROUPS: [&str; 8] = ["group", "shard", "partition", "range", "regionid", "channel", "tablet", "gid"];
 /// Numbered things of which one server has many.
 const WITHIN_SERVERS: [&str; 12] =
     ["worker", "pool", "task", "pid", "req", "conn", "client", "peer", "from", "candidate", "term", "index"];
 
 const OR_ONE_TEXT: &str = "If not, give such a pattern that finds the same text in all lines";
+/// The patterns that put all lines into one group: those that other patterns match, and those with stated facts.
+const ONE_GROUP: &str = r"group=(?<group>\x20).";
+const ONE_CLUSTER: &str = "cluster=(?<cluster>raft-fact):";
 /// The patterns that make a server of each process in syslog, and a cluster of each test or subtest of Go.
 const EACH_PROCESS: &str = r"server=(?<server>\S+ \S+\[\d+\]): ";
 const EACH_TEST: &str = r#"cluster=(?:=== [A-Z]+ +|"Test":")(?<cluster>[^\s"]+)"#;
@@ -50,6 +52,7 @@ struct Signs {
 /// What the input as a whole has to say about them.
 pub struct Ambiguities {
     patterns: Patterns,
+    words_of_patterns: BTreeSet<String>,
     /// By the name of the file.
     signs: BTreeMap<Arc<str>, Signs>,
 }
@@ -62,6 +65,7 @@ pub struct InCluster<'a> {
     wins: BTreeMap<(usize, Option<String>, u64), Arc<Quote>>,
     /// The first words of lines that several servers print with several kinds of facts, as they would a test's name.
     shared_words: OnceCell<BTreeSet<String>>,
+    shared_labels: OnceCell<Shared>,
     processes: OnceCell<Processes>,
 }
 
@@ -69,9 +73,13 @@ pub struct InCluster<'a> {
 type Processes = BTreeMap<(usize, u32), Range<usize>>;
 
 /// A line with a fact, and the words in it that are no part of that fact.
-struct Labelled<'a> {
-    quote: &'a Quote,
-    fact: Fact,
+pub(super) struct Labelled<'a> {
+    pub(super) quote: &'a Quote,
+    pub(super) fact: Fact,
+    /// The offset of the fact.
+    pub(super) start: usize,
+    pub(super) words: Vec<Word<'a>>,
+    /// The same without times, levels, places in source code, and the name of the source.
     labels: Vec<Word<'a>>,
 }
 
@@ -80,7 +88,7 @@ type Differ<'a> = &'a dyn Fn(Word<'_>, Word<'_>) -> bool;
 
 impl Ambiguities {
     pub(super) fn new(patterns: &Patterns) -> Self {
-        Self { patterns: patterns.clone(), signs: BTreeMap::new() }
+        Self { patterns: patterns.clone(), words_of_patterns: groups::words_of(patterns), signs: BTreeMap::new() }
     }
 
     pub(super) fn add_sign(&mut self, file: Arc<str>, line: u64, sign: Sign) {
@@ -97,6 +105,7 @@ impl Ambiguities {
             cluster,
             wins: BTreeMap::new(),
             shared_words: OnceCell::new(),
+            shared_labels: OnceCell::new(),
             processes: OnceCell::new(),
         }
     }
@@ -114,7 +123,8 @@ impl InCluster<'_> {
         };
         let of_servers = || self.other_processes(one, other).or_else(|| other_servers(lines, false));
         let why = (!OF_ANY_SERVERS.contains(&checker)).then(of_servers).flatten();
-        let why = why.or_else(|| other_groups(lines)).or_else(|| (!has_pattern).then(of_tests).flatten())?;
+        let why = why.map(|servers| self.or_groups(servers, lines)).or_else(|| self.usual_groups(lines));
+        let why = why.or_else(|| (!has_pattern).then(of_tests).flatten()).or_else(|| self.other_groups(lines))?;
         Some(format!("{} and {} break {checker}, unless they are of two {why}", one.shown_place(), other.shown_place()))
     }
 
@@ -126,30 +136,56 @@ impl InCluster<'_> {
             self.wins.entry((quote.speaker.source, fact.group.clone(), term)).or_insert_with(|| Arc::clone(quote));
         let first = Some(Arc::clone(first)).filter(|first| first.text != quote.text)?;
         // A library logs each win once, so even another time is a sign.
-        let why = other_servers([&self.labelled(&first)?, &self.labelled(quote)?], true);
-        let why = self.other_processes(&first, quote).or(why);
+        let lines = [&self.labelled(&first)?, &self.labelled(quote)?];
+        let why = self.other_processes(&first, quote).or_else(|| other_servers(lines, true));
+        let why = why.map(|servers| self.or_groups(servers, lines));
         let why = why.or_else(|| fact.is_of_library.then(|| UNKNOWN_SERVERS.to_owned()))?;
         let (first, second) = (first.shown_place(), quote.shown_place());
         Some(format!("{first} and {second} both win term {term}, and may be of two {why}"))
     }
 
     fn labelled<'a>(&self, quote: &'a Quote) -> Option<Labelled<'a>> {
-        let (text, mut reader) = (&quote.text, Reader::new(&self.all.patterns));
-        let fact =
-            reader.read(text, false).into_iter().filter_map(|(fact, _)| fact.ok()).find(|fact| fact.kind.is_fact())?;
+        let (text, mut found) = (&quote.text, Vec::new());
+        Reader::new(&self.all.patterns).find("", text, false, &mut found);
+        let mut facts = found.into_iter().filter_map(|(start, fact)| Some((start, fact.ok()?)));
+        let (start, fact) = facts.find(|(_, fact)| fact.kind.is_fact() || fact.kind == Kind::Loaded)?;
         let (stated, source) = (stated_parts(text), quote.speaker.source_name());
-        let is_label = |word: &Word<'_>| {
-            let is_usual =
-                is_end_of_time(*word, text) || is_time(word.text) || is_level(word.text) || is_location(word.text);
-            !is_usual && word.text != source && !stated.iter().any(|part| part.contains(&word.start))
-        };
-        let mut labels: Vec<_> = words(text).filter(is_label).collect();
+        let mut words = Vec::from_iter(words(text).filter(|word| !stated.iter().any(|it| it.contains(&word.start))));
         let numbers = [fact.index, fact.term, fact.previous_term, fact.in_term, fact.last_index, fact.last_term];
         let names = [&fact.server, &fact.candidate, &fact.leader].into_iter().flatten().cloned();
         for value in names.chain(numbers.iter().flatten().map(u64::to_string)).filter(|_| fact.is_matched) {
-            labels.iter().rposition(|word| word.text == value).map(|place| labels.remove(place));
+            let in_match = words.iter().position(|word| word.text == value && word.start >= start);
+            in_match.or_else(|| words.iter().rposition(|word| word.text == value)).map(|place| words.remove(place));
         }
-        Some(Labelled { quote, fact, labels })
+        let is_usual = |word: Word<'_>| {
+            is_end_of_time(word, text) || is_time(word.text) || is_level(word.text) || is_location(word.text)
+        };
+        let labels = words.iter().copied().filter(|word| !is_usual(*word) && word.text != source).collect();
+        Some(Labelled { quote, fact, start, words, labels })
+    }
+
+    fn usual_groups(&self, lines: [&Labelled<'_>; 2]) -> Option<String> {
+        let differ = |own: Word<'_>, others: Word<'_>| {
+            own.key == others.key && is_usual_group(own.key) || is_usual_group(own.text) && is_usual_group(others.text)
+        };
+        let is_one_cluster = self.all.patterns.own.iter().any(|own| ONE_CLUSTER.ends_with(&format!("={}", own.text)));
+        let kind = kind_for_groups(lines[0], is_one_cluster)?;
+        Some(about_groups(kind, &advice(kind, lines, &differ)?))
+    }
+
+    fn other_groups(&self, lines: [&Labelled<'_>; 2]) -> Option<String> {
+        let kind = kind_for_groups(lines[0], self.all.patterns.has_own(Kind::Cluster))?;
+        let shared = || self.shared_labels.get_or_init(|| Shared::of(self.cluster));
+        let words = groups::telling_words(lines, &self.all.words_of_patterns, &shared)?;
+        Some(about_groups(kind, &advice_for(kind, lines, words)))
+    }
+
+    /// A word that may name two `servers` may also name two groups of one server.
+    fn or_groups(&self, servers: String, lines: [&Labelled<'_>; 2]) -> String {
+        match self.usual_groups(lines).or_else(|| self.other_groups(lines)) {
+            Some(groups) => format!("{servers}. They may also be of two {groups}"),
+            None => servers,
+        }
     }
 
     /// Runners that run tests at once put a name or a number before each line.
@@ -265,19 +301,19 @@ fn is_name_of_server(key: &str) -> bool {
     ["node", "server", "host", "member", "replica"].contains(&letters(key).trim_end_matches("id")) || key == "id"
 }
 
-fn other_groups(lines: [&Labelled<'_>; 2]) -> Option<String> {
-    let is_group = |word: &str| {
-        let name = letters(word);
-        let name = name.strip_prefix("raft").unwrap_or(&name);
-        GROUPS.iter().any(|group| name.strip_prefix(group).is_some_and(|rest| matches!(rest, "" | "id" | "name")))
-    };
-    let differ = |own: Word<'_>, others: Word<'_>| {
-        own.key == others.key && is_group(own.key) || is_group(own.text) && is_group(others.text)
-    };
-    // The pattern `group` is only for lines that other patterns match.
-    let kind = if lines[0].fact.is_matched { "group" } else { "cluster" };
-    let advice = advice(kind, lines, &differ).filter(|_| lines[0].fact.group.is_none())?;
-    Some(format!("Raft groups: {advice}. {OR_ONE_TEXT}"))
+/// The kind of pattern that would name the group of `line`. `None` if one has done so. The kind `group` is only for
+/// lines that other patterns match. `has_cluster` says that the kind `cluster` has decided it for the rest.
+fn kind_for_groups(line: &Labelled<'_>, has_cluster: bool) -> Option<&'static str> {
+    match line.fact.is_matched {
+        _ if line.fact.group.is_some() => None,
+        true => Some("group"),
+        false => (!has_cluster).then_some("cluster"),
+    }
+}
+
+fn about_groups(kind: &str, advice: &str) -> String {
+    let one = if kind == "group" { ONE_GROUP } else { ONE_CLUSTER };
+    format!("Raft groups: {advice}. If all lines are of one group, add --pattern '{one}'")
 }
 
 fn other_tests(lines: [&Labelled<'_>; 2]) -> Option<String> {
@@ -298,12 +334,17 @@ fn advice(kind: &str, [one, other]: [&Labelled<'_>; 2], differ: Differ<'_>) -> O
     let others = only_in(other, one);
     let partner = |own: Word<'_>| others.iter().copied().find(|it| it.text != own.text && differ(own, *it));
     let (own, others) = only_in(one, other).into_iter().find_map(|own| Some((own, partner(own)?)))?;
+    Some(advice_for(kind, [one, other], [own, others]))
+}
+
+/// Names a word of each line, and a pattern that finds them.
+fn advice_for(kind: &str, [one, other]: [&Labelled<'_>; 2], [own, others]: [Word<'_>; 2]) -> String {
     let pattern = pattern(kind, [(&one.quote.text, own), (&other.quote.text, others)]);
     let text = format!(
         "one has `{:.80}` and the other `{:.80}`. If so, add --pattern '{kind}={pattern}'",
         own.text, others.text
     );
-    Some(visible(&text))
+    visible(&text)
 }
 
 /// A pattern for the text `before` a word, if that text is whole columns of CSV or the like.
@@ -319,7 +360,7 @@ fn delimited(before: &str) -> Option<String> {
 fn pattern(kind: &str, lines: [(&str, Word<'_>); 2]) -> String {
     let [(line, word), (_, other)] = lines;
     let column = line[..word.start].rsplit_once(' ').map_or(0, |(before, _)| before.split_whitespace().count());
-    let keyed = (word.key == other.key && word.key.starts_with(char::is_alphabetic))
+    let keyed = (word.key == other.key && word.key.starts_with(char::is_alphabetic) && !is_level(word.key))
         .then(|| format!(r"\b{}\W+", escape(word.key)));
     let placed = if column == 0 { r"^\W*".to_owned() } else { format!(r"^\s*(?:\S+\s+){{{column}}}\W*") };
     // A value at the end of a match counts as cut, unless a space or a usual mark follows it. A comma is not enough,
@@ -331,8 +372,12 @@ fn pattern(kind: &str, lines: [(&str, Word<'_>); 2]) -> String {
     // A quote has only the middle of a long line.
     let has_start = !line.starts_with("...");
     let starts = [delimited.filter(|_| has_start), keyed, has_start.then_some(placed)].into_iter().flatten();
-    let mut all = starts
-        .flat_map(|start| [r"\w+", r"[\w.-]+", r"[\w.:/@-]*\w"].map(|value| format!("{start}(?<{kind}>{value}){end}")));
+    // The names of further groups and tests may have more kinds of characters than these two.
+    let mut values = [r"\w+", r"[\w.-]+", r"[\w.:/@-]*\w"];
+    if kind != "server" {
+        values.reverse();
+    }
+    let mut all = starts.flat_map(|start| values.map(|value| format!("{start}(?<{kind}>{value}){end}")));
     let finds_both =
         |regex: Regex| lines.iter().all(|(line, word)| regex.captures(line).is_some_and(|it| &it[kind] == word.text));
     let by_text = || format!(r"\b(?<{kind}>{}|{})\b", escape(word.text), escape(other.text));

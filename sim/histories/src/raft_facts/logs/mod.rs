@@ -11,12 +11,13 @@
 //! | Forms of lines | Files |
 //! |---|---|
 //! | known ones, which decide the server and the test | `prefixes.rs`, `marks.rs`, `headings.rs` |
-//! | unknown ones, which leave a contradiction undecided | `ambiguities.rs`, with `signs.rs` and `words.rs` |
+//! | unknown ones, which leave a contradiction undecided | `ambiguities.rs`, `groups.rs`, `signs.rs`, `words.rs` |
 
 mod ambiguities;
 mod clusters;
 mod encoding;
 mod files;
+mod groups;
 mod headings;
 mod lines;
 mod marks;

@@ -164,8 +164,8 @@ pub(super) fn joined(files: Vec<File>) -> Vec<Log> {
     logs.into_iter().map(sorted).collect()
 }
 
-/// Two logs that may be parts of one, in a form that [`joined`] does not know. `unnamed` has the paths of the logs whose
-/// lines name no server, and `named` those of the others.
+/// Two logs that may be parts of one, in a form that [`joined`] does not know. `unnamed` has the paths of the logs
+/// whose lines name no server, and `named` those of the others.
 pub(super) fn perhaps_one_log<'a>(unnamed: &[&'a str], named: &[&'a str]) -> Option<[&'a str; 2]> {
     among_unnamed(unnamed)
         .or_else(|| with_suffix(unnamed, &[unnamed, named].concat()))

@@ -12,17 +12,22 @@ pub(super) struct Word<'a> {
     pub(super) key: &'a str,
     /// Its offset in the line.
     pub(super) start: usize,
+    /// The number of words before it.
+    pub(super) place: usize,
 }
 
 pub(super) fn words(line: &str) -> impl Iterator<Item = Word<'_>> {
-    let (mut offset, mut key) = (0, "");
+    let (mut offset, mut key, mut count) = (0, "", 0);
     let is_inner = |c: char| matches!(c, '-' | '.' | ':' | '/' | '@');
     let is_separator = move |c: char| !c.is_alphanumeric() && c != '_' && !is_inner(c);
     line.split_inclusive(is_separator).filter_map(move |part| {
         offset += part.len();
         let rest = part.trim_start_matches(is_inner);
         let text = rest.trim_end_matches(|c| is_separator(c) || is_inner(c));
-        (!text.is_empty()).then(|| Word { text, key: std::mem::replace(&mut key, text), start: offset - rest.len() })
+        (!text.is_empty()).then(|| {
+            count += 1;
+            Word { text, key: std::mem::replace(&mut key, text), start: offset - rest.len(), place: count - 1 }
+        })
     })
 }
 
