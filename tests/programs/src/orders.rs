@@ -45,6 +45,22 @@ fn a_task_may_start_after_later_ones_except_on_one_thread() {
 }
 
 #[test]
+fn a_task_that_is_spawned_after_blocking_work_may_start_late_too() {
+    let test = Test::new().client("app", async |_| {
+        let (log, mut tasks) = (Arc::new(Mutex::new(Vec::new())), JoinSet::new());
+        for number in 0..5 {
+            let log = Arc::clone(&log);
+            sim::fs::block_in_place(|| {});
+            tasks.spawn(async move { log.lock().unwrap().push(number) });
+        }
+        tasks.join_all().await;
+        assert!(log.lock()?.is_sorted());
+        Ok(())
+    });
+    failure_of(&test, SEEDS, &["is_sorted", "before it starts"]);
+}
+
+#[test]
 fn the_tape_of_a_late_start_has_one_hold_and_needs_it() {
     let scenario = order_of_spawns().scenario("hosts");
     let report = Campaign { seeds: 0..SEEDS, jobs: 1, fail_fast: true }.run(&scenario, |_| true).unwrap();

@@ -365,10 +365,12 @@ pub(in crate::program) fn operation<T>(context: &Context<'_>, poll: impl FnOnce(
 pub(in crate::program) fn without_stops(work: &mut dyn FnMut()) {
     let (polled, planned) = (POLLED.replace(Polled::Freely), PLANNED.take());
     if polled == Polled::Freely {
-        return work();
+        // A hold at a write or a spawn is planned in such a poll too.
+        work();
+    } else {
+        freeze_tokio(false);
+        let _ = pin!(coop::unconstrained(async { work() })).poll(&mut Context::from_waker(Waker::noop()));
     }
-    freeze_tokio(false);
-    let _ = pin!(coop::unconstrained(async { work() })).poll(&mut Context::from_waker(Waker::noop()));
     POLLED.set(polled);
     PLANNED.set(planned);
 }
