@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use sim::Scenario;
 use sim::faults::{Action, CallTrigger, Calls, Effect, Fault, Step};
 use sim::plan::{Clients, Plan, Recipe};
 use sim::run::record_seed;
@@ -11,6 +10,7 @@ use sim::shrink::{Shrinking, shrink_seed, shrink_tape, write_folder};
 use sim::subject::{HostSet, NodeSet};
 use sim::tape::Tape;
 use sim::trace::{Length, Slice, What, timeline};
+use sim::{FaultClass, Scenario};
 use sim_exec::{Cluster, Server};
 
 use crate::servers::{assert_clean, assert_found, edited, folder};
@@ -84,6 +84,52 @@ fn an_opt_out_removes_the_recipes_that_need_its_class() {
         let has_it = |scenario: &Scenario<Server>| (0..30).any(|seed| scenario.plan(seed).recipe == Some(recipe));
         let scenario = edited("tests/servers/deployed.toml", &edits);
         assert!(has_it(&scenario) && !has_it(&scenario.without(&[class])), "{class}");
+    }
+}
+
+/// The dense runs of three servers with facts, after each way to opt out of `class`.
+fn opted_out_of(class: FaultClass) -> [Scenario<Server>; 3] {
+    let name = class.name();
+    let with = |top: &str, faults: &str| {
+        let top = format!("nodes = 3\nraft = 'facts'\n{top}");
+        let faults = format!("[faults]\nruns = 'dense'\n{faults}\n[workload]");
+        edited("tests/servers/deployed.toml", &[("nodes = 1", &top), ("[workload]", &faults)])
+    };
+    let key = format!("without = ['{name}']");
+    [with(&key, ""), with("", &key), with("", "").without(&[name])]
+}
+
+#[test]
+fn dense_runs_do_not_aim_their_faults_after_an_opt_out_of_ambush() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for scenario in opted_out_of(FaultClass::Ambush) {
+        let plans = Vec::from_iter((0..60).map(|seed| scenario.plan(seed)));
+        plans.iter().for_each(|plan| plan.validate().expect("the plan is valid"));
+        let steps = plans.iter().flat_map(|plan| &plan.steps);
+        let faulty = Vec::from_iter(steps.filter(|step| step.has(|effect| effect.class().is_some())));
+        assert!(faulty.len() > 100 && faulty.iter().all(|step| matches!(step.action, Action::Now(_))));
+    }
+}
+
+#[test]
+fn dense_runs_have_no_fault_of_a_class_that_is_opted_out_of() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for class in FaultClass::ALL.iter().copied() {
+        for scenario in opted_out_of(class) {
+            for plan in (0..20).map(|seed| scenario.plan(seed)) {
+                let is_of_class = |fault: &Fault| match (fault.effect, class) {
+                    (Effect::ReorderingPause { .. }, FaultClass::Reordering) => true,
+                    (effect, _) => effect.class() == Some(class),
+                };
+                assert!(!plan.faults().any(is_of_class), "{class:?}");
+                let has_late_timers = format!("{:?}", plan.settings).contains("timer_slack: Some");
+                assert!(class != FaultClass::Pause || !has_late_timers);
+            }
+        }
     }
 }
 

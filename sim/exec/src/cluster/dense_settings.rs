@@ -28,7 +28,9 @@ pub(super) fn draw_settings(plan: &Plan<Cluster>, choice: &mut Choice) -> Cluste
         }
         cluster.cpus = cluster.cpus.or((choice.below(4) > 0 && !has_pauses).then_some(1));
         // A late timer is a short pause, so the file must allow those.
-        let may_pause = cluster.fault_classes().contains(&FaultClass::Pause);
+        let may_pause = cluster.fault_classes().contains(&FaultClass::Pause)
+            && !cluster.opts_out_of(FaultClass::Pause, choice)
+            && choice.fixed.classes().is_none_or(|chosen| chosen.contains(&FaultClass::Pause));
         cluster.timer_slack = (choice.below(4) > 0 && may_pause).then_some(Span(cluster.timeout.0 / 50));
     })
 }

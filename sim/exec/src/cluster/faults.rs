@@ -69,7 +69,7 @@ const OTHERS: [FaultClass; 14] = [
 const ON_REQUEST: [FaultClass; 4] =
     [FaultClass::BitRot, FaultClass::EmptyDisk, FaultClass::EmptyMajority, FaultClass::OldDisk];
 
-/// A dense run has aims, and short latencies.
+/// A dense run has short latencies, and aims its faults unless the user opts out of `ambush`.
 const ONLY_LIGHT: [FaultClass; 2] = [FaultClass::Ambush, FaultClass::UnevenLatency];
 
 const POWER_FAILURES: [FaultClass; 3] = [FaultClass::Crash, FaultClass::CrashInWrite, FaultClass::ShuffledRestart];
@@ -285,6 +285,11 @@ impl Description {
         classes
     }
 
+    /// True if the file or the command line opts out of `class`. A class that `classes` only does not list is not meant.
+    pub(super) fn opts_out_of(&self, class: FaultClass, choice: &Choice) -> bool {
+        self.faults.without.contains(&class) || choice.fixed.removes(class)
+    }
+
     /// Those of the [`fault_classes`](Self::fault_classes) that the plans of a campaign must have.
     pub(crate) fn expected_classes(&self) -> Vec<FaultClass> {
         let mut classes = self.fault_classes();
@@ -335,6 +340,7 @@ impl Cluster {
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
         let (mut classes, clients) =
             (self.0.fault_classes(), u64::from(workload.clients()) * u64::from(workload.has_clients()));
+        classes.retain(|class| !choice.fixed.removes(*class));
         let short_plans = ShortPlans::of(&classes, self.0.nodes, choice.fixed);
         let lost_disks = LostDisks::of(&classes, self.0.nodes, choice.fixed);
         let recipe = draw_recipe(&settings.0.recipes(short_plans.is_some(), lost_disks.is_some()), own);
@@ -401,6 +407,7 @@ impl Cluster {
             }
         }
         if is_dense {
+            own.fixed = choice.fixed;
             rounds::make_dense(&mut plan, warm_up_ns, own);
         }
         self.0.choose_roles(&mut plan.steps);

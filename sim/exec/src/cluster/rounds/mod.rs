@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use sim::faults::{CallTrigger, Calls, Effect, Fault, Milestone, Shape, Step};
 use sim::plan::{Clients, Network, Plan};
 use sim::subject::HostSet;
-use sim::{Choice, NodeId};
+use sim::{Choice, FaultClass, NodeId};
 
 use self::aims::Aim;
 use self::outages::{adaptable, hitting, is_outage, servers, takes_out_servers};
@@ -72,7 +72,7 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
     let latency_ns = draw_size(choice, SHORTEST_NS, timeout_ns / 256);
     // A slow disk widens each window that has a sync in it.
     let write_ns = match choice.below(6) {
-        0 => draw_size(choice, timeout_ns / 256, timeout_ns / 48),
+        0 if !cluster.opts_out_of(FaultClass::SlowDisk, choice) => draw_size(choice, timeout_ns / 256, timeout_ns / 48),
         _ => draw_size(choice, latency_ns / 2, 4 * latency_ns),
     };
     // Lost and late packets slow everything down.
@@ -163,6 +163,11 @@ struct Rounds<'a> {
 
 /// Each function that adds a part of the plan returns when that ends.
 impl Rounds<'_> {
+    /// False if the user has opted out of `class`.
+    fn allows(&self, class: FaultClass) -> bool {
+        !self.cluster.opts_out_of(class, self.choice)
+    }
+
     /// The next group whose first fault `is_wanted`, or else simply the next. With `victims`, it hits those.
     fn take(&mut self, is_wanted: fn(Fault) -> bool, victims: Option<HostSet>) -> Vec<Fault> {
         let place = self.groups.iter().position(|group| is_wanted(group[0])).unwrap_or(0);
@@ -177,6 +182,7 @@ impl Rounds<'_> {
         let requests =
             self.choice.within((self.most_requests / 2, self.most_requests)).min(2 + self.requests_left / clients);
         let (burst_ns, has_burst) = (requests * self.request_ns, !matches!(aim, Some(Aim::Background | Aim::Election)));
+        let aim = aim.filter(|_| self.allows(FaultClass::Ambush));
         // Each round has a wait, since shrinking knows rounds by those.
         let no_wait = CallTrigger { calls: Calls::All, nth: 1, for_ns: 1 };
         let wait = aim.map_or(no_wait, |aim| aim.draw(self.cluster, (requests * clients, burst_ns), self.choice));
@@ -281,6 +287,7 @@ impl Rounds<'_> {
     /// A pause may also hold single threads, or reorder what arrives meanwhile. Other faults stay as they are.
     fn vary(&mut self, fault: Fault) -> Fault {
         let [Fault { effect: Effect::Pause, for_ns, .. }] = *adaptable(&[fault], self.cluster) else { return fault };
+        let may_reorder = self.allows(FaultClass::Reordering);
         let (nodes, choice, timeout_ns) = (self.draw_server(), &mut *self.choice, self.cluster.timeout.0);
         match (choice.below(4), self.cluster.nodes) {
             // Little happens while the only server is paused.
@@ -290,7 +297,7 @@ impl Rounds<'_> {
                 let for_ns = (HOLDS_IN_A_ROW * longest_ns.max(self.request_ns)).min(4 * timeout_ns);
                 Fault::new(nodes, Effect::HoldThreads { one_in, longest_ns }, for_ns)
             }
-            (1 | 2, _) => Fault::new(
+            (1 | 2, _) if may_reorder => Fault::new(
                 nodes,
                 Effect::ReorderingPause { apart_ns: draw_size(choice, 4 * SHORTEST_NS, timeout_ns / 256) },
                 for_ns,

@@ -1,8 +1,8 @@
 //! The patterns of the rounds of a dense run. The nemesis draws faults one by one, but many bugs need two that fit
 //! together, or one that hits several servers.
 
-use sim::Choice;
 use sim::faults::{Effect, Fault, Milestone};
+use sim::{Choice, FaultClass};
 
 use super::aims::Aim;
 use super::outages::{
@@ -35,7 +35,7 @@ pub(super) enum Pattern {
 }
 
 impl Pattern {
-    /// Draws one that suits these `faults`.
+    /// Draws one that suits these `faults`. Most patterns need faults that wait for a system call.
     pub(super) fn draw(faults: &[Fault], cluster: &Description, choice: &mut Choice) -> Self {
         let any = |is: fn(Fault) -> bool| usize::from(adaptable(faults, cluster).iter().copied().any(is));
         let (stops, parts) = (any(stops_servers), any(parts_servers));
@@ -53,7 +53,9 @@ impl Pattern {
             (Self::Tail, 6 * has_facts * any(cuts_servers)),
             (Self::Comeback, 3 * has_facts * any(takes_out_servers)),
         ];
-        *choice.pick(&weights.map(|(pattern, weight)| vec![pattern; weight]).concat())
+        let may_aim = !cluster.opts_out_of(FaultClass::Ambush, choice);
+        let suits = |pattern| may_aim || matches!(pattern, Self::Plain | Self::Lag | Self::Together);
+        *choice.pick(&weights.map(|(pattern, weight)| vec![pattern; weight * usize::from(suits(pattern))]).concat())
     }
 }
 
