@@ -173,3 +173,13 @@ fn the_first_summary_recommends_a_plain_election_with_all_its_events() {
     assert!(run.lines().count() <= 50 && run.contains("1 election, 1 commit,"), "{run}");
     assert!(!run.contains("FAULT") && !run.contains(" ... "), "{run}");
 }
+
+#[test]
+fn the_sums_of_faults_are_those_of_the_classes_in_the_document() {
+    // A process that cannot write ends, which counts as a crash.
+    let fuzz = "raft-sim fuzz --count 20 --faults io_error";
+    let document: Value = printed("summary-sums", &format!("{fuzz} --json")).parse().expect("JSON");
+    let crashes = document["faults"]["crash"].as_u64().expect("a count of crashes");
+    let text = printed("summary-sums", fuzz).replace(',', "");
+    assert!(text.contains(&format!("crashes {crashes} (including crash {crashes})")), "{text}");
+}

@@ -47,18 +47,28 @@ pub(in crate::command_line) fn family_of(class: FaultClass) -> Option<&'static s
     FAMILIES.iter().find(|(family, _)| class.family() == Some(*family)).map(|(_, name)| *name)
 }
 
-/// How many faults of each family took effect. A family that neither the scenario nor a run has is left out.
+/// How many faults of each class took effect: of those that the scenario names, and of all others that a run has had.
+pub(super) fn fault_counts(scenario: &AnyScenario, faults: &FaultCounts) -> Vec<(FaultClass, u64)> {
+    let others = FaultClass::ALL.iter().filter(|class| faults[**class] > 0 && !scenario.faults.contains(class));
+    scenario.faults.iter().chain(others).map(|class| (*class, faults[*class])).collect()
+}
+
+/// The sums of the [`fault_counts`] by family, each with its classes that the scenario does not name.
 fn families(scenario: &AnyScenario, faults: &FaultCounts) -> String {
     // Other subjects count each kill as a crash too. Real servers do not, so their kills are added here.
     let counted_as = |class| match class {
         FaultClass::ProcessCrash if scenario.subject().platform.has_kernel => FaultClass::Crash,
         _ => class,
     };
+    let counts = fault_counts(scenario, faults);
+    let item = |name: &str, count| format!("{name} {}", grouped(count)).replace(' ', "\u{a0}");
     let sum = |family| {
-        let classes = || FaultClass::ALL.iter().filter(|class| family_of(counted_as(**class)) == Some(family));
-        let count: u64 = classes().map(|class| faults[*class]).sum();
-        let is_named = classes().any(|class| scenario.faults.contains(class));
-        (count > 0 || is_named).then(|| format!("{family} {}", grouped(count)).replace(' ', "\u{a0}"))
+        let classes = || counts.iter().filter(|(class, _)| family_of(counted_as(*class)) == Some(family));
+        classes().next()?;
+        let unnamed = classes().filter(|(class, _)| !scenario.faults.contains(class));
+        let unnamed = Vec::from_iter(unnamed.map(|(class, count)| item(class.name(), *count))).join(", ");
+        let sum = item(family, classes().map(|(_, count)| count).sum());
+        Some(if unnamed.is_empty() { sum } else { format!("{sum} (including {unnamed})") })
     };
     let sums: Vec<String> = FAMILIES.into_iter().map(|(_, name)| name).filter_map(sum).collect();
     if sums.is_empty() { "none".to_owned() } else { sums.join(", ") }
@@ -72,7 +82,10 @@ pub(super) fn short_rows(text: &mut String, scenario: &AnyScenario, totals: &Tot
     *text += &faults.replace('\u{a0}', " ");
     let nouns = ["fault classes", "goals", "rare states"];
     let (mut shares, mut has_gaps) = (Vec::new(), false);
-    for ((_, counts), noun) in counts(scenario, totals).iter().zip(nouns).filter(|((_, all), _)| !all.is_empty()) {
+    let mut counts = counts(scenario, totals);
+    // Only the classes that the scenario names are goals, and they come first.
+    counts[0].1.truncate(scenario.faults.len());
+    for ((_, counts), noun) in counts.iter().zip(nouns).filter(|((_, all), _)| !all.is_empty()) {
         let reached = counts.iter().filter(|(_, count)| *count > 0).count();
         has_gaps |= reached < counts.len();
         shares.push(format!("{reached} of {} {noun}", counts.len()));
@@ -146,7 +159,7 @@ pub(super) fn count_rows(text: &mut String, scenario: &AnyScenario, totals: &Tot
 
 /// How often each fault, coverage goal and rare state occurred that the scenario names. Others are included if they occurred.
 pub(super) fn counts(scenario: &AnyScenario, totals: &Totals) -> [(&'static str, Vec<(&'static str, u64)>); 3] {
-    let faults = scenario.faults.iter().map(|class| (class.name(), totals.faults[*class]));
+    let faults = fault_counts(scenario, &totals.faults).into_iter().map(|(class, count)| (class.name(), count));
     let features = scenario
         .subject()
         .features

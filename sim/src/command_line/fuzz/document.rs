@@ -148,7 +148,9 @@ impl<'a> Document<'a> {
             keys_left_open: report.totals.keys_left_open,
             unknown: report.unknown,
             faults: map_of(
-                scenario.faults.iter().map(|class| (class.name().to_owned(), report.totals.faults[*class].into())),
+                counters::fault_counts(scenario, &report.totals.faults)
+                    .into_iter()
+                    .map(|(class, count)| (class.name().to_owned(), count.into())),
             ),
             features: map_of(
                 (0..)
