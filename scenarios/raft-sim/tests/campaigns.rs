@@ -414,3 +414,14 @@ fn clients_have_their_own_machine_unless_the_server_listens_only_on_loopback() {
         assert_eq!(text.contains("clients run on the machines of the servers"), !has_own_machine, "{text}");
     }
 }
+
+#[test]
+fn a_stall_after_a_disk_error_names_the_opt_out_that_passes() {
+    let Some(project) = Project::in_c() else { return };
+    let planned = "faults.planned = [{ class = 'disk_full', at = '450ms', for = '300ms' }]";
+    let opt_out = "without = [\"disk_full\"]";
+    project.describe(1, "gives-up", planned);
+    assert_has(&project.replay("", 3), &format!("opt out:…{opt_out}"));
+    project.describe(1, "gives-up", &format!("{planned}\n{opt_out}"));
+    project.replay("", 0);
+}

@@ -106,6 +106,20 @@ fn scenario(habit: Habit) -> Scenario<Process<Shop>> {
 }
 
 #[test]
+fn a_stall_names_the_faults_before_it_and_their_opt_out_passes() {
+    use FaultClass::{Clog, Crash, Isolation, Loss, OneWayPartition, Partition, Pause};
+    for class in [Loss, Clog, Partition, OneWayPartition, Isolation, Crash, Pause] {
+        let nemesis = Nemesis { nodes: vec![(3, 1)], ..Nemesis::plain(&[class]) };
+        let scenario = Scenario::<Process<Shop>>::standard("shop", nemesis, Habit::RefusesSalesAfterLoss, TIMEOUTS_NS);
+        let (_, failure) = fails_with(&scenario, &[]);
+        let (_, names) = failure.detail.rsplit_once("without(&").expect("an opt-out");
+        let names: Vec<&str> = serde_json::from_str(names.trim_end_matches(')')).expect("a list");
+        assert!(names.contains(&class.name()), "{}", failure.detail);
+        passes(&scenario.without(&names));
+    }
+}
+
+#[test]
 fn a_kind_of_command_that_is_refused_for_good_fails() {
     for habit in [Habit::RefusesSalesAfterLoss, Habit::SellsOut] {
         fails_with(&scenario(habit), &["refuse one kind", "n1 refuses Buy(", r#"without(&["rounds"])"#]);

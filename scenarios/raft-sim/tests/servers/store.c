@@ -42,6 +42,7 @@ static void compact(void) {
 
 static void store(int file, long key, long value) {
     values[key] = value;
+    if (is("gives-up")) while (pwrite(file, values, sizeof values, 4096 * writes) < 0) pause();
     pwrite(file, values, sizeof values, 0);
     writes++; /* count */
     if (writes == 3) compact(); /* store */

@@ -86,7 +86,7 @@ fn a_failed_failover_needs_no_declaration_and_names_its_opt_out() {
     let test = service::test_without_facts(Variant::NoFailover, PARTITIONS);
     let failure = first_failure(&test.scenario("hosts"), 0..1).expect("it cannot fail over");
     assert!(failure.signature == "liveness/no_failover", "{failure:?}");
-    assert!(failure.detail.ends_with("opt out: without(&[\"failover\"])"), "{failure:?}");
+    assert!(failure.detail.contains("opt out: without(&[\"failover\"])"), "{failure:?}");
     assert_eq!(failure_of_test(&test.without(&["failover"]), 1), None);
 }
 

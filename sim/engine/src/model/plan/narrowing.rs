@@ -36,9 +36,9 @@ impl<Settings> Plan<Settings> {
         }
         self.disk.overtakes &= is_kept(&[FaultClass::ReorderedWrites]);
         if let Some(recovery) = &mut self.recovery {
-            recovery.outside.retain(|state| is_kept(class_of_state(*state).as_slice()));
+            recovery.outside.retain(|state| is_kept(state.class().as_slice()));
             // No voter can be outside the healthy quorum then, so all nodes recover.
-            if recovery.outside.iter().all(|state| class_of_state(*state).is_none()) {
+            if recovery.outside.iter().all(|state| state.class().is_none()) {
                 recovery.outside.clear();
             }
         }
@@ -46,6 +46,18 @@ impl<Settings> Plan<Settings> {
 }
 
 impl Outside {
+    /// The class whose opt-out removes this state.
+    pub(crate) fn class(self) -> Option<FaultClass> {
+        match self {
+            Self::Down => Some(FaultClass::Crash),
+            Self::Paused => Some(FaultClass::Pause),
+            Self::CutOff => Some(FaultClass::Partition),
+            Self::Mute | Self::Deaf => Some(FaultClass::OneWayPartition),
+            Self::HungDisk => Some(FaultClass::DiskStall),
+            Self::Connected => None,
+        }
+    }
+
     /// True if opting out of `names` removes this state.
     #[doc(hidden)]
     pub fn is_removed_by(self, names: &[&str]) -> bool {
@@ -54,7 +66,7 @@ impl Outside {
             Self::Connected => Some(CONNECTED_SERVERS),
             _ => None,
         };
-        name.is_some_and(|name| names.contains(&name)) || class_of_state(self).is_some_and(|it| it.is_removed_by(names))
+        name.is_some_and(|name| names.contains(&name)) || self.class().is_some_and(|it| it.is_removed_by(names))
     }
 }
 
@@ -65,17 +77,5 @@ fn classes_of(fault: &Fault, trigger: Option<Trigger>) -> Vec<FaultClass> {
             vec![FaultClass::Crash, FaultClass::CrashInWrite]
         }
         effect => Vec::from_iter(effect.class()),
-    }
-}
-
-/// The class in which a state of a node outside the healthy quorum is counted.
-fn class_of_state(state: Outside) -> Option<FaultClass> {
-    match state {
-        Outside::Down => Some(FaultClass::Crash),
-        Outside::Paused => Some(FaultClass::Pause),
-        Outside::CutOff => Some(FaultClass::Partition),
-        Outside::Mute | Outside::Deaf => Some(FaultClass::OneWayPartition),
-        Outside::HungDisk => Some(FaultClass::DiskStall),
-        Outside::Connected => None,
     }
 }

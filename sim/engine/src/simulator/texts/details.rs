@@ -133,19 +133,30 @@ impl Detail<'_> {
 }
 
 /// Ends the `text` of a failure with the choices of a cluster file, and with the ways to opt out of `finding`. `parts`
-/// are the optional parts of the run that could cause it in a correct system.
-pub(crate) fn add_last_lines(text: &mut String, finding: &Finding, plan: &AnyPlan, parts: &[&'static str]) {
+/// are the optional parts of the run that could cause it in a correct system, and `classes` are such faults.
+pub(crate) fn add_last_lines(
+    text: &mut String,
+    finding: &Finding,
+    plan: &AnyPlan,
+    parts: &[&'static str],
+    classes: Vec<&'static str>,
+) {
     let choices = plan.settings.deployment.as_ref().map(|deployment| deployment.choices.join("; "));
     if let Some(choices) = choices.filter(|choices| !choices.is_empty()) {
         *text = format!("{}\nthe run has {choices}", text.trim_end());
     }
-    if let Some(line) = how_to_opt_out(finding, plan.subject(), parts) {
+    if let Some(line) = how_to_opt_out(finding, plan.subject(), parts, classes) {
         *text = format!("{}\n{line}", text.trim_end());
     }
 }
 
 /// `None` if only a bug can cause `finding`.
-fn how_to_opt_out(finding: &Finding, subject: &SubjectInfo, parts: &[&'static str]) -> Option<String> {
+fn how_to_opt_out(
+    finding: &Finding,
+    subject: &SubjectInfo,
+    parts: &[&'static str],
+    classes: Vec<&'static str>,
+) -> Option<String> {
     // Each element of `names` is one way to opt out: a list of names for `without`.
     let (cause, names) = match finding.code().correct_cause() {
         // A lease also needs clocks that neither jump nor stop.
@@ -155,7 +166,13 @@ fn how_to_opt_out(finding: &Finding, subject: &SubjectInfo, parts: &[&'static st
             (cause, vec![names])
         }
         Some(cause) => (cause, vec![vec![finding.checker()]]),
-        None => ("your system is not meant to pass this", parts.iter().map(|name| vec![*name]).collect()),
+        None if parts.is_empty() && !classes.is_empty() => {
+            ("your system is not meant to recover from these faults", vec![classes])
+        }
+        None => {
+            let faults = (!classes.is_empty()).then_some(classes);
+            ("your system is not meant to pass this", parts.iter().map(|name| vec![*name]).chain(faults).collect())
+        }
     };
     // Real servers opt out with a key in their cluster file, and other subjects with a method call.
     let spelled = |names: &Vec<&str>| match subject.platform.has_kernel {

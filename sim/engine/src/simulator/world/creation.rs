@@ -96,6 +96,7 @@ impl Simulator {
             growth: Growth::new(plan.subject().platform.has_kernel, nodes),
             trace: Trace::new(),
             counts: FaultCounts::default(),
+            injected: 0,
             features: FeatureCounts::default(),
             furthest: Default::default(),
             deliveries: 0,

@@ -24,7 +24,8 @@ impl Simulator {
         let deployment = self.cluster.plan.settings.deployment.as_deref();
         let mut failure = Failure::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
         RunContext::with(|context| failure.spell_out_site(&context.crash_sites));
-        add_last_lines(&mut failure.detail, &finding, &self.cluster.plan, &self.optional_parts(finding.code()));
+        let (parts, classes) = (self.optional_parts(finding.code()), self.classes_before_stall(finding.code()));
+        add_last_lines(&mut failure.detail, &finding, &self.cluster.plan, &parts, classes);
         self.trace.note_finding(&failure.signature, finding);
         self.failure = Some(Box::new(failure));
     }

@@ -172,6 +172,8 @@ pub struct Simulator {
     growth: Growth,
     trace: Trace,
     counts: FaultCounts,
+    /// The classes of the plan's faults that were injected, with one bit for each.
+    injected: u64,
     features: FeatureCounts,
     /// By node: the furthest entry and commit index so far, so that the statistics count each of them once.
     furthest: PerNode<Furthest>,

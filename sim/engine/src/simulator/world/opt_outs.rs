@@ -2,8 +2,8 @@
 //! of them.
 
 use crate::model::findings::{Class, Code};
-use crate::model::plan::Effect;
 use crate::model::plan::without::{CONNECTED_SERVERS, DEAF_SERVERS, SHUTDOWNS, SMALL_CLUSTERS};
+use crate::model::plan::{Effect, Family, FaultClass};
 use crate::simulator::world::Simulator;
 
 impl Simulator {
@@ -22,5 +22,33 @@ impl Simulator {
         ];
         let stage = self.opt_out_of_stage().filter(|_| gives_up);
         stage.into_iter().chain(parts.into_iter().filter_map(|(name, is_there)| is_there.then_some(name))).collect()
+    }
+
+    /// Called for each fault that an opt-out of its `class` would remove.
+    pub(crate) fn note_injected(&mut self, class: Option<FaultClass>) {
+        self.injected |= class.map_or(0, |class| 1 << class as u8);
+    }
+
+    /// The names with which a test opts out of all faults that this run has had, if `code` is a stall. A system may give
+    /// up after any of them, and only shrinking tells which. Faults of disks come first, since that is usual for those.
+    pub(super) fn classes_before_stall(&self, code: Code) -> Vec<&'static str> {
+        use FaultClass::{ClockDrift, Duplication, Loss, ReorderedWrites, Reordering, StaleReplay, UnevenLatency};
+        if code.class() != Class::Liveness {
+            return Vec::new();
+        }
+        // Counts would mislead for the steps of a plan: a process that ends after a failed write counts as a crash.
+        let has_no_step = |class| match class {
+            ReorderedWrites => !self.cluster.subject.platform.has_kernel,
+            _ => matches!(class, Loss | Duplication | Reordering | StaleReplay | UnevenLatency | ClockDrift),
+        };
+        let had =
+            |class: FaultClass| self.injected >> class as u8 & 1 == 1 || has_no_step(class) && self.counts[class] > 0;
+        let mut classes = Vec::from_iter(FaultClass::ALL.iter().copied().filter(|class| had(*class)));
+        // The other faults of such a run only accompany the loss of a disk.
+        if classes.iter().any(|class| class.replaces_disks()) {
+            classes.retain(|class| class.replaces_disks());
+        }
+        let (disks, others): (Vec<_>, Vec<_>) = classes.iter().partition(|class| class.family() == Some(Family::Disks));
+        disks.into_iter().rev().chain(others).map(FaultClass::name).collect()
     }
 }

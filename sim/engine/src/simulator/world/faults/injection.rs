@@ -30,6 +30,7 @@ impl Simulator {
         let for_ns = fault.for_ns;
         let number = owner.number();
         let end = fault.effect.has_length().then(|| fault.lasts_ns());
+        self.note_injected(fault.effect.class().filter(|_| owner != Owner::Script));
         if fault.effect.loses_durable_data() || fault.effect.replaces_disks() {
             self.excuse_promises(hosts);
         }

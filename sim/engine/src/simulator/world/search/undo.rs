@@ -118,6 +118,7 @@ impl Simulator {
             // Statistics, which a search does not report.
             growth: _,
             counts: _,
+            injected: _,
             features: _,
             furthest: _,
             deliveries: _,

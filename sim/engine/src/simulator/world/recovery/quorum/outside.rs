@@ -37,6 +37,7 @@ impl Simulator {
         for node in NodeId::all(self.cluster.plan.nodes).filter(|node| !quorum.contains(*node)) {
             let state = self.draw_state(adapter, quorum, node);
             self.lose_messages_from(node);
+            self.note_injected(state.class());
             self.break_for_good(adapter, node, state)?;
             if self.trace.is_recording() {
                 others.states.push((node, state));
