@@ -10,6 +10,8 @@ mod check_logs;
 mod command_line;
 mod compatibility;
 mod known_failures;
+#[cfg(target_os = "linux")]
+mod limits;
 mod log_forms;
 mod long_campaigns;
 mod lost_logs;

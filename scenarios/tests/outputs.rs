@@ -122,6 +122,8 @@ fn an_edit_of_a_campaign_or_of_a_page_survives() {
         (fuzz.clone(), "a/campaign.json"),
         (format!("{fuzz}; {fuzz} --against a"), "a/index.html"),
         ("raft-sim replay 1 --until 1s --html run.html".to_owned(), "run.html"),
+        // As if the folder was copied without its hidden file.
+        (format!("rm -f a/.raft-*; {fuzz}"), "a/campaign.json"),
     ] {
         run(&here, &format!("rm -rf a; {line}; echo ' ' >> {file}; cp {file} edited"), 0);
         assert!(run(&here, &format!("{line}; cmp edited {file}"), 0).contains(&format!("keeping {file}")));
@@ -278,6 +280,34 @@ fn a_named_file_is_replaced_only_if_it_is_of_the_same_kind() {
     }
     assert!(run(&here, "raft-sim replay t.json --history t.json", 0).contains("writing to t-2.json"));
     assert!(run(&here, "raft-sim replay t.json --html both --history both", 0).contains("writing to both-2"));
+}
+
+#[test]
+fn a_named_file_is_kept_after_any_edit_and_wherever_it_was_moved() {
+    let here = folder("outputs-sealed");
+    fs::write(here.join("t.json"), include_str!("../../tests/tapes/E3-counts-replies.json")).expect("a file");
+    for command in ["replay t.json --html", "replay 1 --until 2s --history", "regress t.json --budget 2 --junit"] {
+        let line = format!("raft-sim {command} out");
+        assert!(!run(&here, &format!("rm -f out*; raft-sim {command} own; cp own out; {line}"), 0).contains("keeping"));
+        let own = read(here.join("own"));
+        let (first_line, rest) = own.split_once('\n').expect("several lines");
+        for edited in [format!("{first_line} \n{rest}"), format!("{own}\n"), format!("{first_line}\n")] {
+            fs::write(here.join("out"), &edited).expect("a file");
+            assert!(run(&here, &line, 0).contains("keeping out, which has other content; writing to out-2"), "{line}");
+            assert!(read(here.join("out")) == edited, "{line}");
+        }
+        fs::remove_file(here.join("own")).expect("a file");
+    }
+}
+
+#[test]
+fn a_history_of_another_tool_is_kept_and_an_empty_one_is_not() {
+    let (here, foreign) = (folder("outputs-foreign"), "[{\"index\":0,\"time\":1,\"type\":\"invoke\"}]\n");
+    fs::write(here.join("h.json"), foreign).expect("a file");
+    run(&here, "raft-sim replay 1 --until 0s --history h.json", 0);
+    assert_eq!([read(here.join("h.json")), read(here.join("h-2.json"))], [foreign, "[]\n"]);
+    run(&here, "raft-sim replay 1 --until 2s --history h.json", 0);
+    assert!(read(here.join("h-2.json")).parse::<Value>().expect("JSON")[0]["index"] == 0);
 }
 
 #[test]

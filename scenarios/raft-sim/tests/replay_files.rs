@@ -51,6 +51,8 @@ fn the_log_of_calls_has_times_arguments_and_results() {
         "{report}"
     );
     assert!(!project.replay("--syscalls calls", 4).contains("keeping"));
+    std::fs::write(project.folder.join("calls"), log.replace("pwrite64", "MY NOTE pwrite64")).unwrap();
+    assert_has(&project.replay("--syscalls calls", 4), "keeping calls…writing to calls-2");
     assert_has(&project.replay("--syscalls cluster.toml", 4), "keeping cluster.toml…writing to cluster-2.toml");
     assert_has(&project.replay("--syscalls one --html one --history one", 2), "all name one");
     assert_has(&project.replay("--syscalls /dev/full", 4), "warning: --syscalls: No space left");

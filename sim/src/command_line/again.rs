@@ -13,6 +13,7 @@ pub(super) fn runs_command(mut command: String, arguments: &[OsString]) -> Calle
     for argument in &arguments[1..] {
         command += &format!(" {}", quoted(&argument.to_string_lossy()));
     }
+    sim_engine::base::watchdog::watch_command();
     let is_replay = ["replay", "shrink", "regress", "explain"].iter().any(|verb| arguments[1] == *verb);
     Caller::new(Host::CommandLine, is_replay, Box::new(move |_| command.clone())).enter()
 }

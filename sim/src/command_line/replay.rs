@@ -12,7 +12,7 @@ use super::exit;
 use super::numbers::{counted, grouped};
 use super::output::{hex, muted, print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
-use super::replay_files::{ReplayFiles, sealed, subcommand};
+use super::replay_files::{ReplayFiles, subcommand};
 use super::session::Session;
 use super::tape_file::TapeFile;
 use crate::analysis::report::conclusion::{Cause, Conclusion};
@@ -20,18 +20,19 @@ use crate::analysis::report::ledger::run_warnings;
 use crate::analysis::report::nearby::{Doubts, Search};
 use crate::analysis::report::page::{Title, data_of, run_page};
 use crate::analysis::report::story::Story;
-use crate::analysis::run::{AnyWorld, RunReport};
+use crate::analysis::run::{AnyWorld, RunReport, record};
 use crate::analysis::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::support::outputs::{has_entries, new_folder};
-use crate::support::{text_file, whole};
+use crate::support::{seal::Seal, text_file};
 use crate::trace::{
-    Divergence, Length, MAX_ON_A_PAGE, Named, Slice, elle, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
+    Divergence, FOR_SHORT_TIMELINE, Length, MAX_ON_A_PAGE, Named, Slice, elle, mermaid, perfetto, shiviz,
+    with_all_ticks, with_legend,
 };
 use sim_engine::base::wrapped_within;
 use sim_engine::model::findings::Failure;
 use sim_engine::model::plan::PlanError;
 use sim_engine::simulator::subject::SubjectInfo;
-use sim_engine::simulator::trace::Record;
+use sim_engine::simulator::trace::{Record, Thinning};
 use sim_engine::simulator::world::length::MAX_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
@@ -51,15 +52,16 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
         is_seed: true,
     };
     if args.until.is_some() || args.disks.is_some() {
-        return show_part(session, args, &run, seed, scenario.world(seed));
+        return show_part(session, args, &run, seed, &|| scenario.world(seed));
     }
+    let record = |thinning| record(scenario.world(seed)?.thinned(thinning), seed);
     // As in a campaign: a run that fails is made twice, and reported if it does not repeat itself.
-    let (world, first) = recorded_at_once(scenario.subject(), args, &|| scenario.record(seed)).unzip();
+    let (world, first) = recorded_at_once(scenario.subject(), args, &record).unzip();
     let report = first
         .map_or_else(|| scenario.run_once(seed), Ok)
         .and_then(|first| muted(scenario.subject(), || scenario.check_repeatable(first)));
     let report = report.map_err(|problem| problem.to_string())?;
-    show(session, args, &run, &report, world, || muted(scenario.subject(), || scenario.record(seed)))
+    show(session, args, &run, &report, world, &|thinning| muted(scenario.subject(), || record(thinning)))
 }
 
 pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {
@@ -71,10 +73,11 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
     if args.until.is_some() || args.disks.is_some() {
         let run =
             Run { files, scenario: &tape.label(), about: "", argument, doubts: &Doubts::default(), is_seed: false };
-        return show_part(session, args, &run, tape.seed, tape.world());
+        return show_part(session, args, &run, tape.seed, &|| tape.world());
     }
     let in_tape = |problem| format!("{path}: {problem}");
-    let recorded = recorded_at_once(subject, args, &|| tape.record());
+    let record = |thinning| record(tape.world()?.thinned(thinning), tape.seed);
+    let recorded = recorded_at_once(subject, args, &record);
     // `run_once` refuses a tape of which nothing happens.
     let (world, first) = recorded.filter(|(world, _)| !world.ignores_tape()).unzip();
     let report = first
@@ -103,24 +106,26 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
     let run = Run { files, scenario: &tape.label(), about: &expects, argument, doubts: &doubts, is_seed: false };
-    let outcome = show(session, args, &run, &report, world, || muted(subject, || tape.record()));
+    let outcome = show(session, args, &run, &report, world, &|thinning| muted(subject, || record(thinning)));
     if report.failure.is_none() && tape.expects_failure() && outcome.is_ok() {
         tell(&format!("A clean run does not show a fix. To check one: {} regress {}", session.command, run.argument));
     }
     outcome
 }
 
-/// A run and its report.
-type Recorded = Result<(AnyWorld, RunReport), PlanError>;
+/// Makes the run with records, and returns it with its report.
+type Recorder<'a> = &'a dyn Fn(Option<Thinning>) -> Result<(AnyWorld, RunReport), PlanError>;
 
 /// Records a slow run the first time that it is made, which saves a run. `None` for other runs, if no record is needed,
 /// or if the run is too long for one.
-fn recorded_at_once(
-    subject: &SubjectInfo,
-    args: &ReplayArgs,
-    record: &dyn Fn() -> Recorded,
-) -> Option<(AnyWorld, RunReport)> {
-    (subject.platform.is_slow && needs_record(args)).then(record)?.ok()
+fn recorded_at_once(subject: &SubjectInfo, args: &ReplayArgs, record: Recorder<'_>) -> Option<(AnyWorld, RunReport)> {
+    (subject.platform.is_slow && needs_record(args)).then(|| record(thinning(args)))?.ok()
+}
+
+/// Which records are enough for the outputs of `args`, unless they show the slice of a failure. `None` for all.
+fn thinning(args: &ReplayArgs) -> Option<Thinning> {
+    let is_short = args.json || matches!(args.trace, TraceFormat::Short);
+    (is_short && args.html.is_none()).then_some(FOR_SHORT_TIMELINE)
 }
 
 fn needs_record(args: &ReplayArgs) -> bool {
@@ -147,10 +152,9 @@ fn show_part(
     args: &ReplayArgs,
     run: &Run<'_>,
     seed: u64,
-    world: Result<AnyWorld, PlanError>,
+    new_world: &dyn Fn() -> Result<AnyWorld, PlanError>,
 ) -> Outcome {
-    let mut world = world.map_err(|problem| problem.to_string())?.recorded_with_log_lines();
-    let at_disks = |folder: &Path, problem: &dyn std::fmt::Display| format!("--disks: {}: {problem}", folder.display());
+    let world = new_world().map_err(|problem| problem.to_string())?;
     match &args.disks {
         Some(_) if world.plan().settings.deployment.is_none() => {
             return Err("--disks: only real servers have files; see --cluster".to_owned());
@@ -159,7 +163,22 @@ fn show_part(
         None => {}
     }
     let until_ns = args.until.map_or(u128::MAX, |time| time.as_nanos());
-    world.with_nodes(|world, adapter| {
+    let (world, exported) = record_until(world.thinned(thinning(args)), until_ns, args.disks.as_deref());
+    exported?;
+    world.within_limits().map_err(|problem| problem.to_string())?;
+    let report = RunReport::of(&world, seed);
+    let again = |thinning| {
+        let (world, _) = record_until(new_world()?.thinned(thinning), until_ns, None);
+        world.within_limits().map(|()| (world, report.clone()))
+    };
+    show(session, args, run, &report, Some(world), &again)
+}
+
+/// Records the run of `world` up to `until_ns`, and writes its disks to the folder `disks`. Returns the run, and
+/// whether they were written.
+fn record_until(world: AnyWorld, until_ns: u128, disks: Option<&Path>) -> (AnyWorld, Result<(), String>) {
+    let mut world = world.recorded_with_log_lines();
+    let exported = world.with_nodes(|world, adapter| {
         world.catching_panics(&mut |world| {
             while u128::from(world.next_ns()) <= until_ns {
                 if !world.step(adapter) {
@@ -168,25 +187,40 @@ fn show_part(
             }
             world.stop(adapter);
         });
-        let export = |folder| export_disks(world, adapter, folder).map_err(|error| at_disks(folder, &error));
-        args.disks.as_deref().map_or(Ok(()), export)
-    })?;
-    world.within_limits().map_err(|problem| problem.to_string())?;
-    let report = RunReport::of(&world, seed);
-    show(session, args, run, &report, Some(world), || unreachable!("only a run that was repeated can diverge"))
+        let Some(folder) = disks else { return Ok(()) };
+        export_disks(world, adapter, folder).map_err(|error| format!("--disks: {}: {error}", folder.display()))
+    });
+    (world, exported)
 }
 
-/// Prints the run, and writes its page if the user has asked for one. `record` makes the run once more, with a record of every event.
+/// The run with the records that the outputs need. `recorded` is the run with those of [`thinning`], if it was made.
+fn with_records(
+    args: &ReplayArgs,
+    report: &RunReport,
+    recorded: Option<AnyWorld>,
+    record: Recorder<'_>,
+) -> Result<AnyWorld, PlanError> {
+    // Any earlier event may have led to a failure.
+    let needs_slice = report.failure.is_some() && !args.json;
+    if needs_slice && thinning(args).is_some() && recorded.as_ref().is_none_or(|world| world.is_thinned()) {
+        match record(None) {
+            Ok((world, _)) => return Ok(world),
+            Err(error) => warn(&format!("{}, so the timeline does not show what led to the failure", error.problem)),
+        }
+    }
+    recorded.map_or_else(|| record(thinning(args)).map(|(world, _)| world), Ok)
+}
+
+/// Prints the run, and writes the files that the user has asked for.
 fn show(
     session: &Session,
     args: &ReplayArgs,
     run: &Run<'_>,
     report: &RunReport,
     recorded: Option<AnyWorld>,
-    record: impl Fn() -> Recorded,
+    record: Recorder<'_>,
 ) -> Outcome {
     let beside = args.beside.as_deref().map(run_in_page).transpose()?;
-    let record = || record().map(|(world, _)| world).map_err(|problem| problem.to_string());
     let code = report.failure.as_ref().map_or(exit::CLEAN, exit::of_failure);
     run_warnings(&report.totals).for_each(|warning| warn(&warning));
     let mut problems = Vec::new();
@@ -196,27 +230,31 @@ fn show(
             return exit::conclude(code, &problems);
         }
     }
-    if report.totals.events > MAX_RECORDED {
-        let events = counted(report.totals.events, "event");
-        let problem = format!("the run has {events}; the limit for a timeline is {}", grouped(MAX_RECORDED));
-        if args.html.is_some()
-            || args.history.is_some()
-            || !matches!(args.trace, TraceFormat::Short | TraceFormat::Full)
-        {
-            problems.push(problem);
-        } else {
-            warn(&problem);
+    let events = counted(report.totals.events, "event");
+    let world = if report.totals.events > MAX_RECORDED {
+        Err(format!("the run has {events}; the limit for a timeline is {}", grouped(MAX_RECORDED)))
+    } else {
+        if report.totals.events > SLOW_TO_RECORD && recorded.is_none() {
+            tell(&format!("recording {events}; --json shows the result at once"));
         }
-        if !args.json {
-            let result = report.failure.as_ref().map(|failure| format!("FAILED: {}", failure.with_detail(8)));
-            problems.extend(print(result.as_deref().unwrap_or("Nothing was violated.")).err());
+        with_records(args, report, recorded, record).map_err(|error| error.problem)
+    };
+    let world = match world {
+        Ok(world) => world,
+        Err(problem) => {
+            let is_timeline = matches!(args.trace, TraceFormat::Short | TraceFormat::Full);
+            if args.html.is_some() || args.history.is_some() || !is_timeline {
+                problems.push(problem);
+            } else {
+                warn(&problem);
+            }
+            if !args.json {
+                let result = report.failure.as_ref().map(|failure| format!("FAILED: {}", failure.with_detail(8)));
+                problems.extend(print(result.as_deref().unwrap_or("Nothing was violated.")).err());
+            }
+            return exit::conclude(code, &problems);
         }
-        return exit::conclude(code, &problems);
-    }
-    if report.totals.events > SLOW_TO_RECORD && recorded.is_none() {
-        tell(&format!("recording {}; --json shows the result at once", counted(report.totals.events, "event")));
-    }
-    let world = recorded.map_or_else(record, Ok)?;
+    };
     if !args.json {
         problems.extend(print(text(session, args, run, &world, report)?.trim_end()).err());
     }
@@ -228,7 +266,7 @@ fn show(
     if let Some(file) = &run.files.html {
         let page = page(session, args, run, &world, report, beside, record)?;
         problems.extend(
-            whole::write(file, &sealed(&page)).map_err(|error| format!("--html: {}: {error}", file.display())).err(),
+            Seal::Markup.write(file, &page).map_err(|error| format!("--html: {}: {error}", file.display())).err(),
         );
     }
     exit::conclude(code, &problems)
@@ -239,7 +277,7 @@ fn write_history(world: &AnyWorld, file: &Path) -> std::io::Result<()> {
     if left_out > 0 {
         warn(&format!("--history: {} left out, since registers have no appends", counted(left_out, "key")));
     }
-    whole::write(file, &format!("[{}]\n", lines.join(",\n")))
+    Seal::Array.write(file, &format!("[{}]", lines.join(",\n")))
 }
 
 /// The run in the format that the user chose.
@@ -250,22 +288,23 @@ fn text(
     world: &AnyWorld,
     report: &RunReport,
 ) -> Result<String, String> {
-    let slice = report.failure.as_ref().map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
+    let (failure, is_whole) = (report.failure.as_ref(), !world.is_thinned());
+    let slice = failure.map_or(Slice::default(), |failure| match is_whole {
+        true => Slice::of(world.records(), failure),
+        false => Slice::only(failure.event..failure.event + 1),
+    });
     let (nodes, records, _names) = (world.plan().nodes, world.records(), world.plan().settings.names().enter());
     let length = match args.trace {
         _ if args.slice => Length::Slice,
         TraceFormat::Full => Length::Full,
-        _ if records.len() <= MAX_ON_A_PAGE => Length::Full,
+        _ if is_whole && records.len() <= MAX_ON_A_PAGE => Length::Full,
         _ => Length::Short,
     };
     Ok(match args.trace {
         TraceFormat::Short | TraceFormat::Full => {
-            let story = report
-                .failure
-                .as_ref()
-                .filter(|_| length == Length::Short)
-                .and_then(|failure| Story::of(world, failure));
-            let marked = if story.is_some() { &Slice::default() } else { &slice };
+            let story =
+                failure.filter(|_| is_whole && length == Length::Short).and_then(|failure| Story::of(world, failure));
+            let marked = if story.is_some() || !is_whole { &Slice::default() } else { &slice };
             let (head, verdict) =
                 (head(session, run, world, report), verdict(session, args, run, world, report, marked));
             let timeline = if matches!(args.trace, TraceFormat::Full) { with_all_ticks } else { with_legend };
@@ -288,14 +327,15 @@ fn page(
     world: &AnyWorld,
     report: &RunReport,
     mut beside: Option<Value>,
-    record: impl Fn() -> Result<AnyWorld, String>,
+    record: Recorder<'_>,
 ) -> Result<String, String> {
     let title = title_of(world, run.scenario, report.seed);
     let replay = session.command.clone() + &subcommand(args, &run.argument);
     let title = Title { title: &title, replay: &replay, ..Title::default() };
     let failure = report.failure.as_ref();
     if beside.is_none() && report.divergence.is_some() {
-        beside = data_of(&run_page(&record()?, failure, title));
+        let (second, _) = record(None).map_err(|problem| problem.to_string())?;
+        beside = data_of(&run_page(&second, failure, title));
     }
     Ok(run_page(world, failure, Title { beside: beside.as_ref(), ..title }))
 }

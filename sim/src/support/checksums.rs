@@ -21,11 +21,6 @@ pub fn checksum(text: &str) -> u64 {
     Fingerprint::of(text)
 }
 
-/// True if a command has written `path`, or has tried to.
-pub(crate) fn is_listed(path: &Path) -> bool {
-    !listed(path).is_empty()
-}
-
 /// True if the file or folder at `path` is as a command has written it.
 pub(crate) fn is_unchanged(path: &Path) -> bool {
     let now = || if path.is_dir() { Some(of_tree(path)) } else { text_file::read(path).ok().map(|it| checksum(&it)) };

@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
+use super::seal::Seal;
 pub(crate) use super::whole::replace;
 use super::whole::{Draft, is_stream, write};
 use super::{checksums, text_file};
@@ -119,8 +120,8 @@ pub(crate) fn is_same_file(one: &Path, other: &Path) -> bool {
 /// Chooses the output file for an `option` such as `--html`. That is `named`, unless this file must be kept: then it
 /// prints a warning and chooses a numbered name. Call it before the first run.
 ///
-/// `in_use` are the other files of the command. `check` gets the text of an existing file, and returns the reason to
-/// keep that file, if there is one.
+/// `in_use` are the other files of the command. An existing file is kept unless it has an intact `seal`, with which the
+/// caller must write the new one. `check` gets the text of such a file, and returns the reason to keep it anyway.
 ///
 /// # Errors
 /// If the file cannot be written. The message is one line, with the option and the file.
@@ -128,14 +129,10 @@ pub fn named_file(
     option: &str,
     named: &Path,
     in_use: &[&Path],
+    seal: Seal,
     check: &dyn Fn(&str) -> Option<Reason>,
 ) -> Result<PathBuf, String> {
-    let obstacle = |file: &Path| {
-        let is_of_folder = file.exists() && checksums::is_listed(file);
-        obstacle_at(file, in_use, check)
-            .or_else(|| is_of_folder.then(|| Obstacle(file.to_owned(), Reason::OtherContent)))
-    };
-    let place = choose(named, named, true, &|file| obstacle(file).filter(|_| !named.is_dir()));
+    let place = place_of_named(named, in_use, seal, check);
     // A pipe is not tested: opening it would wait for its reader, and closing it would end that reader.
     let opened = match &place.path {
         file if is_stream(file) => Ok(()),
@@ -146,6 +143,20 @@ pub fn named_file(
     };
     opened.map_err(|error| format!("{option}: {}: {error}", place.path.display()))?;
     Ok(place.announce())
+}
+
+/// The place that [`named_file`] chooses.
+pub(crate) fn place_of_named(
+    named: &Path,
+    in_use: &[&Path],
+    seal: Seal,
+    check: &dyn Fn(&str) -> Option<Reason>,
+) -> Place {
+    let obstacle = |file: &Path| {
+        let is_own = || seal.is_intact(file).unwrap_or(false);
+        obstacle_at(file, in_use, &|text| Reason::OtherContent.unless(is_own()).or_else(|| check(text)))
+    };
+    choose(named, named, true, &|file| obstacle(file).filter(|_| !named.is_dir()))
 }
 
 /// Checks that the folder of an `option` such as `--out` can be written, or created. Call it before the first run.

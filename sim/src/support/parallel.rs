@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use sim_engine::base::{Caller, Interest, boxed};
 
+use super::jobs::possible_jobs;
+
 /// The seeds are divided into at least this many parts. Each part gets a new thread with fresh memory.
 const PARTS: u64 = 32;
 
@@ -26,7 +28,7 @@ pub(crate) struct Threads {
 
 impl Threads {
     pub(crate) fn new(jobs: usize) -> Self {
-        Self { jobs: jobs.max(1), largest_part: 512, time: None }
+        Self { jobs: possible_jobs(jobs), largest_part: 512, time: None }
     }
 
     /// Threads take few seeds at a time, so that few results wait for an earlier one. Waiting results are lost if the
@@ -77,9 +79,9 @@ impl Threads {
         let (sender, receiver) = mpsc::sync_channel(64);
         let caller = &Caller::current();
         std::thread::scope(|threads| {
-            for _ in 0..self.jobs {
-                let (sender, make) = (sender.clone(), &make);
-                threads.spawn(boxed(move || {
+            let start = |_: &usize| {
+                let sender = sender.clone();
+                let work = boxed(move || {
                     while let Some(part) = next_part() {
                         on_named_thread(&part, &|| {
                             let _called = caller.enter();
@@ -90,7 +92,12 @@ impl Threads {
                             }
                         });
                     }
-                }));
+                });
+                std::thread::Builder::new().spawn_scoped(threads, work).is_ok()
+            };
+            if (0..self.jobs).take_while(start).count() == 0 {
+                std::iter::from_fn(next_part).flatten().all(|seed| take(make(seed)));
+                return;
             }
             drop(sender);
             // A reorder buffer for the results from the seed `expected` on. `None` is a result that has not arrived.

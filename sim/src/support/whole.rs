@@ -77,7 +77,7 @@ impl Drop for Draft {
 ///
 /// # Errors
 /// If it cannot be written. An earlier file is then unchanged.
-pub fn write(file: &Path, text: &str) -> io::Result<()> {
+pub(crate) fn write(file: &Path, text: &str) -> io::Result<()> {
     let draft = Draft::of(file)?;
     draft.create()?.write_all(text.as_bytes())?;
     draft.publish()

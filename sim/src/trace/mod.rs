@@ -62,5 +62,7 @@ pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use sim_engine::simulator::trace::{Change, Message, Record, Request, Sent, StateChange, What};
 pub use slice::Slice;
 pub(crate) use slice::concerns_of;
+#[cfg(feature = "command-line")]
+pub(crate) use timeline::FOR_SHORT_TIMELINE;
 pub use timeline::{Length, MAX_ON_A_PAGE, timeline};
 pub(crate) use timeline::{with_all_ticks, with_legend};

@@ -86,6 +86,23 @@ pub const MAX_ON_A_PAGE: usize = 100;
 /// The number of events before a failure that [`Length::Short`] shows.
 const TAIL: usize = 10;
 
+/// Keeps what [`Length::Short`] needs of a long run without a slice: the events that it shows, and those that change the
+/// columns of nodes.
+#[cfg(feature = "command-line")]
+pub(crate) const FOR_SHORT_TIMELINE: sim_engine::simulator::trace::Thinning = sim_engine::simulator::trace::Thinning {
+    above: 50_000,
+    keeps: |record| {
+        let changes_lane = |change: &Change| match change {
+            Change::State(state) => state.role.is_some(),
+            other => other.node().is_some(),
+        };
+        is_turning_point(record)
+            || record.changes.iter().any(changes_lane)
+            || !record.details.ended_roles.is_empty()
+            || !record.details.lines.kept.is_empty()
+    },
+};
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Style {
     /// The format that users keep in snapshot tests. The nodes' columns have a fixed width, and longer names are cut.
@@ -157,6 +174,7 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     let mut selection = Selection::of(&mut lines.map(|(line, _)| line), room);
     for (place, record) in records.iter().enumerate() {
         update_lanes(&mut lanes, record);
+        gap.skipped += if length == Length::Slice { 0 } else { record.details.left_out_before };
         let lines =
             if has_lines(&record) { selection.rows(record, indent(&lanes), folds_lines) } else { String::new() };
         if record.what == What::Lapses && record.changes.is_empty() && lines.is_empty() {

@@ -3,6 +3,8 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
+use crate::memory::noted;
+
 /// Lets the checker `growth` measure the memory of nodes and disks. It passes every call on to the allocator `A`.
 #[derive(Debug, Default)]
 pub struct CountingAllocator<A = System>(A);
@@ -42,19 +44,19 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for CountingAllocator<A> {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // SAFETY: The caller keeps the same contract.
-        unsafe { self.0.alloc(layout) }
+        noted(unsafe { self.0.alloc(layout) })
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: The caller keeps the same contract.
-        unsafe { self.0.alloc_zeroed(layout) }
+        noted(unsafe { self.0.alloc_zeroed(layout) })
     }
 
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         // SAFETY: The caller keeps the same contract.
-        unsafe { self.0.realloc(block, layout, size) }
+        noted(unsafe { self.0.realloc(block, layout, size) })
     }
 
     #[inline]

@@ -11,6 +11,8 @@ pub enum Ending {
     SleepsForEver,
     /// It calls `abort`. The observer is called in a signal handler.
     Abort,
+    /// The same, because an allocation has failed. The observer must not allocate.
+    OutOfMemory,
     /// Its stack overflows, or the processor refuses an instruction. The observer is called in a signal handler, with
     /// little stack.
     Fault,
@@ -42,13 +44,18 @@ pub(crate) fn notice(ending: Ending) {
 mod unix {
     use std::ffi::{c_int, c_void};
     use std::sync::OnceLock;
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use super::{Ending, notice};
+    use crate::memory::has_run_out;
 
     const SIGNALS: [c_int; 6] = [libc::SIGABRT, libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE, libc::SIGTRAP];
 
     /// What each signal did before.
     static BEFORE: [OnceLock<libc::sigaction>; SIGNALS.len()] = [const { OnceLock::new() }; SIGNALS.len()];
+
+    /// True after a fault. The abort that may follow it has too little stack to look for its cause.
+    static HAS_FAULTED: AtomicBool = AtomicBool::new(false);
 
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     unsafe extern "C" {
@@ -70,7 +77,7 @@ mod unix {
                 before.get_or_init(|| action);
                 action.sa_sigaction = on_signal as *const () as usize;
                 // The standard library gives each thread a second stack, for the case that the first overflows.
-                action.sa_flags = libc::SA_SIGINFO | libc::SA_ONSTACK;
+                action.sa_flags = libc::SA_SIGINFO | if signal == libc::SIGABRT { 0 } else { libc::SA_ONSTACK };
                 libc::sigaction(signal, &raw const action, std::ptr::null_mut());
             }
         }
@@ -82,7 +89,12 @@ mod unix {
 
     /// Tells the observer, and lets the signal do what it did before.
     extern "C" fn on_signal(signal: c_int, details: *mut libc::siginfo_t, _: *mut c_void) {
-        notice(if signal == libc::SIGABRT { Ending::Abort } else { Ending::Fault });
+        HAS_FAULTED.fetch_or(signal != libc::SIGABRT, Ordering::Relaxed);
+        notice(match signal {
+            libc::SIGABRT if !HAS_FAULTED.load(Ordering::Relaxed) && has_run_out() => Ending::OutOfMemory,
+            libc::SIGABRT => Ending::Abort,
+            _ => Ending::Fault,
+        });
         let place = SIGNALS.iter().position(|known| *known == signal);
         let Some(before) = place.and_then(|place| BEFORE[place].get()) else { return };
         // SAFETY: `before` came from `sigaction`, the kernel passes valid details, and both functions may be called in

@@ -9,6 +9,7 @@
 //! | `local.rs` | values that these threads share |
 //! | `waits.rs` | what they do instead of blocking |
 //! | `allocator.rs` | counts the memory that a destructor frees |
+//! | `memory.rs` | asks whether memory is left |
 //! | `endings.rs` | notices that a thread ends the process |
 //! | `muting.rs` | discards the output of a run that is repeated |
 //! | `process.rs` | writes and exits without locks, and looks at threads and debuggers |
@@ -19,6 +20,7 @@ mod endings;
 mod helper;
 mod local;
 mod machine;
+mod memory;
 mod muting;
 mod paths;
 mod process;
@@ -56,6 +58,7 @@ pub use endings::{Ending, watch_endings};
 pub use helper::Helper;
 pub use local::Local;
 pub use machine::{Machine, Refused, has_tried_real_machine, take_refused, without_refusals};
+pub use memory::{has_address_space, reserve};
 pub use muting::Muted;
 pub use paths::{peek_paths, take_paths};
 pub use process::{Activity, ThreadId, exit_at_once, is_debugged, write_to_stderr};

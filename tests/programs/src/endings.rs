@@ -118,6 +118,13 @@ fn an_abort_is_reported() {
 }
 
 #[test]
+fn a_lack_of_memory_is_no_failure_of_the_node() {
+    let (code, text) = child_with(&[("RUST_BACKTRACE", "1")], || check(|| _ = std::hint::black_box(Vec::<u8>::with_capacity(1 << 60))));
+    assert!(text.contains("has run out of memory in the run of seed 0x0") && !text.contains("fails with seed"));
+    assert_eq!(code, Some(101));
+}
+
+#[test]
 fn a_stack_overflow_is_reported() {
     #[allow(unconditional_recursion)]
     fn deep(depth: u64) -> u64 {

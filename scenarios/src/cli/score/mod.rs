@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::mpsc;
+use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use args::Args;
@@ -102,7 +103,7 @@ fn score(args: &Args) -> Result<ExitCode, String> {
     let regressions = earlier.map_or_else(Vec::new, |earlier| report::regressions(&earlier, &document));
     if let Some(file) = &files.markdown {
         let problem = |error| format!("--markdown: cannot write {}: {error}", file.display());
-        sim::__private::write(file, &report::markdown(&document)).map_err(problem)?;
+        sim::__private::seal::Seal::Markup.write(file, &report::markdown(&document)).map_err(problem)?;
     }
     if args.json {
         print_json(&document)?;
@@ -153,7 +154,7 @@ fn try_all(
     // A build is fastest after one with the same subjects. The control has all of them, so `raft-core` alone comes last.
     bugs.sort_by_key(|bug| bug.header.subject.is_none());
     std::thread::scope(|threads| {
-        let control = threads.spawn(|| {
+        let control = Builder::new().spawn_scoped(threads, || {
             if progress.has_control() {
                 return Ok(());
             }
@@ -162,6 +163,7 @@ fn try_all(
             progress.note_control(&all);
             Ok::<_, String>(())
         });
+        let control = control.map_err(|error| format!("cannot start a thread: {error}"))?;
         let tried = try_bugs(builds, bugs, trial, jobs, &progress);
         control.join().map_err(|_| "the trial of the code without bugs panicked".to_owned())??;
         tried
@@ -197,9 +199,9 @@ fn try_bugs(builds: &Builds, bugs: Vec<Bug>, trial: &Trial, jobs: usize, progres
     let (to_try, ready) = mpsc::channel::<(Bug, PathBuf, Duration)>();
     let ready = Mutex::new(ready);
     std::thread::scope(|threads| {
-        for _ in 0..jobs.max(1) {
+        for job in 0..sim::__private::possible_jobs(jobs) {
             let ready = &ready;
-            threads.spawn(move || {
+            let worker = Builder::new().spawn_scoped(threads, move || {
                 loop {
                     let next = ready.lock().map_or(None, |ready| ready.recv().ok());
                     let Some((bug, program, building)) = next else { return };
@@ -211,6 +213,9 @@ fn try_bugs(builds: &Builds, bugs: Vec<Bug>, trial: &Trial, jobs: usize, progres
                     let _ = fs::remove_file(&program);
                 }
             });
+            if let (0, Err(error)) = (job, worker) {
+                return Err(format!("cannot start a thread: {error}"));
+            }
         }
         for (number, bug) in (1..).zip(bugs) {
             show_progress(&format!("building {number} of {count}: {}", bug.name));

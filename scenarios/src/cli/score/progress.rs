@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
-use sim::__private::write;
+use sim::__private::seal::Seal;
 
 use super::bugs::Bug;
 use super::report::{Control, Document, Row};
@@ -108,9 +108,9 @@ impl Progress {
 
     fn store(&self, so_far: &SoFar) -> Result<(), (&Path, io::Error)> {
         let Some(file) = &self.file else { return Ok(()) };
-        serde_json::to_string(so_far)
+        serde_json::to_string_pretty(so_far)
             .map_err(io::Error::other)
-            .and_then(|text| write(file, &text))
+            .and_then(|text| Seal::Object.write(file, &text))
             .map_err(|error| (file.as_path(), error))
     }
 
@@ -126,7 +126,7 @@ impl Progress {
 pub(super) fn write_whole(out: &Path, so_far: &Path, document: &Document) -> Result<(), String> {
     let problem = |error: io::Error| format!("--out: {}: {error}", out.display());
     let text = serde_json::to_string_pretty(document).map_err(|error| problem(error.into()))?;
-    write(out, &(text + "\n")).map_err(problem)?;
+    Seal::Object.write(out, &text).map_err(problem)?;
     // The results are safe now, and the next call notices those of other code.
     let _ = fs::remove_file(so_far);
     Ok(())

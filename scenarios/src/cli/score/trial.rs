@@ -171,19 +171,22 @@ fn output_of(command: &mut Command, timeout: Duration) -> Result<Vec<u8>, String
     let mut output = Vec::new();
     let is_late = std::thread::scope(|threads| {
         let child = &mut child;
-        let watch = threads.spawn(move || {
+        let watch = std::thread::Builder::new().spawn_scoped(threads, move || {
             let is_late = end.recv_timeout(timeout) == Err(mpsc::RecvTimeoutError::Timeout);
             if is_late {
                 // An error means that the program has just ended by itself.
                 let _ = child.kill();
             }
             is_late
-        });
+        })?;
         let read = stdout.map_or(Ok(0), |mut stdout| stdout.read_to_end(&mut output));
         drop(ended);
         let is_late = watch.join().unwrap_or(true);
         read.map(|_| is_late)
     });
+    if is_late.is_err() {
+        let _ = child.kill();
+    }
     let ended = child.wait();
     match is_late.and_then(|is_late| ended.map(|_| is_late)) {
         Ok(false) => Ok(output),

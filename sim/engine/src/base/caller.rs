@@ -84,6 +84,13 @@ impl Caller {
         self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Calls `visit` with the seed and the text of each kept failure. It neither allocates nor waits for a lock.
+    pub(super) fn try_each_found(&self, visit: &mut dyn FnMut(u64, &str)) {
+        if let Ok(found) = self.found.try_lock() {
+            found.iter().for_each(|(seed, _, text)| visit(*seed, text));
+        }
+    }
+
     /// True on the first call with the source location `place`. Shrinking repeats a panic thousands of times.
     pub(super) fn wants_backtrace(&self, place: &str) -> bool {
         let mut traced = self.traced.lock().unwrap_or_else(PoisonError::into_inner);

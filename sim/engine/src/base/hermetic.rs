@@ -8,6 +8,7 @@ use sim_system::{Machine, Refused};
 
 use super::caller::Caller;
 use super::pulse::Scope;
+use super::shortage::start_needed_thread;
 
 /// True if the clock and the entropy of the standard library belong to the run: the feature `hermetic` is on, and the
 /// platform supports it.
@@ -111,17 +112,17 @@ pub fn on_new_thread(seed: u64, run: &mut (dyn FnMut() + Send)) {
     }
     let (_outside, caller) = (Scope::outside(), Caller::current());
     let wanted = std::env::var_os("RUST_MIN_STACK").and_then(|bytes| bytes.to_str()?.parse().ok());
-    let builder = thread::Builder::new().stack_size(STACK_BYTES.max(wanted.unwrap_or(0)));
-    let builder = builder.name(thread::current().name().unwrap_or("run").to_owned());
-    let run = || {
-        let _called = caller.enter();
-        Machine::new(seed, [Stream::Simulator as u64, 1, 0], 0).seed_new_thread();
-        run();
-    };
-    thread::scope(|threads| {
-        let thread = builder.spawn_scoped(threads, run).expect("the feature `hermetic` needs a thread for each run");
-        thread.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
+    let name = thread::current().name().unwrap_or("run").to_owned();
+    let builder = || thread::Builder::new().stack_size(STACK_BYTES.max(wanted.unwrap_or(0))).name(name.clone());
+    let ended = start_needed_thread("", &mut || {
+        let run = || {
+            let _called = caller.enter();
+            Machine::new(seed, [Stream::Simulator as u64, 1, 0], 0).seed_new_thread();
+            run();
+        };
+        thread::scope(|threads| builder().spawn_scoped(threads, run).map(thread::ScopedJoinHandle::join))
     });
+    ended.unwrap_or_else(|payload| panic::resume_unwind(payload));
 }
 
 /// Describes a refused call and what to use instead. The caller puts the name of the node before the text.

@@ -171,6 +171,11 @@ impl Pulse {
         self.run.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Like [`run`](Self::run), for a signal handler. `None` if the lock is taken.
+    pub(super) fn try_run(&self) -> Option<MutexGuard<'_, Option<Run>>> {
+        self.run.try_lock().ok()
+    }
+
     fn replace(&self, run: Option<Run>, doing: Doing) -> Option<Run> {
         let mut current = self.run();
         self.beat(doing);

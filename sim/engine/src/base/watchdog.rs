@@ -17,6 +17,7 @@ use super::caller::Host;
 use super::environment::{WATCHDOG, parse_seconds};
 use super::fatal::{self, Cause};
 use super::pulse::{Doing, Progress, Pulse};
+use super::shortage::end_without_memory;
 
 const DEFAULT_LIMIT_S: u64 = 10;
 /// The check of a whole history may take this many times as long as a step.
@@ -34,6 +35,13 @@ static THREAD: OnceLock<Thread> = OnceLock::new();
 static SIGNALLED: AtomicUsize = AtomicUsize::new(0);
 static IS_ABORT: AtomicBool = AtomicBool::new(false);
 static IS_REPORTED: AtomicBool = AtomicBool::new(false);
+static IS_COMMAND: AtomicBool = AtomicBool::new(false);
+
+/// Called before a command begins. A lack of memory is then reported between runs too, where a test would just abort.
+pub fn watch_command() {
+    IS_COMMAND.store(true, Ordering::Relaxed);
+    watch_endings(on_ending);
+}
 
 /// Starts the watchdog, unless it runs already. Called before each run.
 pub(super) fn start() {
@@ -149,13 +157,15 @@ impl Stall {
     }
 }
 
-/// Called by any thread that ends the process. Does nothing unless that thread is executing a run.
+/// Called by any thread that ends the process.
 fn on_ending(ending: Ending) {
-    let Some(pulse) = Pulse::active() else { return };
-    match ending {
-        Ending::Exit => end(pulse, Cause::Exit),
-        Ending::SleepsForEver => end(pulse, Cause::SleepsForEver),
-        Ending::Abort | Ending::Fault => await_report(pulse, ending == Ending::Abort),
+    match (ending, Pulse::active()) {
+        (Ending::OutOfMemory, None) if IS_COMMAND.load(Ordering::Relaxed) => end_without_memory(None),
+        (_, None) => {}
+        (Ending::OutOfMemory, pulse) => end_without_memory(pulse),
+        (Ending::Exit, Some(pulse)) => end(pulse, Cause::Exit),
+        (Ending::SleepsForEver, Some(pulse)) => end(pulse, Cause::SleepsForEver),
+        (Ending::Abort | Ending::Fault, Some(pulse)) => await_report(pulse, ending == Ending::Abort),
     }
 }
 

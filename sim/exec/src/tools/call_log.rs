@@ -10,6 +10,7 @@ use std::path::Path;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use sim::__private::Draft;
+use sim::__private::seal::{Checksum, Seal};
 use sim::command_line::stepping::current_event;
 use syscalls::Sysno;
 
@@ -21,18 +22,11 @@ use crate::kernel::{Id, Kernel, signal_name};
 /// So many bytes of a buffer are shown.
 const SHOWN_BYTES: u64 = 64;
 
-/// True if `text` begins as such a log does.
-pub(super) fn is_log(text: &str) -> bool {
-    let words: Vec<&str> = text.lines().next().unwrap_or_default().split_whitespace().take(5).collect();
-    let [time, event, _host, thread, _call] = words[..] else { return false };
-    let Some((ms, us)) = time.split_once('.').filter(|(_, us)| us.len() == 3) else { return false };
-    [ms, us, event, thread].iter().all(|number| number.parse::<u64>().is_ok())
-}
-
 pub(super) struct CallLog {
     draft: Draft,
     /// After an error, nothing more is written.
     file: io::Result<BufWriter<File>>,
+    checksum: Checksum,
     /// The call that has just begun, and the beginning of its line.
     current: Option<(Id, Call, String)>,
     /// The calls that wait, by host and thread.
@@ -42,17 +36,22 @@ pub(super) struct CallLog {
 impl CallLog {
     pub(super) fn new(path: &Path) -> io::Result<Self> {
         let draft = Draft::of(path)?;
-        Ok(Self { file: Ok(BufWriter::new(draft.create()?)), draft, current: None, waiting: BTreeMap::new() })
+        let file = Ok(BufWriter::new(draft.create()?));
+        Ok(Self { file, draft, checksum: Checksum::default(), current: None, waiting: BTreeMap::new() })
     }
 
     pub(super) fn finish(mut self) -> io::Result<()> {
         self.end_without_result();
-        self.file?.flush()?;
+        let mut file = self.file?;
+        file.write_all(Seal::Text.text(&self.checksum).as_bytes())?;
+        file.flush()?;
         self.draft.publish()
     }
 
     fn write(&mut self, line: &str) {
-        if let Ok(Err(error)) = self.file.as_mut().map(|file| writeln!(file, "{line}")) {
+        let line = format!("{line}\n");
+        self.checksum.add(line.as_bytes());
+        if let Ok(Err(error)) = self.file.as_mut().map(|file| file.write_all(line.as_bytes())) {
             self.file = Err(error);
         }
     }

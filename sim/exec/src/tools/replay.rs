@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use nix::sys::signal::Signal;
-use sim::__private::{Reason, named_file, new_folder};
+use sim::__private::{named_file, new_folder, seal::Seal};
 use sim::NodeId;
 use sim::command_line::print;
 use sim::command_line::stepping::{current_event, next_ns, node_mut};
 use sim::run::World;
 
-use super::call_log::{CallLog, is_log};
+use super::call_log::CallLog;
 use super::{core_file, find_run, kernels, observed, tell};
 use crate::Server;
 use crate::host::Stop;
@@ -59,8 +59,8 @@ pub(super) fn around(args: &ArgMatches, replay: &dyn Fn() -> Result<ExitCode, St
     if let Some(file) = path("syscalls").filter(|file| in_use == [file.as_path(); 2]) {
         return Err(format!("--syscalls, --html and --history all name {}", file.display()));
     }
-    let check = |text: &str| Reason::OtherContent.unless(is_log(text));
-    let calls = path("syscalls").map(|file| named_file("--syscalls", file, &in_use, &check)).transpose()?;
+    let calls =
+        path("syscalls").map(|file| named_file("--syscalls", file, &in_use, Seal::Text, &|_| None)).transpose()?;
     let writer = Rc::new(RefCell::new(Writer::new(path("cores"), calls.as_ref())?));
     let code = replay()?;
 

@@ -8,6 +8,13 @@ const WHY_MISSING: &str = "log lines are left out, because logging them changes 
                            statement have side effects or panic, or the run does not repeat itself";
 
 impl AnyWorld {
+    /// If this run is recorded later, it keeps only the records that `thinning` chooses.
+    #[cfg(feature = "command-line")]
+    pub(crate) fn thinned(mut self, thinning: Option<sim_engine::simulator::trace::Thinning>) -> Self {
+        self.trace_mut().thinning = thinning;
+        self
+    }
+
     /// Like [`recorded`](Self::recorded), but the records also include the log lines of the nodes.
     pub(crate) fn recorded_with_log_lines(self) -> Self {
         let mut world = self.recorded();

@@ -298,7 +298,7 @@ impl AnyTape {
 }
 
 /// Executes `world`, which must not have begun, and records it for a timeline.
-fn record(world: AnyWorld, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
+pub(crate) fn record(world: AnyWorld, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
     let world = world.finished_for_timeline();
     world.within_limits()?;
     let report = RunReport::of(&world, seed);

@@ -145,7 +145,14 @@ pub(crate) struct Original<'a> {
 /// The run of `seed` as a page. `None` if it has too many events. `replay` is the command that repeats it.
 #[cfg(feature = "command-line")]
 pub(crate) fn page_of_seed(scenario: &crate::analysis::run::AnyScenario, seed: u64, replay: &str) -> Option<String> {
-    original_page(scenario.record(seed).ok()?, &scenario.label(), replay)
+    original_page(record_for_page(scenario.world(seed), seed)?, &scenario.label(), replay)
+}
+
+/// Records a run for [`original_page`]. A run that is too long for a page keeps next to no records.
+#[cfg(feature = "command-line")]
+pub(crate) fn record_for_page(world: Result<AnyWorld, PlanError>, seed: u64) -> Option<(AnyWorld, RunReport)> {
+    let thinning = sim_engine::simulator::trace::Thinning { above: MAX_EVENTS_ON_A_PAGE, keeps: |_| false };
+    crate::analysis::run::record(world.ok()?.thinned(Some(thinning)), seed).ok()
 }
 
 /// The same for any recorded run.
@@ -156,7 +163,7 @@ pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &s
 pub(crate) fn original_page_of(world: &AnyWorld, report: &RunReport, scenario: &str, replay: &str) -> Option<String> {
     let title = title_of(world, scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
-    (world.records().len() <= MAX_EVENTS_ON_A_PAGE).then(|| run_page(world, report.failure.as_ref(), title))
+    (world.events() < MAX_EVENTS_ON_A_PAGE as u64).then(|| run_page(world, report.failure.as_ref(), title))
 }
 
 /// The title of the page of a run.

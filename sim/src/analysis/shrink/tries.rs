@@ -1,7 +1,7 @@
 //! Runs candidates, on several threads, and finds the first that still fails in the same way. The result does not
 //! depend on the number of threads.
 
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use super::Effort;
@@ -164,7 +164,7 @@ impl<'a> Tries<'a> {
     }
 
     pub(super) fn jobs(&self) -> usize {
-        self.how.jobs.max(1)
+        crate::support::possible_jobs(self.how.jobs)
     }
 
     /// The number of runs that a single thread would have made.
@@ -242,25 +242,33 @@ impl<'a> Tries<'a> {
         }
         // The threads share nothing, since each makes whole runs.
         let (caller, interest) = (&Caller::current(), &Interest::default());
+        // A candidate stays here until a thread takes it.
+        let batch = Vec::from_iter(batch.into_iter().map(|one| Mutex::new(Some(one))));
+        let take = |one: &Mutex<Option<_>>| one.lock().ok()?.take();
         let attempts = std::thread::scope(|threads| {
             // Each thread has a sender until it ends.
             let (sender, senders) = mpsc::channel::<()>();
             let start = |one| {
                 let sender = sender.clone();
-                threads.spawn(move || {
+                let work = move || {
                     let _working = (sender, caller.enter());
                     interest.serve();
-                    run(one)
-                })
+                    take(one).map(run)
+                };
+                (one, std::thread::Builder::new().spawn_scoped(threads, work))
             };
-            let running: Vec<_> = batch.into_iter().map(start).collect();
+            let running: Vec<_> = batch.iter().map(start).collect();
             drop(sender);
             while is_slow && senders.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
                 if !(self.how.may_go_on)() {
                     interest.lose();
                 }
             }
-            running.into_iter().filter_map(|thread| thread.join().ok()).collect()
+            let finish = |(one, thread): (_, std::io::Result<std::thread::ScopedJoinHandle<'_, _>>)| match thread {
+                Ok(thread) => thread.join().ok().flatten(),
+                Err(_) => take(one).filter(|_| !interest.is_lost()).map(run),
+            };
+            running.into_iter().filter_map(finish).collect()
         });
         self.is_over |= interest.is_lost();
         if interest.is_lost() { Vec::new() } else { attempts }

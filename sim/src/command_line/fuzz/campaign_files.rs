@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::report::Reporter;
 use super::triage::Triage;
 use crate::analysis::run::AnyScenario;
-use crate::support::checksums::{amend, is_listed, is_unchanged, write_with};
+use crate::support::checksums::{amend, is_unchanged, write_with};
 use crate::support::outputs::{Place, Reason, choose, is_same_file, obstacle_at};
 use crate::support::whole::{replace, write};
 use sim_engine::base::file_name;
@@ -35,9 +35,9 @@ fn is_page(text: &str) -> bool {
     text.starts_with("<!doctype html>") && text.contains("<h2>Checkers</h2>\n<pre>")
 }
 
-/// The campaigns of earlier releases have no checksums, and go on in the same files.
+/// Without a checksum, nobody knows whether a file was edited.
 fn is_edited(file: &Path) -> bool {
-    file.exists() && is_listed(file) && !is_unchanged(file)
+    file.exists() && !is_unchanged(file)
 }
 
 /// Writes the file that [`to_write`] has chosen.

@@ -12,7 +12,7 @@ use crate::analysis::report::nearby::{Search, counts_in_words, is_enough};
 use crate::analysis::run::MAY_NOT_REPLAY;
 use crate::analysis::shrink::claim::keep_shorter;
 use crate::analysis::shrink::folder::{
-    DISKS, Original, TAPE, file_names, original_page, record_variations, summary_of, write_run,
+    DISKS, Original, TAPE, file_names, original_page, record_for_page, record_variations, summary_of, write_run,
 };
 use crate::analysis::shrink::{AnyShrunk, Effort, Sizes, shrink_any_seed, shrink_tape_to, small_budget};
 use crate::command_line::output::warn;
@@ -120,12 +120,12 @@ fn shrink(
     let tape = group.tape.as_ref().map(|text| AnyTape::from_json(scenario.subject(), text));
     let tape = tape.transpose().map_err(|problem| problem.to_string())?;
     let (run, label) = match &tape {
-        None => (scenario.record(group.seed), scenario.label()),
-        Some(tape) => (tape.record(), tape.label()),
+        None => (record_for_page(scenario.world(group.seed), group.seed), scenario.label()),
+        Some(tape) => (record_for_page(tape.world(), tape.seed), tape.label()),
     };
     // A long run, or its page, may take longer than all the time for shrinking.
     let is_too_slow = || args.shrink_time.is_some() && begun.elapsed() * (1 + LAST_RUNS) > left;
-    let page = run.ok().filter(|_| !is_too_slow()).and_then(|run| original_page(run, &label, &way.replay));
+    let page = run.filter(|_| !is_too_slow()).and_then(|run| original_page(run, &label, &way.replay));
     let one_run = begun.elapsed();
     if is_too_slow() {
         way.shrunk = Some(format!("not shrunk: {NO_TIME}"));

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::{Checked, Verdict, count};
-use crate::support::outputs::{Reason, choose, named_file, obstacle_at};
-use crate::support::whole::{self, is_stream};
+use crate::support::outputs::{Reason, named_file, place_of_named};
+use crate::support::seal::Seal;
+use crate::support::whole::is_stream;
 use sim_engine::base::escaping::escaped;
 use sim_engine::base::private_paths::hide;
 
@@ -17,13 +18,13 @@ pub(super) fn choose_file(named: &Path) -> Result<PathBuf, String> {
         .parent()
         .map_or(Ok(()), fs::create_dir_all)
         .map_err(|error| format!("--junit: {}: {error}", named.display()))?;
-    let file = named_file("--junit", named, &[], &check)?;
+    let file = named_file("--junit", named, &[], Seal::Markup, &check)?;
     withdraw(&file, "regress has not finished");
     Ok(file)
 }
 
 fn check(xml: &str) -> Option<Reason> {
-    Reason::OtherContent.unless(xml.contains("<testsuite name=\"regress\" ") && xml.matches("<testsuite ").count() == 1)
+    Reason::OtherContent.unless(xml.contains("<testsuite name=\"regress\" "))
 }
 
 /// Called when any command has ended with a `problem`, which may be that its `arguments` cannot be parsed.
@@ -33,7 +34,7 @@ pub(in crate::command_line) fn note_problem(arguments: &[OsString], problem: &st
         false => pair[1].to_str()?.strip_prefix("--junit=").map(Path::new),
     });
     if let Some(named) = named.filter(|_| arguments[1] == "regress") {
-        withdraw(&choose(named, named, true, &|file| obstacle_at(file, &[], &check)).path, problem);
+        withdraw(&place_of_named(named, &[], Seal::Markup, &check).path, problem);
     }
 }
 
@@ -53,7 +54,7 @@ fn write_suite(file: &Path, [tests, failures, errors]: [usize; 3], cases: &str) 
          <testsuite name=\"regress\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\">\n\
          {cases}</testsuite>\n</testsuites>\n"
     );
-    whole::write(file, &hide(&xml))
+    Seal::Markup.write(file, &hide(&xml))
 }
 
 /// An inconclusive tape is an `error`. CI systems would show a `skipped` one as green.

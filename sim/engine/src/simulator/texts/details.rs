@@ -27,6 +27,9 @@ pub(crate) enum Detail<'a> {
     TooLongForTimeline {
         max: u64,
     },
+    NoMemoryForTimeline {
+        events: u64,
+    },
     /// Each kind of message with its count, the most frequent first.
     MessagesUnderWay {
         counts: &'a [(u8, u64)],
@@ -84,6 +87,9 @@ impl Detail<'_> {
             }
             Self::TooLongForTimeline { max } => {
                 format!("the run has more than {max} events, which is the limit for a timeline")
+            }
+            Self::NoMemoryForTimeline { events } => {
+                format!("the process has too little memory to record more than {events} events of the run")
             }
             Self::MessagesUnderWay { counts: [], .. } | Self::Example("") => String::new(),
             Self::MessagesUnderWay { counts, subject } => {

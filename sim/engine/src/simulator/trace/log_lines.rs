@@ -18,7 +18,7 @@ pub(super) struct Store {
     pub(super) is_used: bool,
     bytes: usize,
     /// The index of the oldest record that may still have its lines.
-    oldest: usize,
+    pub(super) oldest: usize,
 }
 
 impl Store {

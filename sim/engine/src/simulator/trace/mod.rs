@@ -14,6 +14,7 @@ pub mod marks;
 pub mod quotes;
 mod record;
 pub mod stages;
+mod thinning;
 pub mod totals;
 
 // What the files of this layer and of higher ones import.
@@ -21,6 +22,7 @@ pub use self::history::{History, Puzzle, ShownRequest};
 pub(crate) use self::history::{Judgement, Stamp};
 pub use self::marks::Mark;
 pub(crate) use self::marks::MarkCounts;
+pub use self::thinning::Thinning;
 pub use self::totals::{FeatureCounts, Totals};
 
 pub(crate) use causes::Source;
@@ -59,15 +61,23 @@ pub struct Trace {
     recorder: Option<Box<Recorder>>,
     /// Where the log lines of nodes go.
     pub log_route: Route,
+    /// Set this before the recording begins, if it need not keep every record.
+    pub thinning: Option<Thinning>,
 }
+
+/// More than the texts and lists of a usual record take.
+const BYTES_OF_TEXTS: usize = 1_000;
 
 /// A recorded run calls this with the number and the time in ns of each event, before a node handles it.
 pub(crate) type EventBegins = extern "C" fn(u64, u64);
 
 #[derive(Clone, Debug)]
 struct Recorder {
-    /// The record of event k is at index k.
+    /// The record of event k is at index k, unless records were dropped.
     records: Vec<Record>,
+    thinning: Option<Thinning>,
+    /// The number of records that `thinning` has dropped.
+    dropped: usize,
     causes: Causes,
     /// The links that were blocked after the last event.
     blocked: Vec<(NodeId, NodeId)>,
@@ -82,13 +92,23 @@ impl Trace {
         Self { log_route: Route::of_new_run(), ..Self::default() }
     }
 
-    /// A trace that keeps a record of every event.
-    pub(crate) fn recording(event_begins: EventBegins) -> Self {
-        let (records, causes, blocked, closed, lines) = Default::default();
-        Self {
-            recorder: Some(Box::new(Recorder { records, causes, blocked, closed, lines, event_begins })),
-            ..Self::default()
-        }
+    /// A new trace that keeps records.
+    pub(crate) fn recording(&self, event_begins: EventBegins) -> Self {
+        let ((records, dropped, causes, blocked, closed, lines), thinning) = (Default::default(), self.thinning);
+        let recorder = Recorder { records, thinning, dropped, causes, blocked, closed, lines, event_begins };
+        Self { recorder: Some(Box::new(recorder)), thinning, ..Self::default() }
+    }
+
+    /// True if some events have no record. The place of a record then does not tell its event.
+    pub(crate) fn is_thinned(&self) -> bool {
+        self.recorder.as_ref().is_some_and(|recorder| recorder.dropped > 0)
+    }
+
+    /// Makes room for the records of `events` more events, if the trace keeps them all. Returns false if the machine has
+    /// too little memory.
+    pub(crate) fn reserve(&mut self, events: usize) -> bool {
+        let recorder = self.recorder.as_mut().filter(|recorder| recorder.thinning.is_none());
+        recorder.is_none_or(|recorder| sim_system::reserve(&mut recorder.records, events, events * BYTES_OF_TEXTS))
     }
 
     /// The hash of the run so far. Two runs of one seed must have the same hash.
@@ -302,6 +322,10 @@ impl Drop for Recorder {
 }
 
 impl Recorder {
+    fn has_record_of(&self, event: u64) -> bool {
+        (self.records.len() + self.dropped) as u64 > event
+    }
+
     #[cold]
     fn note(&mut self, event: u64, at_ns: u64, node: Option<NodeId>, source: Source, what: impl FnOnce() -> What) {
         self.start_record(event, at_ns, node, source, what());
@@ -311,7 +335,7 @@ impl Recorder {
     #[inline(never)]
     fn start_record(&mut self, event: u64, at_ns: u64, node: Option<NodeId>, source: Source, what: What) {
         let cause = self.causes.take(source);
-        if self.records.len() as u64 > event {
+        if self.has_record_of(event) {
             if let Some(record) = self.records.last_mut() {
                 record.details.is_turning_point |= what.is_turning_point();
                 record.changes.push(Change::Remark { says: what.to_string() });
@@ -319,6 +343,10 @@ impl Recorder {
             return;
         }
         (self.event_begins)(event, at_ns);
+        if let Some(dropped @ 1..) = self.thinning.as_mut().map(|thinning| thinning.apply(&mut self.records)) {
+            self.dropped += dropped;
+            self.lines.oldest = 0;
+        }
         push_to_long_list(
             &mut self.records,
             Record {
@@ -342,7 +370,7 @@ impl Recorder {
 
     #[cold]
     fn end_event(&mut self, event: u64, at_ns: u64, hash: u64) {
-        if self.records.len() as u64 <= event {
+        if !self.has_record_of(event) {
             self.note(event, at_ns, None, Source::Plan, || What::Lapses);
         }
         if let Some(record) = self.records.last_mut() {

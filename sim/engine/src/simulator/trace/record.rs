@@ -106,6 +106,9 @@ pub struct Details {
     /// The nodes whose process has ended in this event, so that the role from their log lines no longer holds. Apply
     /// this before the event's `changes`.
     pub ended_roles: HostSet,
+    /// The number of events just before this one whose records were [dropped](super::Thinning). Outdated events, which
+    /// no timeline counts, are not among them.
+    pub left_out_before: usize,
 }
 
 /// The finding of a failed run, stored in record 0. All values compare equal. Otherwise two runs with different

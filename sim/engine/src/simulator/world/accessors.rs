@@ -43,6 +43,11 @@ impl Simulator {
         self.trace.records()
     }
 
+    /// True if some events of a recorded run have no record.
+    pub fn is_thinned(&self) -> bool {
+        self.trace.is_thinned()
+    }
+
     /// True if the run checks that the subject makes progress after the faults. Call it only after the nodes have
     /// started.
     pub fn checks_progress(&self) -> bool {

@@ -155,7 +155,7 @@ impl Simulator {
 
     /// Makes the run keep a record of every event. Call it before the run begins.
     pub fn record(&mut self, event_begins: EventBegins) {
-        self.trace = Trace::recording(event_begins);
+        self.trace = self.trace.recording(event_begins);
         self.context.record();
         self.is_plain = false;
     }

@@ -31,6 +31,9 @@ impl Simulator {
             Detail::TooLong { events, now_ns, expected, ends_ns, max, is_taped, is_recovering }
         } else if self.trace.is_recording() && events > MAX_RECORDED {
             Detail::TooLongForTimeline { max: MAX_RECORDED }
+        } else if !self.trace.reserve(CHECKED_EVERY as usize * 9 / 8) {
+            // The next check may come a little late.
+            Detail::NoMemoryForTimeline { events }
         } else {
             return;
         };

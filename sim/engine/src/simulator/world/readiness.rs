@@ -1,7 +1,9 @@
 //! The start of a cluster of real servers: its set-up, and the wait until it is
 //! [ready](crate::subject::Deployment::ready_within).
 
-use crate::base::{Caller, HostSet, Interest, NodeId, Scope};
+use std::thread::{self, ScopedJoinHandle};
+
+use crate::base::{Caller, HostSet, Interest, NodeId, Scope, start_needed_thread};
 use crate::model::findings::{Failure, Finding};
 use crate::simulator::subject::{AnyAdapter, AnyInput, ConditionKind};
 use crate::simulator::texts::TurningPoint;
@@ -23,7 +25,9 @@ impl Simulator {
             interests.iter().for_each(Interest::serve);
             settings.prepare()
         };
-        let prepared = std::thread::scope(|threads| threads.spawn(prepare).join());
+        let prepared = start_needed_thread("", &mut || {
+            thread::scope(|threads| thread::Builder::new().spawn_scoped(threads, prepare).map(ScopedJoinHandle::join))
+        });
         crate::simulator::subject::servers::spend(crate::simulator::subject::servers::SET_UP, began.elapsed());
         let failure = prepared.unwrap_or_else(|panic| std::panic::resume_unwind(panic)).err();
         self.failure = failure.map(|failure| Box::new(Failure { event: 0, virtual_ms: 0, ..failure }));

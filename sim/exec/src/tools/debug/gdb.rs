@@ -113,12 +113,13 @@ pub(super) fn run(
     ignore_terminal();
     let mut served = Ok(());
     let status = thread::scope(|threads| {
-        let waiter = threads.spawn(|| {
+        let waiter = thread::Builder::new().spawn_scoped(threads, || {
             let status = child.wait();
             // This ends the wait for a connection.
             let _ = socket::shutdown(listener.as_raw_fd(), socket::Shutdown::Both);
             status
         });
+        let waiter = waiter.inspect_err(|error| served = Err(no_thread(error))).ok()?;
         while let Ok((stream, _)) = listener.accept() {
             if served.is_ok() {
                 served = serve(&stream, &folder, session).inspect_err(|problem| tell(problem));
@@ -126,6 +127,10 @@ pub(super) fn run(
         }
         waiter.join().ok()?.ok()
     });
+    if status.is_none() {
+        // Nobody serves it.
+        let _ = child.kill();
+    }
     served?;
     match status.filter(|status| !status.success()) {
         Some(status) => Err(format!("{} has ended with {status}", gdb.display())),
@@ -140,7 +145,7 @@ fn serve(stream: &UnixStream, folder: &Folder, session: &mut Session) -> Result<
     (session.traps, session.has_moved) = (Vec::new(), false);
     folder.write_follow_up(false).map_err(|error| format!("{}: {error}", folder.0.path().display()))?;
     thread::scope(|threads| {
-        threads.spawn(move || {
+        let reader = thread::Builder::new().spawn_scoped(threads, move || {
             for byte in BufReader::new(stream).bytes().map_while(Result::ok) {
                 match byte {
                     CTRL_C => interrupt.store(true, Ordering::Relaxed),
@@ -149,10 +154,14 @@ fn serve(stream: &UnixStream, folder: &Folder, session: &mut Session) -> Result<
             }
             interrupt.store(true, Ordering::Relaxed);
         });
-        let result = answer(&input, stream, folder, session);
+        let result = reader.map_err(|error| no_thread(&error)).and_then(|_| answer(&input, stream, folder, session));
         let _ = stream.shutdown(Shutdown::Both);
         result
     })
+}
+
+fn no_thread(error: &io::Error) -> String {
+    format!("cannot start a thread: {error}")
 }
 
 fn answer(input: &Receiver<u8>, mut output: &UnixStream, folder: &Folder, session: &mut Session) -> Result<(), String> {

@@ -117,9 +117,10 @@ impl Threads {
 
     fn begin(&self, executor: &Executor, call: Box<dyn FnOnce() + Send>) -> Local<Work> {
         Scheduler::install(Some(&OF_RUN));
-        let mut helper = self.idle.borrow_mut().pop().map_or_else(Helper::start, Ok).expect(
-            "a thread for blocking work can start. One that waits for ever is never freed, so let it end when its node is dropped",
-        );
+        let advice =
+            " Blocking work that waits for ever never frees its thread, so let it end when its node is dropped.";
+        let idle = self.idle.borrow_mut().pop();
+        let mut helper = idle.unwrap_or_else(|| sim_engine::base::start_needed_thread(advice, &mut Helper::start));
         let work = Local::new(Work {
             helper: RefCell::new(None),
             state: RefCell::new(State::Ready),

@@ -159,8 +159,9 @@ impl Search<'_> {
             }
         };
         std::thread::scope(|threads| {
-            for _ in 1..jobs.min(parts.len()) {
-                threads.spawn(boxed(work));
+            for _ in 1..crate::support::possible_jobs(jobs).min(parts.len()) {
+                // If it cannot start, the other threads take its parts.
+                let _ = std::thread::Builder::new().spawn_scoped(threads, boxed(work));
             }
             work();
         });

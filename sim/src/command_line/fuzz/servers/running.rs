@@ -73,13 +73,15 @@ impl Fuzzer<'_> {
             let (_running, ended) = mpsc::channel::<()>();
             let left = |time: Duration| time.saturating_sub(self.started.elapsed()).saturating_add(grace(time));
             let (since, left) = (Instant::now(), self.args.time.map_or(Duration::MAX, left));
-            scope.spawn(move || {
+            let watch = move || {
                 while ended.recv_timeout(WATCHED_EVERY) == Err(RecvTimeoutError::Timeout) {
                     if must_stop() || since.elapsed() >= left {
                         return runner.interest.lose();
                     }
                 }
-            });
+            };
+            let watcher = std::thread::Builder::new().spawn_scoped(scope, watch);
+            watcher.map_err(|error| format!("cannot start a thread: {error}"))?;
             threads.in_order(seeds, |seed| runner.run(seed), take)
         })
     }
