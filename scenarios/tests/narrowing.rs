@@ -11,11 +11,15 @@ fn document(here: &Path, line: &str) -> Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{line}: {}", words(&output.stderr)))
 }
 
+/// The recovery phase shuts down or cuts off the servers that are no members.
+const OF_RECOVERY: [&str; 2] = ["crash", "partition"];
+
 #[test]
 fn every_cluster_has_the_chosen_size_and_the_chosen_faults() {
     let campaign = document(&folder("narrowed"), "raft-sim fuzz --count 5 --nodes 4 --faults Bridge,clock-freeze");
     assert_eq!(campaign["nodes"], json!([4, 4]));
-    let faults = campaign["faults"].as_object().expect("counts");
+    let mut faults = campaign["faults"].as_object().expect("counts").clone();
+    faults.retain(|class, _| !OF_RECOVERY.contains(&class.as_str()));
     assert_eq!(faults.keys().collect::<Vec<_>>(), ["bridge", "clock_freeze"]);
     assert!(faults.values().all(|count| count.as_u64() >= Some(5)), "{faults:?}");
 }
@@ -25,14 +29,11 @@ fn every_cluster_has_the_chosen_size_and_the_chosen_faults() {
 fn no_fault_of_another_class_is_left_in_a_plan() {
     let here = folder("narrowed-others");
     for options in ["--count 30 --scenario swarm", "--count 1 --scenario bench"] {
-        let text = words(&shell(&here, &format!("raft-sim fuzz {options} --faults loss")).stdout);
-        let row = text.lines().find(|line| line.starts_with("  faults")).expect(&text);
-        // The recovery phase shuts down or cuts off the servers that are no members. `bench` has no such phase.
-        let is_of_recovery = |family: &&str| {
-            options.ends_with("swarm") && ["crashes", "partitions"].iter().any(|it| family.starts_with(it))
-        };
-        let families: Vec<_> = row["  faults".len()..].trim().split(", ").filter(|it| !is_of_recovery(it)).collect();
-        assert!(matches!(families[..], [only] if only.starts_with("message faults")), "{text}");
+        let campaign = document(&here, &format!("raft-sim fuzz {options} --faults loss"));
+        let mut faults = campaign["faults"].as_object().expect("counts").clone();
+        // `bench` has no recovery phase.
+        faults.retain(|class, _| options.ends_with("bench") || !OF_RECOVERY.contains(&class.as_str()));
+        assert_eq!(faults.keys().collect::<Vec<_>>(), ["loss"]);
     }
     for seed in 0..10 {
         let text = words(&shell(&here, &format!("raft-sim replay {seed} --faults loss")).stdout);

@@ -368,8 +368,9 @@ fn two_cluster_files_share_a_folder_even_if_they_fail_in_the_same_way() {
     let campaign = read("campaign.json");
     let (head, rest) = campaign.split_once("\"files\":").expect("it names its cluster file");
     let early = head.to_owned() + rest.split_once("],").expect("a list").1;
+    let checksums = format!("{}campaign.json {}\n", read(".raft-sim-checksums"), sim::__private::checksum(&early));
     fs::write(project.folder.join("out/campaign.json"), early).expect("the folder is writable");
-    fs::remove_file(project.folder.join("out/.raft-sim-checksums")).expect("early versions have no such file");
+    fs::write(project.folder.join("out/.raft-sim-checksums"), checksums).expect("the folder is writable");
     assert_has(&fuzz("b.toml", "", 4), "keeping out/campaign.json, which belongs to another campaign");
     assert!(!fuzz("a.toml", "", 4).contains("keeping"));
     assert_has(&fuzz("b.toml", "--against out", 4), "ongoing");

@@ -62,6 +62,6 @@ fn the_report_of_a_stalled_machine_quotes_its_condition_instead_of_advice_about_
 #[test]
 fn the_report_of_a_stalled_machine_has_its_last_output_instead_of_tasks() {
     let (of_machine, of_ordinary) = (stall::<true>(), stall::<false>());
-    assert!(of_machine.ends_with("news from the machines:\n- on {n1}: waiting for a lock"), "{of_machine}");
-    assert!(of_ordinary.ends_with("tasks may wait for ever:\n- on {n1}: waiting for a lock"), "{of_ordinary}");
+    assert!(of_machine.contains("news from the machines:\n- on {n1}: waiting for a lock\nIf "), "{of_machine}");
+    assert!(of_ordinary.contains("tasks may wait for ever:\n- on {n1}: waiting for a lock\nIf "), "{of_ordinary}");
 }

@@ -33,7 +33,8 @@ impl Simulator {
     /// up after any of them, and only shrinking tells which. Faults of disks come first, since that is usual for those.
     pub(super) fn classes_before_stall(&self, code: Code) -> Vec<&'static str> {
         use FaultClass::{ClockDrift, Duplication, Loss, ReorderedWrites, Reordering, StaleReplay, UnevenLatency};
-        if code.class() != Class::Liveness {
+        // Other checkers of this class, such as `runaway`, do not ask whether the cluster recovers.
+        if code.checker() != Code::NoProgress.checker() {
             return Vec::new();
         }
         // Counts would mislead for the steps of a plan: a process that ends after a failed write counts as a crash.
