@@ -86,8 +86,8 @@ pub const MAX_ON_A_PAGE: usize = 100;
 /// The number of events before a failure that [`Length::Short`] shows.
 const TAIL: usize = 10;
 
-/// Keeps what [`Length::Short`] needs of a long run without a slice: the events that it shows, and those that change the
-/// columns of nodes.
+/// Keeps what [`Length::Short`] needs of a long run without a slice: the events that it shows, and those that change
+/// the columns of nodes.
 #[cfg(feature = "command-line")]
 pub(crate) const FOR_SHORT_TIMELINE: sim_engine::simulator::trace::Thinning = sim_engine::simulator::trace::Thinning {
     above: 50_000,

@@ -119,7 +119,8 @@ fn an_abort_is_reported() {
 
 #[test]
 fn a_lack_of_memory_is_no_failure_of_the_node() {
-    let (code, text) = child_with(&[("RUST_BACKTRACE", "1")], || check(|| _ = std::hint::black_box(Vec::<u8>::with_capacity(1 << 60))));
+    let allocate = || _ = std::hint::black_box(Vec::<u8>::with_capacity(1 << 60));
+    let (code, text) = child_with(&[("RUST_BACKTRACE", "1")], || check(allocate));
     assert!(text.contains("has run out of memory in the run of seed 0x0") && !text.contains("fails with seed"));
     assert_eq!(code, Some(101));
 }

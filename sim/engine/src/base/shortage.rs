@@ -52,8 +52,8 @@ pub fn start_needed_thread<T>(advice: &str, start: &mut dyn FnMut() -> io::Resul
         if tries == TRIES {
             let _ = writeln!(
                 Stderr,
-                "\nerror: a run needs a thread that cannot start, so there is no verdict: {error}. Allow more memory or \
-                 processes, or use fewer jobs.{advice}"
+                "\nerror: a run needs a thread that cannot start, so there is no verdict: {error}. Allow more memory \
+                 or processes, or use fewer jobs.{advice}"
             );
             end(Some(&Caller::current()));
         }

@@ -285,7 +285,8 @@ impl Description {
         classes
     }
 
-    /// True if the file or the command line opts out of `class`. A class that `classes` only does not list is not meant.
+    /// True if the file or the command line opts out of `class`. A class that `classes` only does not list is not
+    /// meant.
     pub(super) fn opts_out_of(&self, class: FaultClass, choice: &Choice) -> bool {
         self.faults.without.contains(&class) || choice.fixed.removes(class)
     }

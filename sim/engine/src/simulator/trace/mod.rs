@@ -104,8 +104,8 @@ impl Trace {
         self.recorder.as_ref().is_some_and(|recorder| recorder.dropped > 0)
     }
 
-    /// Makes room for the records of `events` more events, if the trace keeps them all. Returns false if the machine has
-    /// too little memory.
+    /// Makes room for the records of `events` more events, if the trace keeps them all. Returns false if the machine
+    /// has too little memory.
     pub(crate) fn reserve(&mut self, events: usize) -> bool {
         let recorder = self.recorder.as_mut().filter(|recorder| recorder.thinning.is_none());
         recorder.is_none_or(|recorder| sim_system::reserve(&mut recorder.records, events, events * BYTES_OF_TEXTS))

@@ -29,8 +29,9 @@ impl Simulator {
         self.injected |= class.map_or(0, |class| 1 << class as u8);
     }
 
-    /// The names with which a test opts out of all faults that this run has had, if `code` is a stall. A system may give
-    /// up after any of them, and only shrinking tells which. Faults of disks come first, since that is usual for those.
+    /// The names with which a test opts out of all faults that this run has had, if `code` is a stall. A system may
+    /// give up after any of them, and only shrinking tells which. Faults of disks come first, since that is usual for
+    /// those.
     pub(super) fn classes_before_stall(&self, code: Code) -> Vec<&'static str> {
         use FaultClass::{ClockDrift, Duplication, Loss, ReorderedWrites, Reordering, StaleReplay, UnevenLatency};
         // Other checkers of this class, such as `runaway`, do not ask whether the cluster recovers.
