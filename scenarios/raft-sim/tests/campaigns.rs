@@ -115,6 +115,20 @@ fn a_campaign_with_an_operation_that_always_fails_is_incomplete() {
     }
 }
 
+#[test]
+fn summaries_and_merged_shards_count_the_successes_of_each_operation() {
+    let Some(project) = project() else { return };
+    describe(&project, "plain", LIGHT);
+    assert_has(&fuzz(&project, "--count 2", 0), "  successes   get … of …, put … of …  refused     0 of ");
+    let requests = |text: String| text.split_once("\"requests\": [").unwrap().1.split_once(']').unwrap().0.to_owned();
+    let whole = requests(fuzz(&project, "--count 2 --json", 0));
+    assert_has(&whole, "\"get\"…\"tried\"…\"succeeded\"…\"put\"…\"refused\": 0");
+    for shard in 0..2 {
+        fuzz(&project, &format!("--count 2 --shard {shard}/2 --out shards"), 0);
+    }
+    assert_eq!(requests(project.run("./raft-sim merge shards --json", 0)), whole);
+}
+
 /// A queue in the client itself, which only pretends to use the server's disk. The reply with its first message is lost.
 const QUEUE: &str = "
 import json, sys

@@ -22,6 +22,7 @@ mod machine_faults;
 mod machines;
 mod network_model;
 mod patterns;
+mod races;
 mod raft_facts;
 mod requests;
 mod servers;

@@ -55,8 +55,8 @@ fn draw_workload(cluster: &Description, choice: &mut Choice) -> Cluster {
     }
     let read_percent = *choice.pick(&[20, 50, 80, 80]);
     workload.read_percent = workload.read_percent.or(workload.calls().is_none().then_some(read_percent));
-    for operation in [Operation::Cas, Operation::Delete] {
-        if workload.calls().is_none() && workload.operations().contains(&operation) && choice.below(2) == 0 {
+    for (operation, one_in) in [(Operation::Cas, 4), (Operation::Delete, 2)] {
+        if workload.calls().is_none() && workload.operations().contains(&operation) && choice.below(one_in) == 0 {
             workload.switch_off(operation);
         }
     }

@@ -11,7 +11,7 @@ use super::milestones::{self, Fact};
 use super::{Feature, Server, coverage};
 use crate::cluster::{Machine, Protocol, ServedBy};
 use crate::kernel::{Id, Kernel, Limit};
-use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Reply, Request};
+use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Reply, Request, races};
 
 /// A request is given up after this many timeouts. The simulator's clients wait for at most four.
 const PATIENCE_IN_TIMEOUTS: u64 = 8;
@@ -48,7 +48,6 @@ pub(super) struct Clients {
     /// For each client of a workload with sessions: the index of its server, and its last request if that has not succeeded. After such
     /// a request, the client turns to the next server.
     sessions: BTreeMap<u16, (usize, Option<u32>)>,
-    outcomes: coverage::Outcomes,
     choice: Choice,
 }
 
@@ -65,7 +64,6 @@ impl Clients {
             last_error,
             next_servers,
             sessions,
-            outcomes: coverage::Outcomes::default(),
             choice,
         }
     }
@@ -120,8 +118,7 @@ impl Clients {
                 self.connections.begin(request, machine, &mut kernel.network, now_ns);
                 return Ok(());
             }
-            Protocol::Program if self.programs.begin(&request, machine, kernel)? => return Ok(()),
-            Protocol::Program => "all copies of the client program are busy",
+            Protocol::Program => return self.programs.begin(request, machine, kernel, &mut self.ended),
             Protocol::None => "the cluster file has no workload",
             Protocol::Maelstrom => {
                 match job.and_then(|job| Some((job, self.maelstrom.begin(request.clone(), machine)?))) {
@@ -149,7 +146,7 @@ impl Clients {
         kernel.network.deliver_locally(now_ns);
         self.connections.advance(machine, &mut kernel.network, now_ns, &mut self.ended);
         self.maelstrom.advance(now_ns, &mut self.ended);
-        self.programs.advance(kernel, &mut self.ended)
+        self.programs.advance(machine, kernel, &mut self.ended)
     }
 
     /// Tells the simulator of the requests that have ended.
@@ -183,7 +180,12 @@ impl Clients {
                 self.end_probe(machine, (result.is_ok(), has_replied), now_ns);
                 continue;
             };
-            self.outcomes.note(&request, result.as_ref().ok(), workload);
+            if let Asked::Register(command) = request.asked {
+                races::note_end(command, result.as_ref().ok());
+            }
+            if result.is_ok() && workload.protocol == Protocol::Program {
+                sim::subject::sometimes_named(false, coverage::CONTACT);
+            }
             if let Some(note) = &request.note {
                 log::info!(target: "client", "note of c{} #{}: {note}", u32::from(id.client) + 1, id.number + 1);
                 sim::subject::note_on_request(id, note);

@@ -70,7 +70,7 @@ impl Maelstrom {
             Operation::Put => json!({"type": "write", "key": command.key, "value": command.value}),
             Operation::Delete => unreachable!("a cluster file with it is refused"),
             Operation::Cas => {
-                json!({"type": "cas", "key": command.key, "from": command.expected(), "to": command.value})
+                json!({"type": "cas", "key": command.key, "from": command.expected, "to": command.value})
             }
         };
         let line =

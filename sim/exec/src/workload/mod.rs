@@ -7,6 +7,7 @@ mod connections;
 mod http;
 mod maelstrom;
 mod program;
+pub(crate) mod races;
 mod redis;
 mod watches;
 
@@ -14,7 +15,7 @@ use std::fmt;
 
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::subject::RequestId;
-use sim::subject::servers::note_foreign_value;
+use sim::subject::servers::{ClientModel, client_model, note_foreign_value};
 use sim::workload::{self, Action, Call, Step};
 use sim::{Choice, NodeId};
 
@@ -25,7 +26,7 @@ pub(crate) use self::program::Programs;
 
 use crate::cluster::{Operation, Workload};
 
-/// Values are numbers, padded with this.
+/// A value is a number. This separates it from its padding.
 const PADDING: char = '_';
 /// Reports show so much of a value that no client wrote.
 const SHOWN_BYTES: usize = 48;
@@ -52,7 +53,7 @@ impl Asked {
     /// A request that is in no history, and finds out whether a server works.
     pub(crate) fn probe(workload: &Workload, key: u16) -> Self {
         match workload.kind().as_str() {
-            "register" => Self::Register(Command { operation: Operation::Get, key, value: 1 }),
+            "register" => Self::Register(Command::new(Operation::Get, key, 1)),
             "set" => Self::Call(Call::probe(Action::Read)),
             "list-append" => Self::Call(Call::probe(Action::Transaction(vec![Step::Read { key: key.into() }]))),
             _ => Self::Ping,
@@ -64,10 +65,10 @@ impl Asked {
         match *self {
             Self::Register(command) => Some(command),
             Self::Call(Call { action: Action::Get { key }, number, .. }) => {
-                Some(Command { operation: Operation::Get, key: key as u16, value: number.into() })
+                Some(Command::new(Operation::Get, key as u16, number.into()))
             }
             Self::Call(Call { action: Action::Put { key, value }, .. }) => {
-                Some(Command { operation: Operation::Put, key: key as u16, value })
+                Some(Command::new(Operation::Put, key as u16, value))
             }
             _ => None,
         }
@@ -103,16 +104,23 @@ pub struct Command {
     pub(crate) key: u16,
     /// No other request of the run writes the same.
     pub(crate) value: u64,
+    /// What a compare-and-set expects.
+    expected: u64,
 }
 
 impl Command {
+    /// A compare-and-set expects the value of the client's previous request, until `races.rs` aims it.
+    fn new(operation: Operation, key: u16, value: u64) -> Self {
+        Self { operation, key, value, expected: value.saturating_sub(1) }
+    }
+
     pub(crate) fn draw(workload: &Workload, client: u16, number: u32, choice: &mut Choice) -> Self {
         let writes: Vec<Operation> =
             workload.operations().iter().copied().filter(|one| *one != Operation::Get).collect();
         let reads_ppm = 10_000 * u32::from(workload.read_percent.unwrap_or(50));
         let operation =
             if writes.is_empty() || choice.chance_ppm(reads_ppm) { Operation::Get } else { *choice.pick(&writes) };
-        // A client often stays with a key for some requests, so that a compare-and-set may find what it expects.
+        // A client often stays with a key for some requests, and so reads what it has written.
         let keys = u64::from(workload.hot_keys.unwrap_or(workload.keys).max(1));
         let key = if choice.chance_ppm(500_000) {
             (u64::from(client) + u64::from(number / 4)) % keys
@@ -132,16 +140,14 @@ impl Command {
             }
             _ => (operation, key),
         };
-        Self { operation, key: key as u16, value: (u64::from(client) + 1) * VALUES_OF_A_CLIENT + u64::from(number) + 1 }
-    }
-
-    /// What a compare-and-set expects: the value of the client's previous request.
-    fn expected(self) -> u64 {
-        self.value - 1
+        let value = (u64::from(client) + 1) * VALUES_OF_A_CLIENT + u64::from(number) + 1;
+        let command = Self::new(operation, key as u16, value);
+        let has_races = writes.contains(&Operation::Cas) && client_model() == ClientModel::Racing;
+        if has_races { races::aim(command, client, workload, choice) } else { command }
     }
 
     pub(crate) fn access(self) -> Access {
-        let [new, expected] = [self.value, self.expected()].map(|number| Value::of(number.to_string().as_bytes()));
+        let [new, expected] = [self.value, self.expected].map(|number| Value::of(number.to_string().as_bytes()));
         let verb = match self.operation {
             Operation::Get => Verb::Get,
             Operation::Put => Verb::Put(new),
@@ -156,7 +162,7 @@ impl Command {
         match name {
             "key" => Some(format!("k{}", self.key)),
             "value" => Some(padded(&self.value.to_string(), workload)),
-            "expected" => Some(padded(&self.expected().to_string(), workload)),
+            "expected" => Some(padded(&self.expected.to_string(), workload)),
             _ => None,
         }
     }
@@ -171,18 +177,23 @@ fn name_of(value: u64) -> String {
 }
 
 fn padded(number: &str, workload: &Workload) -> String {
-    number
-        .chars()
-        .chain(std::iter::repeat_n(PADDING, (workload.value_bytes as usize).saturating_sub(number.len())))
-        .collect()
+    padded_to(number, workload.value_bytes as usize)
+}
+
+/// Repeats `number`, as in `17_17_1`, so that a value which is mixed from two writes differs from both.
+fn padded_to(number: &str, bytes: usize) -> String {
+    let repeated = if client_model() == ClientModel::Early { "" } else { number };
+    let padding = std::iter::once(PADDING).chain(repeated.chars()).cycle();
+    number.chars().chain(padding.take(bytes.saturating_sub(number.len()))).collect()
 }
 
 /// Says how `value` differs from those that clients write. The checker knows only its hash.
 fn damage_in(value: &[u8], workload: &Workload) -> String {
     let digits = value.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let whole = digits + value[digits..].iter().take_while(|byte| **byte == PADDING as u8).count();
+    let number = String::from_utf8_lossy(&value[..digits]);
+    let whole = value.iter().zip(padded_to(&number, value.len()).bytes()).take_while(|(is, due)| *is == due).count();
     let mut text = format!("a read finds a value of {} bytes that no client wrote", value.len());
-    if let Ok(number) = String::from_utf8_lossy(&value[..digits]).parse() {
+    if let Ok(number) = number.parse() {
         let length = digits.max(workload.value_bytes as usize);
         text += &format!(". It begins like {}, which has {length}", name_of(number));
     }
@@ -200,7 +211,7 @@ impl fmt::Debug for Command {
             Operation::Delete => write!(f, "Delete k{}", self.key),
             Operation::Put => write!(f, "Put k{} = {}", self.key, name_of(self.value)),
             Operation::Cas => {
-                write!(f, "Cas k{} from {} to {}", self.key, name_of(self.expected()), name_of(self.value))
+                write!(f, "Cas k{} from {} to {}", self.key, name_of(self.expected), name_of(self.value))
             }
         }
     }
@@ -223,10 +234,10 @@ impl Answer {
     /// The answer to a read. A value whose padding is damaged is another value.
     fn found(value: &[u8], workload: &Workload) -> Self {
         let text = String::from_utf8_lossy(value);
-        let number = text.trim_end_matches(PADDING);
-        let is_padded = padded(number, workload) == text;
-        let found = if is_padded { number.to_owned() } else { format!("{number} in {} bytes", value.len()) };
-        if !is_padded || number.parse::<u64>().is_err() {
+        let (head, trimmed) = (text.split(PADDING).next().unwrap_or_default(), text.trim_end_matches(PADDING));
+        let number = [head, trimmed].into_iter().find(|number| padded(number, workload) == text);
+        let found = number.map_or_else(|| format!("{trimmed} in {} bytes", value.len()), str::to_owned);
+        if found.parse::<u64>().is_err() {
             log::warn!(target: "machine", "{}", damage_in(value, workload));
             let shown = &value[..value.len().min(SHOWN_BYTES)];
             let end = if shown.len() < value.len() { format!("... ({} bytes)", value.len()) } else { String::new() };

@@ -7,18 +7,24 @@
 //! | is `concurrent` | the one copy for its server, which may have any number of calls |
 //! | has sessions | the copy of its client. That is replaced if it is busy, or asks another server |
 //! | otherwise | any copy that has no call |
+//!
+//! Clients give calls up, so their number does not bound the busy copies. Beyond a limit, a call waits for a copy.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use sim::NodeId;
+use sim::subject::servers::{ClientModel, client_model, count_refused_request};
 use sim::workload::{self, Action, Call};
 
 use super::watches::Watches;
 use super::{Answer, Asked, Command, Ended, Reply, Request, note_in};
 use crate::cluster::{Machine, Operation, Workload};
 use crate::kernel::{Id, Kernel, Limit};
+
+/// A call waits for a copy for at most so many timeouts. No client waits longer.
+const WAIT_IN_TIMEOUTS: u64 = 4;
 
 struct Process {
     /// `None` if the command does not name it.
@@ -41,18 +47,37 @@ enum User {
 #[derive(Default)]
 pub(crate) struct Programs {
     copies: BTreeMap<Id, Process>,
+    /// The calls that wait for a copy, the oldest first. Each has the time at which it is refused.
+    waiting: Vec<(u64, Request)>,
     watches: Watches,
     last_id: u64,
 }
 
 impl Programs {
-    /// Returns false if all copies are busy.
+    /// Gives `request` to a copy, or lets it wait for one. A call that still waits for the same client is refused.
     pub(crate) fn begin(
         &mut self,
-        request: &Request,
+        request: Request,
         machine: Machine<'_>,
         kernel: &mut Kernel,
-    ) -> Result<bool, Limit> {
+        ended: &mut Ended,
+    ) -> Result<(), Limit> {
+        let client_of = |request: &Request| request.id.map(|id| id.client);
+        let given_up = self.waiting.extract_if(.., |(_, earlier)| client_of(earlier) == client_of(&request));
+        given_up.for_each(|(_, earlier)| refuse(earlier, ended));
+        if !self.hand_over(&request, machine, kernel)? {
+            match client_model() {
+                ClientModel::Early => refuse(request, ended),
+                ClientModel::Racing => {
+                    self.waiting.push((kernel.now_ns() + WAIT_IN_TIMEOUTS * machine.cluster.timeout.0, request));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if all copies are busy.
+    fn hand_over(&mut self, request: &Request, machine: Machine<'_>, kernel: &mut Kernel) -> Result<bool, Limit> {
         let workload = &machine.cluster.workload;
         let Some(job) = self.choose_copy(request, machine, kernel)? else { return Ok(false) };
         self.last_id += 1;
@@ -142,8 +167,14 @@ impl Programs {
         Ok(true)
     }
 
-    /// Gives up the calls that have taken too long. Kills their copies, unless those serve other calls too.
-    pub(crate) fn advance(&mut self, kernel: &mut Kernel, ended: &mut Ended) -> Result<(), Limit> {
+    /// Gives up the calls that have taken too long. Kills their copies, unless those serve other calls too. Then gives
+    /// waiting calls to the free copies.
+    pub(crate) fn advance(
+        &mut self,
+        machine: Machine<'_>,
+        kernel: &mut Kernel,
+        ended: &mut Ended,
+    ) -> Result<(), Limit> {
         let now_ns = kernel.now_ns();
         for copy in self.copies.values_mut() {
             for (_, request) in copy.calls.extract_if(.., |(_, request)| request.until_ns <= now_ns) {
@@ -154,12 +185,20 @@ impl Programs {
         for (job, _) in self.copies.extract_if(.., |_, copy| copy.user == User::Nobody && copy.calls.is_empty()) {
             kernel.signal_job(job, libc::SIGKILL)?;
         }
+        for (until_ns, request) in std::mem::take(&mut self.waiting) {
+            if until_ns <= now_ns {
+                refuse(request, ended);
+            } else if !self.hand_over(&request, machine, kernel)? {
+                self.waiting.push((until_ns, request));
+            }
+        }
         self.watches.advance(now_ns, ended);
         Ok(())
     }
 
     /// Kills all copies. Their calls never end.
     pub(crate) fn kill_all(&mut self, kernel: &mut Kernel) -> Result<(), Limit> {
+        self.waiting.clear();
         std::mem::take(&mut self.copies).into_keys().try_for_each(|job| kernel.signal_job(job, libc::SIGKILL))
     }
 
@@ -170,8 +209,17 @@ impl Programs {
 
     pub(crate) fn deadline_ns(&self) -> Option<u64> {
         let calls = self.copies.values().flat_map(|copy| &copy.calls);
-        calls.map(|(_, request)| request.until_ns).chain(self.watches.deadline_ns()).min()
+        let of_waiting = self.waiting.iter().map(|(until_ns, _)| *until_ns);
+        calls.map(|(_, request)| request.until_ns).chain(of_waiting).chain(self.watches.deadline_ns()).min()
     }
+}
+
+/// Ends a request that no copy has got.
+fn refuse(request: Request, ended: &mut Ended) {
+    if request.id.is_some() {
+        count_refused_request();
+    }
+    ended.push((request, Reply::Silence { why: "all copies of the client program are busy", was_sent: false }));
 }
 
 /// Python prints half a UTF-16 pair for a byte that is no UTF-8, and `serde_json` refuses that. In such a line, each half becomes a

@@ -8,6 +8,7 @@ use super::report::Report;
 use super::{History, Moment, Op};
 use sim_engine::base::{Choice, NodeId};
 use sim_engine::histories::workload::{Action, Call, Kind, Reply, Rules, Step};
+use sim_engine::model::plan::ClientModel;
 use sim_engine::simulator::trace::history::Progress;
 
 /// A list is replaced by a new one after so many appends, so that reads stay short.
@@ -15,6 +16,8 @@ const APPENDS_TO_A_LIST: u32 = 16;
 const MAX_STEPS: u64 = 4;
 /// A client gives up a lock after so many releases that have not succeeded.
 const MAX_RELEASES: u8 = 8;
+/// The chance that a client without the lock repeats the latest release. That must not free the next owner's lock.
+const REPEATED_RELEASES_PPM: u32 = 250_000;
 
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Clients {
@@ -28,6 +31,8 @@ pub(crate) struct Clients {
     appends: Vec<u32>,
     /// The position after the last one that any client knows of.
     log_end: u64,
+    /// The owner of the latest release.
+    released: Option<u64>,
     final_reads: Option<FinalReads>,
     /// The size of the cluster, while the final reads wait for the first write that is acknowledged.
     postponed: Option<u8>,
@@ -72,6 +77,7 @@ impl Clients {
             next_value: 1,
             appends,
             log_end: 0,
+            released: None,
             final_reads: None,
             postponed: None,
         }
@@ -100,10 +106,17 @@ impl Clients {
             Kind::ListAppend => Action::Transaction(self.draw_steps(choice)),
             Kind::Lock => match state.and_then(|state| state.lock) {
                 Some((owner, _)) => Action::Release { owner },
-                None => Action::Acquire { owner: value },
+                None => self.draw_repeated_release(choice).unwrap_or(Action::Acquire { owner: value }),
             },
         };
         Call::new(client, number, action, false)
+    }
+
+    /// After the faults, clients that lack the lock only try to get it.
+    fn draw_repeated_release(&self, choice: &mut Choice) -> Option<Action> {
+        let repeats = self.rules.client_model == ClientModel::Racing && self.final_reads.is_none();
+        let owner = self.released.filter(|_| repeats && choice.chance_ppm(REPEATED_RELEASES_PPM))?;
+        Some(Action::Release { owner })
     }
 
     /// Mostly a reader continues at `position`. Sometimes it goes back, or waits for a position that does not exist yet.
@@ -153,9 +166,10 @@ impl Clients {
         let client = self.client(call.client);
         match &call.action {
             Action::Poll { from } => client.position = *from,
-            Action::Release { .. } => {
+            Action::Release { owner } => {
                 client.lock =
                     client.lock.map(|(owner, tries)| (owner, tries + 1)).filter(|(_, tries)| *tries < MAX_RELEASES);
+                self.released = Some(*owner);
             }
             Action::Acquire { owner } => (client.lock, self.next_value) = (Some((*owner, 0)), owner + 1),
             Action::Put { value, .. }
@@ -397,6 +411,16 @@ mod tests {
         let remark = "a replica may be stale: client 1 #4 [6, 7] lacks it, but client 1 #3 [4, 5] has it";
         assert!(text.starts_with("lost: ") && text.contains(remark), "{text}");
         assert!(!after_final_reads(&[lacks.clone(), lacks]).check().text(1).contains("replica"));
+    }
+
+    #[test]
+    fn other_clients_repeat_a_release_unless_the_tape_is_early() {
+        for (client_model, repeats) in [(ClientModel::Racing, true), (ClientModel::Early, false)] {
+            let mut clients = Clients::new(Rules { client_model, ..Rules::new(Kind::Lock) });
+            let (release, mut choice) = (Action::Release { owner: 7 }, Choices::new(0).plan());
+            clients.sent(&Call::new(0, 1, release.clone(), false));
+            assert_eq!((0..100).any(|_| clients.draw(1, 0, &mut choice).action == release), repeats);
+        }
     }
 
     #[test]

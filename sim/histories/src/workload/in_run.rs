@@ -97,6 +97,11 @@ impl WorkloadClients for InRun {
         ops.fold((0, 0), |(asked, answered), op| (asked + 1, answered + usize::from(op.reply().is_some())))
     }
 
+    fn result(&self, index: u32) -> (&'static str, bool) {
+        let op = self.clients.history.op(index);
+        (op.action.name(), op.reply().is_some())
+    }
+
     fn json_lines(&self) -> Vec<String> {
         self.clients.history.json_lines()
     }

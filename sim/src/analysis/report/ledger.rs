@@ -2,6 +2,7 @@
 
 use super::active_checkers::{ActiveCheckers, FEW_REQUESTS, unanswered};
 use super::conclusion::{Cause, Conclusion, Gap};
+use super::requests::judge_requests;
 use super::unchecked::{RUNS_THAT_SHOW_ALL, absences, is_about_copy, mistakes};
 use crate::analysis::run::{AnyScenario, CampaignReport, never_met_by, untested};
 use sim_engine::model::findings::{Class, Failure};
@@ -120,6 +121,9 @@ impl<'a> Ledger<'a> {
                     false => all.warnings.push(text),
                 }
             }
+        }
+        if must_test {
+            judge_requests(scenario.subject(), &report.totals.features.requests, &mut all);
         }
         all.warnings.extend(checkers.hints.iter().chain(&checkers.unrepeatable).cloned());
         if self.has_all_counts && !is_cut_short {

@@ -8,6 +8,7 @@ pub(crate) mod ledger;
 pub(crate) mod nearby;
 pub(crate) mod notes;
 pub(crate) mod page;
+pub(crate) mod requests;
 pub(crate) mod second_run;
 pub(crate) mod stages;
 pub(crate) mod story;

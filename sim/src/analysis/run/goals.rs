@@ -23,14 +23,21 @@ pub const RUNS_THAT_REACH_ALL: u64 = 20_000;
 /// - fault classes and features need [`RUNS_THAT_MEET_ALL`] runs;
 /// - marks need [`RUNS_THAT_REACH_ALL`] runs;
 /// - [`sometimes`](crate::sometimes) assertions, and the features of a [standard](Scenario::standard) scenario, need
-///   two runs.
+///   two runs;
+/// - a success of each operation that clients have tried needs one run.
 ///
 /// Faults of writes are left out if no node ever writes, and faults of messages if no node ever sends one.
 pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> Vec<&'static str> {
-    never_met_by(&scenario.erased(), report).iter().map(|name| static_name(name)).collect()
+    all_never_met(&scenario.erased(), report).iter().map(|name| static_name(name)).collect()
 }
 
 /// Implements `never_met`.
+pub(crate) fn all_never_met(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
+    let operations = report.totals.features.requests.never_succeeded().map(|(goal, _)| goal);
+    never_met_by(scenario, report).into_iter().chain(operations).collect()
+}
+
+/// The same without the operations of clients, which need other advice.
 pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
     let totals = &report.totals;
     let is_long = report.runs >= RUNS_THAT_MEET_ALL;

@@ -29,6 +29,7 @@ use sim_engine::model::plan::Engine;
 use sim_engine::simulator::subject::RealFiles;
 use sim_engine::simulator::trace::advice::Advice;
 use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_engine::simulator::trace::requests::RequestTotals;
 use sim_engine::simulator::trace::stages::StageCounts;
 use sim_engine::simulator::trace::totals::FeatureCounts;
 
@@ -134,6 +135,8 @@ pub(super) struct Progress<T> {
     /// What real servers have read. Up to version 0.2.0, it is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     real_files: Option<Value>,
+    #[serde(default, skip_serializing_if = "RequestTotals::is_empty")]
+    requests: RequestTotals,
     /// The valid length of [`RUNS`].
     runs_bytes: u64,
     pub(super) results: T,
@@ -192,6 +195,7 @@ impl Progress<Tally> {
         }
         (totals.features.advice, totals.features.raft_facts) = (advice, self.raft_facts);
         totals.features.stages = self.stages;
+        totals.features.requests = self.requests;
         tally.report.unknown = totals.keys_left_open;
         tally.lacks_evidence = !counts.keys().any(|name| name.starts_with(EVIDENCE));
         if campaign.shard.is_some() {
@@ -317,7 +321,7 @@ impl Checkpoints {
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;
         let (campaign, runs_bytes) = (self.identity.clone(), self.runs_bytes);
-        let FeatureCounts { advice, raft_facts, stages, .. } = tally.report.totals.features.clone();
+        let FeatureCounts { advice, raft_facts, stages, requests, .. } = tally.report.totals.features.clone();
         let progress = Progress {
             format: FORMAT,
             campaign,
@@ -329,6 +333,7 @@ impl Checkpoints {
             raft_facts,
             stages,
             real_files: self.real_files.as_ref().map(|files| files.record()),
+            requests,
             runs_bytes,
             results: tally,
         };

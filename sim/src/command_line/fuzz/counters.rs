@@ -10,6 +10,7 @@ use crate::command_line::numbers::{average, counted, grouped, per_second, readab
 use sim_engine::model::plan::{Family, FaultClass, FaultCounts};
 use sim_engine::simulator::subject::SubjectInfo;
 use sim_engine::simulator::trace::Totals;
+use sim_engine::simulator::trace::requests::{RequestTotals, Successes, WorkloadRequests};
 
 /// The counters that are no fault class, coverage goal or rare state, and what each counts. `list` prints them.
 pub(in crate::command_line) const DEFINITIONS: &[(&str, &str)] = &[
@@ -97,6 +98,26 @@ pub(super) fn short_rows(text: &mut String, scenario: &AnyScenario, totals: &Tot
             "",
             if has_gaps { "the others were NOT TESTED; --verbose marks them NEVER" } else { "--verbose counts each" },
         );
+    }
+}
+
+/// The rows with the successes of each operation, and for real servers with the requests that the simulator refuses.
+pub(super) fn request_rows(text: &mut String, scenario: &AnyScenario, totals: &RequestTotals) {
+    let mut rows = String::new();
+    for (place, requests) in totals.0.iter().enumerate() {
+        let share = |(name, counts): (&String, &Successes)| {
+            format!("{name} {} of {}", grouped(counts.succeeded), grouped(counts.tried)).replace(' ', "\u{a0}")
+        };
+        let shares = Vec::from_iter(requests.operations.iter().map(share)).join(", ");
+        let workload = requests.workload.as_ref().map_or(String::new(), |name| format!("{name}: "));
+        row(&mut rows, if place == 0 { "successes" } else { "" }, &(workload + &shares));
+    }
+    // The spaces inside an item have kept it on one line.
+    *text += &rows.replace('\u{a0}', " ");
+    if scenario.subject().platform.has_kernel && !totals.is_empty() {
+        let refused = grouped(totals.0.iter().map(|requests| requests.refused).sum());
+        let tried = counted(totals.0.iter().map(WorkloadRequests::tried).sum(), "request");
+        row(text, "refused", &format!("{refused} of {tried}, by the simulator itself"));
     }
 }
 

@@ -9,12 +9,13 @@ use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
 use crate::analysis::report::active_checkers::ActiveCheckers;
 use crate::analysis::report::conclusion::{Conclusion, Verdict};
-use crate::analysis::run::never_met_by;
+use crate::analysis::run::goals::all_never_met;
 use crate::command_line::output::hex;
 use sim_engine::base::map_of;
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::trace::advice::Advice;
 use sim_engine::simulator::trace::fact_counts::FactCounts;
+use sim_engine::simulator::trace::requests::RequestTotals;
 use sim_engine::simulator::trace::stages::StageCounts;
 
 /// What `fuzz --json` and `merge --json` print.
@@ -46,6 +47,9 @@ pub(super) struct Document<'a> {
     commits: u64,
     recoveries: u64,
     operations: u64,
+    /// For each workload, the successes of each operation, and the requests that the simulator has refused.
+    #[serde(skip_serializing_if = "RequestTotals::is_empty")]
+    requests: &'a RequestTotals,
     repeats: u64,
     keys_left_open: u64,
     unknown: u64,
@@ -144,6 +148,7 @@ impl<'a> Document<'a> {
             commits: report.totals.commits,
             recoveries: report.totals.recoveries,
             operations: report.totals.operations,
+            requests: &report.totals.features.requests,
             repeats: report.totals.repeats,
             keys_left_open: report.totals.keys_left_open,
             unknown: report.unknown,
@@ -171,7 +176,7 @@ impl<'a> Document<'a> {
             advice: &report.totals.features.advice,
             raft_facts: report.totals.features.raft_facts.as_deref(),
             stages: &report.totals.features.stages,
-            never_met: never_met_by(scenario, report),
+            never_met: all_never_met(scenario, report),
             states: States {
                 distinct: tally.coverage.distinct(),
                 new_in_last_tenth: tally.new_in_last_tenth(),

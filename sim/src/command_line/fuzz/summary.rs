@@ -59,6 +59,7 @@ pub(super) fn text(
     for (place, line) in stages_in_words(&report.totals.features.stages, args.verbose, grouped).iter().enumerate() {
         row(&mut text, if place == 0 { "recovery" } else { "" }, line);
     }
+    counters::request_rows(&mut text, scenario, &report.totals.features.requests);
     assertions(&mut text, &report.totals);
     for (name, counts) in [("exits", &report.totals.features.exits), ("tracebacks", &report.totals.features.traces)] {
         for (place, (cause, count)) in counts.0.iter().enumerate() {

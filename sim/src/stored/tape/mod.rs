@@ -23,7 +23,7 @@ pub(crate) use self::variations::{Evidence, MAX_REPEATS, MAX_VARIATIONS, TestPla
 use crate::support::{check_depth, path_of, without_mark};
 use sim_engine::base::{Choices, MAX_HOSTS, NodeId, label_of, node_names, one_line, parse_seed, static_name};
 pub use sim_engine::model::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
-use sim_engine::model::plan::{LONGEST_NS, Plan, PlanError};
+use sim_engine::model::plan::{ClientModel, LONGEST_NS, Plan, PlanError};
 use sim_engine::simulator::checkers::to_switch_off;
 use sim_engine::simulator::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
 use sim_engine::simulator::world::nodes::machines::try_start;
@@ -71,6 +71,9 @@ struct Written<P, T> {
     /// The [`OS_MODEL`] that the tape was made with. `None` if its subject uses no such model, and in early tapes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     os_model: Option<u32>,
+    /// `None` if its subject draws its own commands, and in the tapes that had only [`ClientModel::Early`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client_model: Option<ClientModel>,
     subject: String,
     scenario: String,
     seed: String,
@@ -112,6 +115,7 @@ impl<'a> Current<RawSettings<'a>> {
         Ok(Written {
             version: stored.version,
             os_model: stored.os_model,
+            client_model: stored.client_model,
             subject: stored.subject,
             scenario: stored.scenario,
             seed: stored.seed,
@@ -353,11 +357,13 @@ impl AnyTape {
         }
         let without = to_switch_off(subject, &Vec::from_iter(written.without.iter().map(String::as_str)));
         let without = without.map_err(|problem| TapeError::of_plan(&problem))?;
+        let unnamed = if has_built_in_clients(&settings.subject) { ClientModel::Early } else { ClientModel::default() };
+        let client_model = written.client_model.unwrap_or(unnamed);
         Ok(Self {
             scenario: written.scenario,
             seed,
             expects: written.expects,
-            plan: Plan { without, ..written.plan.with_settings(settings) },
+            plan: Plan { without, client_model, ..written.plan.with_settings(settings) },
             decisions: Decisions { otherwise: written.otherwise, jitter, values },
         })
     }
@@ -389,6 +395,7 @@ impl AnyTape {
         Ok(Written {
             version: VERSION,
             os_model: os_model_of(subject),
+            client_model: has_built_in_clients(subject).then_some(self.plan.client_model),
             subject: subject.name.to_owned(),
             scenario: self.scenario.clone(),
             without: self.plan.without.iter().map(|name| (*name).to_owned()).collect(),
@@ -406,6 +413,11 @@ impl AnyTape {
             original: original.map(RawValue::from_string).transpose()?,
         })
     }
+}
+
+/// True if the [`ClientModel`] matters for the runs of `subject`.
+fn has_built_in_clients(subject: &SubjectInfo) -> bool {
+    subject.workload.is_some() || subject.platform.has_kernel
 }
 
 fn os_model_of(subject: &SubjectInfo) -> Option<u32> {

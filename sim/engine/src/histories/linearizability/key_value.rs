@@ -120,6 +120,17 @@ pub enum Outcome {
 }
 
 impl Verb {
+    /// The name of the operation in summaries.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Get => "get",
+            Self::Put(_) => "put",
+            Self::Append(_) => "append",
+            Self::CompareAndSet { .. } => "cas",
+            Self::Delete => "delete",
+        }
+    }
+
     /// True if an operation of this kind can be answered with `outcome`, whatever the key holds.
     pub(crate) fn can_end_with(self, outcome: Outcome) -> bool {
         match self {

@@ -51,7 +51,8 @@ pub enum Action {
     /// Tries to take the lock for `owner`, a number that is new for each attempt. On success, the reply is
     /// [`Reply::Token`], or [`Reply::Done`] without fencing tokens. Otherwise it is [`Reply::Busy`].
     Acquire { owner: u64 },
-    /// Frees the lock, if `owner` has it. The reply is [`Reply::Done`] in either case.
+    /// Frees the lock, if `owner` has it. The reply is [`Reply::Done`] in either case. Other clients may repeat the
+    /// release, at the same time or later.
     Release { owner: u64 },
 }
 
@@ -129,6 +130,25 @@ impl Step {
 }
 
 impl Action {
+    /// The name of the operation, as client programs and summaries have it.
+    #[doc(hidden)]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Get { .. } => "get",
+            Self::Put { .. } => "put",
+            Self::CompareAndSet { .. } => "cas",
+            Self::Add { .. } => "add",
+            Self::Read => "read",
+            Self::Append { .. } => "append",
+            Self::Poll { .. } => "poll",
+            Self::Enqueue { .. } => "enqueue",
+            Self::Dequeue => "dequeue",
+            Self::Transaction(_) => "txn",
+            Self::Acquire { .. } => "acquire",
+            Self::Release { .. } => "release",
+        }
+    }
+
     /// True if the action changes nothing.
     #[must_use]
     pub fn is_read(&self) -> bool {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::names::{self, OTHER_LEVELS, is};
 use crate::base::{About, one_line};
+use crate::model::plan::ClientModel;
 
 /// A guarantee that a system gives its clients. For each [workload](super::Workload), the first variant that applies to
 /// it is the default.
@@ -143,11 +144,13 @@ pub struct Rules {
     pub keys: u16,
     /// See [`Deployment::has_watches`](crate::subject::Deployment::has_watches).
     pub has_watches: bool,
+    /// That of the plan.
+    pub client_model: ClientModel,
 }
 
 impl Rules {
     pub const fn new(kind: Kind) -> Self {
-        Self { kind, named: 0, keys: 3, has_watches: false }
+        Self { kind, named: 0, keys: 3, has_watches: false, client_model: ClientModel::Racing }
     }
 
     pub const fn with(self, guarantee: Guarantee) -> Self {

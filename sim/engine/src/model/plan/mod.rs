@@ -15,6 +15,7 @@
 // | The JSON of steps | `json.rs` |
 
 mod classes;
+mod client_model;
 #[doc(hidden)]
 pub mod decisions;
 mod effect;
@@ -51,6 +52,8 @@ use serde::Serialize;
 pub(crate) use self::classes::class_of;
 #[doc(hidden)]
 pub use self::classes::{FaultClass, FaultCounts};
+#[doc(hidden)]
+pub use self::client_model::ClientModel;
 #[doc(hidden)]
 pub use self::decisions::{Decision, Decisions, Jitter, Otherwise};
 pub(crate) use self::effect::{CutLinks, Direction};
@@ -132,6 +135,10 @@ pub struct Plan<Settings> {
     pub clock_drift_ppm: Vec<i32>,
     /// How many clients there are, and how often they send requests.
     pub clients: Clients,
+    /// A tape stores it in a field of its own, outside the plan.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub client_model: ClientModel,
     /// The times in which the clients send requests faster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bursts: Vec<Burst>,
@@ -174,6 +181,7 @@ impl<Settings> Plan<Settings> {
             disk: DiskPlan::default(),
             clock_drift_ppm: vec![0; nodes.into()],
             clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 },
+            client_model: ClientModel::default(),
             bursts: Vec::new(),
             recipe: None,
             steps: Vec::new(),
@@ -199,6 +207,7 @@ impl<Settings> Plan<Settings> {
             disk: self.disk,
             clock_drift_ppm: self.clock_drift_ppm.clone(),
             clients: self.clients,
+            client_model: self.client_model,
             bursts: self.bursts.clone(),
             recipe: self.recipe,
             steps: self.steps.clone(),

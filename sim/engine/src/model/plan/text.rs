@@ -74,6 +74,7 @@ impl Plan<&dyn Debug> {
             .field("disk", &self.disk)
             .field("clock_drift_ppm", &self.clock_drift_ppm)
             .field("clients", &self.clients)
+            .field("client_model", &self.client_model)
             .field("bursts", &self.bursts)
             .field("recipe", &self.recipe)
             .field("steps", &self.steps)

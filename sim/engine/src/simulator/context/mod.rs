@@ -25,7 +25,7 @@ pub use self::processes::{ProcessFaults, Signal, TaskHold};
 pub(crate) use self::remarks::Remark;
 pub use self::remarks::RemarkKind;
 use crate::base::{NodeId, RequestId};
-use crate::model::plan::Milestone;
+use crate::model::plan::{ClientModel, Milestone};
 
 /// A value of any type that lives as long as one run. `AssertUnwindSafe` keeps the `World` that holds it `UnwindSafe`.
 type RunValue = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
@@ -56,6 +56,10 @@ pub struct RunContext {
     pub(crate) has_lost_failed_sync: bool,
     /// The number of system calls that real processes have made.
     pub(crate) system_calls: u64,
+    /// The number of requests that machines have refused, without asking a server.
+    pub(crate) refused_requests: u64,
+    /// That of the plan.
+    pub(crate) client_model: ClientModel,
     /// The number of disk syncs that real processes have begun.
     pub syncs: u64,
     /// The number of steps in which a set-up command, a check or an operation of the cluster file has run.

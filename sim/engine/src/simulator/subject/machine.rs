@@ -152,6 +152,8 @@ pub struct Deployment {
     pub remark: &'static str,
     /// Takes the place of [`Subject::WORKLOAD`], which only converts commands and answers.
     pub workload: Option<Workload>,
+    /// The name that the cluster file gives its workload. A campaign counts the requests of each workload.
+    pub workload_name: Option<String>,
     /// True if the polls of a log are watches. Some clients then keep a watch open for a long time, or wait far ahead
     /// of the log.
     pub has_watches: bool,

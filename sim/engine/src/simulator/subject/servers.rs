@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::base::NodeId;
 use crate::histories::linearizability::Value;
+pub use crate::model::plan::ClientModel;
 use crate::model::plan::Milestone;
 use crate::simulator::context::{Named, RemarkKind, RunContext};
 
@@ -53,6 +54,16 @@ pub fn note_goal(is_met: bool, name: &str) {
 /// Counts a stack trace that a server has printed. The summary of a campaign has a row for each `message`.
 pub fn count_trace(message: &str) {
     RunContext::with(|context| context.assertions.traces.add_cause(message, 1));
+}
+
+/// Counts a request that a machine has refused because all copies of the client program were busy.
+pub fn count_refused_request() {
+    RunContext::with(|context| context.refused_requests += 1);
+}
+
+/// The clients that the plan of the current run has.
+pub fn client_model() -> ClientModel {
+    RunContext::with(|context| context.client_model)
 }
 
 /// Records, for reports, the `server` to which a client machine sends the request that it has just received.

@@ -13,6 +13,7 @@ pub mod log_lines;
 pub mod marks;
 pub mod quotes;
 mod record;
+pub mod requests;
 pub mod stages;
 mod thinning;
 pub mod totals;

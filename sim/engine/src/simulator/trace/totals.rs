@@ -6,6 +6,7 @@ use super::advice::Advice;
 use super::evidence::Evidence;
 pub(crate) use super::fact_counts::FactCounts;
 use super::marks::{Mark, MarkCounts};
+use super::requests::RequestTotals;
 use super::stages::StageCounts;
 use crate::model::plan::{FaultClass, FaultCounts};
 use crate::simulator::context::{Assertions, Named};
@@ -131,6 +132,10 @@ pub struct FeatureCounts {
     pub advice: Vec<Advice>,
     #[doc(hidden)]
     pub stages: StageCounts,
+    /// Empty for a state machine without a workload.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub requests: RequestTotals,
     pub raft_facts: Option<Box<FactCounts>>,
 }
 
@@ -169,6 +174,7 @@ impl FeatureCounts {
             evidence: Evidence::default(),
             advice: Vec::new(),
             stages: StageCounts::default(),
+            requests: RequestTotals::default(),
             raft_facts: None,
         };
         all.add(self);
@@ -178,6 +184,7 @@ impl FeatureCounts {
     fn add(&mut self, other: &Self) {
         self.evidence.add(other.evidence);
         self.stages.add(&other.stages);
+        self.requests.add(&other.requests);
         other.advice.iter().for_each(|advice| advice.add_to(&mut self.advice));
         other.raft_facts.iter().for_each(|counts| self.raft_facts.get_or_insert_default().add(counts));
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));

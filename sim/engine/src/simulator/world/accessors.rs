@@ -2,6 +2,7 @@
 
 use crate::base::{HostSet, NodeId};
 use crate::model::plan::{Clients, Decision, Engine, Plan};
+use crate::simulator::trace::requests::WorkloadRequests;
 use crate::simulator::trace::{History, Mark, MarkCounts, Record, Totals};
 use crate::simulator::world::{Cluster, Simulator};
 
@@ -79,6 +80,18 @@ impl Simulator {
         self.context.system_calls
     }
 
+    /// `None` without any request, and for a state machine without a workload, whose runs are too short for the cost.
+    fn requests(&self) -> Option<WorkloadRequests> {
+        let platform = self.cluster.subject.platform;
+        if !platform.is_service && !platform.has_kernel && !self.history.has_workload() {
+            return None;
+        }
+        let deployment = self.cluster.plan.settings.deployment.as_ref();
+        let workload = deployment.and_then(|deployment| deployment.workload_name.clone());
+        let requests = WorkloadRequests { workload, refused: self.context.refused_requests, ..self.history.requests() };
+        (requests.tried() > 0).then_some(requests)
+    }
+
     /// The statistics of the run. The caller adds the numbers that only the observer counts.
     pub fn totals(&self) -> Totals {
         let mut marks = MarkCounts::default();
@@ -87,6 +100,7 @@ impl Simulator {
         features.evidence.answers = self.history.answers();
         self.cluster.plan.recipe.inspect(|recipe| features.recipes.add(recipe.name(), 1));
         features.stages = self.stage_counts();
+        features.requests.0.extend(self.requests());
         features.raft_facts = self.fact_counts();
         Totals {
             events: self.trace.events,

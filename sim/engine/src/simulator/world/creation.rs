@@ -47,13 +47,15 @@ impl Simulator {
         let nodes = plan.nodes;
         plan.members = plan.members.intersection(plan.subject().servers(nodes));
         let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
-        let history = History::of(plan.subject(), plugins.clients);
+        let history = History::of(&plan, plugins.clients);
         let mut entries = Vec::with_capacity(plan.entry_count());
         plan.for_entries(&mut |_, entry| entries.push(entry));
         let ends_ns = match ready_within {
             Some(time) => time.as_nanos().clamp(1, LONGEST_NS.into()) as u64,
             None => plan.duration_ns,
         };
+        let mut context = RunContext::new(plan.subject().features, plan.small_knobs);
+        context.client_model = plan.client_model;
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
@@ -92,7 +94,7 @@ impl Simulator {
             is_undecided: false,
             script: plan.settings.layout().map(|layout| Script::new(layout, plan.entry_count())),
             stated: Stated::of(&plan, plugins),
-            context: RunContext::new(plan.subject().features, plan.small_knobs),
+            context,
             growth: Growth::new(plan.subject().platform.has_kernel, nodes),
             trace: Trace::new(),
             counts: FaultCounts::default(),

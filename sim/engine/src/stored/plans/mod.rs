@@ -13,7 +13,7 @@ use self::faults::TimedFault;
 use self::heal::Heal;
 use crate::base::NodeSet;
 use crate::model::plan::{
-    Burst, Clients, DiskPlan, Engine, LinkLatency, Network, Plan, PlanError, Recipe, RecoveryPhase, Step,
+    Burst, ClientModel, Clients, DiskPlan, Engine, LinkLatency, Network, Plan, PlanError, Recipe, RecoveryPhase, Step,
     TimedOperation,
 };
 
@@ -68,6 +68,7 @@ impl<Settings> StoredPlan<Settings> {
             disk: self.disk,
             clock_drift_ppm: self.clock_drift_ppm,
             clients: self.clients,
+            client_model: ClientModel::default(),
             bursts: self.bursts,
             recipe: self.recipe,
             steps: self.steps.unwrap_or_default(),

@@ -10,7 +10,7 @@ fn workload(keys: &str) -> Workload {
 
 /// What a workload with these `keys` makes of a reply. `None` if the reply is incomplete.
 fn outcome(keys: &str, operation: Operation, bytes: &str, has_ended: bool) -> Option<String> {
-    let command = Command { operation, key: 0, value: 1 };
+    let command = Command::new(operation, 0, 1);
     match reply(bytes.as_bytes(), has_ended, (SERVER, None), command, &workload(keys))?.0 {
         Step::Ends(reply) => Some(name_of(reply)),
         Step::Redirect(redirect) => panic!("{}", redirect.text),
@@ -112,7 +112,7 @@ fn a_write_that_is_only_accepted_is_not_done() {
 /// What the client does after these replies to a compare-and-set with `method`. Each has a status and a `Location`.
 fn after(method: &str, replies: &[(u16, &str)]) -> String {
     let workload = workload(&format!("cas = '{method} /a/b?q {{value}}'"));
-    let (command, mut last) = (Command { operation: Operation::Cas, key: 0, value: 1 }, Redirect::default());
+    let (command, mut last) = (Command::new(Operation::Cas, 0, 1), Redirect::default());
     for (status, location) in replies {
         let location = if location.is_empty() { String::new() } else { format!("location: {location}\r\n") };
         let bytes = format!("HTTP/1.1 {status} X\r\n{location}Content-Length: 0\r\n\r\n");

@@ -56,8 +56,8 @@ impl Variation {
             Self { plan, seed, decisions, leeway, commands_seed: seed, period: 0..u64::MAX, changes: Vec::new() };
         if let Some(TestPlan { repeats, plan: of_test }) = test {
             if let Some(of_test) = of_test {
-                run.plan =
-                    Plan { without: tape.plan.without.clone(), ..of_test.with_settings(tape.plan.settings.clone()) };
+                let (without, client_model) = (tape.plan.without.clone(), tape.plan.client_model);
+                run.plan = Plan { without, client_model, ..of_test.with_settings(tape.plan.settings.clone()) };
                 run.changes.push("its plan is the one under \"test\" in the tape".to_owned());
             }
             (run.decisions, run.commands_seed) = (Decisions::default(), Choices::new(seed).rerolled(number).seed());

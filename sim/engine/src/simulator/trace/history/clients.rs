@@ -53,6 +53,8 @@ pub trait WorkloadClients: Any + Debug + Send + Sync + UnwindSafe + RefUnwindSaf
 
     /// The number of operations of this kind, and how many of them were carried out.
     fn count(&self, counted: Counted) -> (usize, usize);
+    /// The name of an operation, and whether it has succeeded.
+    fn result(&self, index: u32) -> (&'static str, bool);
     /// The history in the format of elle-cli.
     fn json_lines(&self) -> Vec<String>;
     /// The calls that an anomaly is about, the one at fault first.

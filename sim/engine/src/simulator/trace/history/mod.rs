@@ -37,8 +37,9 @@ pub use self::workload::WorkloadVerdict;
 use crate::base::NodeId;
 use crate::histories::linearizability::Access;
 use crate::histories::linearizability::Outcome;
+use crate::histories::workload::Rules;
 use crate::model::findings::{Checked, Finding};
-use crate::simulator::subject::{AnyAdapter, Command, Handle, RequestId, Response, SubjectInfo};
+use crate::simulator::subject::{AnyAdapter, AnyPlan, Command, Handle, RequestId, Response, SubjectInfo};
 
 /// The name of the checker for a whole history.
 #[doc(hidden)]
@@ -81,9 +82,9 @@ pub struct History {
 }
 
 impl History {
-    /// The empty history of a run of `subject`.
-    pub(crate) fn of(subject: &SubjectInfo, clients: NewClients) -> Self {
-        Self::new(subject.workload.map(clients))
+    /// The empty history of a run of `plan`.
+    pub(crate) fn of(plan: &AnyPlan, clients: NewClients) -> Self {
+        Self::new(plan.subject().workload.map(|rules| clients(Rules { client_model: plan.client_model, ..rules })))
     }
 
     #[doc(hidden)]

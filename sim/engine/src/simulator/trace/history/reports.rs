@@ -1,9 +1,10 @@
 //! What reports ask of a history. They need not know which interface the subject uses.
 
-use super::recorder::{Entry, Interface, Output};
+use super::recorder::{Entry, Input, Interface, Output};
 use super::{ClientOp, Counted, History, Puzzle, Stamp, puzzle};
 use crate::histories::linearizability::{Outcome, Verb};
 use crate::model::findings::{Code, Failure};
+use crate::simulator::trace::requests::{Successes, WorkloadRequests};
 
 /// A request that a failure is about, by the events of its arrival and of its answer.
 pub struct ShownRequest {
@@ -48,6 +49,23 @@ impl History {
     #[doc(hidden)]
     pub fn key_count(&self) -> u64 {
         self.at_answers.len() as u64 + u64::from(self.recorder.count(Interface::Model) > 0)
+    }
+
+    /// The operations on keys and the calls of a workload that have reached a node, and their successes.
+    pub(crate) fn requests(&self) -> WorkloadRequests {
+        let mut requests = WorkloadRequests::default();
+        for entry in self.recorder.entries().filter(|entry| entry.called.is_some()) {
+            let (name, has_succeeded) = match (&entry.input, &self.workload) {
+                (Input::Key(access), _) => {
+                    let is_done = matches!(entry.returned, Some((_, Output::Key(Outcome::Done))));
+                    (access.verb.name(), is_done || access.is_read() && entry.returned.is_some())
+                }
+                (Input::Workload(index), Some(clients)) => clients.result(*index),
+                _ => continue,
+            };
+            requests.count(name, Successes { tried: 1, succeeded: has_succeeded.into() });
+        }
+        requests
     }
 
     /// How often clients have sent a request again.
