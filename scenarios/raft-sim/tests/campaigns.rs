@@ -12,11 +12,13 @@ fn project() -> Option<Project> {
     Project::new("cc -pthread", "chatty.c")
 }
 
-/// Writes `chatty.toml`. Clients ask only the first of its two servers.
+/// Writes `chatty.toml`. Clients ask only the first of its two servers. The file leaves nothing to a trial, in which
+/// some habits would take long.
 fn describe(project: &Project, habit: &str, more: &str) {
     let text = format!(
-        "nodes = 2\ncommand = './server {{id}} {habit}'\ntimeout = '100ms'\n{more}\n[workload]\nprotocol = 'http'\n\
-         port = 8000\nget = 'GET /{{key}}'\nput = 'PUT /{{key}}/{{value}}'\nnodes = [1]"
+        "nodes = 2\ncommand = './server {{id}} {habit}'\ntimeout = '100ms'\ndate = 2027-01-15T08:00:00Z\n{more}\n\
+         [workload]\nprotocol = 'http'\nmachines = 0\nport = 8000\nget = 'GET /{{key}}'\n\
+         put = 'PUT /{{key}}/{{value}}'\nnodes = [1]"
     );
     fs::write(project.folder.join("chatty.toml"), text).expect("the folder is writable");
 }

@@ -55,7 +55,9 @@ fn note_on(cluster: &crate::cluster::Description) -> String {
         lines.push("Note: this file system hides a tail of zeros, a retried fsync and a lost rename. Remove the key file_system.".to_owned());
     }
     if cluster.workload.machines() == 0 && has_servers && cluster.workload.has_clients() {
-        lines.push("Note: clients run on the machines of the servers, so their connections never break. To change that, let the servers accept other machines, and write workload.machines = 1.".to_owned());
+        let note = "Note: clients run on the machines of the servers, so their connections never break. To change \
+            that, let the servers accept other machines, and write workload.machines = 1.";
+        lines.push(note.to_owned());
     }
     lines.extend(cluster.notes_on_date.iter().map(|note| format!("Note: {note}.")));
     if cluster.waits_until_ready() && cluster.first_starts.is_none_or(|seeds| seeds == FirstStarts::Some) {

@@ -223,7 +223,8 @@ fn a_run_begins_at_the_date_of_its_scenario_and_a_tape_keeps_that() {
         Err(format!("it is day {}", UNIX_EPOCH.elapsed().unwrap().as_secs() / 86_400).into())
     });
     let plan = scenario.with_date(UNIX_EPOCH + Duration::from_secs(20_000 * 86_400)).plan(1);
-    let tape = sim::tape::Tape { scenario: "date".into(), seed: 1, expects: String::new(), plan, decisions: <_>::default() };
+    let tape =
+        sim::tape::Tape { scenario: "date".into(), seed: 1, expects: String::new(), plan, decisions: <_>::default() };
     let stored = sim::tape::Tape::read::<Process<Case<false>>>(&tape.write::<Process<Case<false>>>()).unwrap();
     assert!(run_tape::<Process<Case<false>>>(&stored).unwrap().failure.unwrap().detail.contains("it is day 20000"));
 }
