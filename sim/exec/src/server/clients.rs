@@ -183,9 +183,7 @@ impl Clients {
             if let Asked::Register(command) = request.asked {
                 races::note_end(command, result.as_ref().ok());
             }
-            if result.is_ok() && workload.protocol == Protocol::Program {
-                sim::subject::sometimes_named(false, coverage::CONTACT);
-            }
+            coverage::note_request(&request.asked, result.as_ref().ok(), workload);
             if let Some(note) = &request.note {
                 log::info!(target: "client", "note of c{} #{}: {note}", u32::from(id.client) + 1, id.number + 1);
                 sim::subject::note_on_request(id, note);

@@ -3,17 +3,22 @@
 use std::collections::BTreeMap;
 
 use sim::count_feature;
-use sim::subject::Deployment;
 use sim::subject::servers::note_goal;
+use sim::subject::{Deployment, sometimes_named};
 
 use super::host::Host;
-use crate::cluster::{Cluster, Description, Goal};
+use crate::cluster::{Cluster, Description, Goal, Operation, Protocol, Workload};
 use crate::kernel::Notice;
+use crate::workload::{Answer, Asked};
 
 pub(super) const WRITE: &str = "write_before_the_faults_end";
 pub(super) const FORCED_KILL: &str = "killed_after_stop_signal";
 pub(super) const RESTART: &str = "server_restart";
 pub(super) const DROPPED_FILE: &str = "file_replaced_or_removed";
+pub(super) const CAS_TRIED: &str = "cas_tried";
+pub(super) const CAS_DONE: &str = "cas_done";
+pub(super) const DELETE_TRIED: &str = "delete_tried";
+pub(super) const DELETE_DONE: &str = "delete_done";
 pub(super) const EXCUSED_ABORT: &str = "abort_on_disk_error";
 pub(super) const EMPTY_WITHOUT_LENGTH: &str = "empty_reply_without_length";
 
@@ -25,6 +30,10 @@ pub(super) const DEFINITIONS: &[(&str, &str)] = &[
     (FORCED_KILL, "a server does not exit in time after its stop signal, and is killed"),
     (RESTART, "a server starts again"),
     (DROPPED_FILE, "a server replaces or removes a data file, other than while it starts or stops"),
+    (CAS_TRIED, "a compare-and-set of a client ends, with any result"),
+    (CAS_DONE, "a compare-and-set changes a value"),
+    (DELETE_TRIED, "a delete of a client ends, with any result"),
+    (DELETE_DONE, "a delete succeeds"),
     (EXCUSED_ABORT, "a server aborts or panics after a disk error, and the run goes on"),
     (EMPTY_WITHOUT_LENGTH, "a get in HTTP has the status 200, but neither a body nor a length"),
 ];
@@ -48,6 +57,22 @@ const EXPECTED: &[(&str, Option<&str>, &str)] = &[
          after the head sends the same bytes. They may hide lost values: send Content-Length",
     ),
 ];
+
+/// Called when the request of a client has ended. It has no `answer` if it has failed.
+pub(super) fn note_request(asked: &Asked, answer: Option<&Answer>, workload: &Workload) {
+    // No verdict depends on these counters, but stored shards have them.
+    if let Some((tried, done)) = match asked.on_register().map(|command| command.operation) {
+        Some(Operation::Cas) => Some((CAS_TRIED, CAS_DONE)),
+        Some(Operation::Delete) => Some((DELETE_TRIED, DELETE_DONE)),
+        _ => None,
+    } {
+        count_feature(true, tried);
+        count_feature(matches!(answer, Some(Answer::Written)), done);
+    }
+    if answer.is_some() && workload.protocol == Protocol::Program {
+        sometimes_named(false, CONTACT);
+    }
+}
 
 /// The deployment of `cluster`, with the features that its campaigns should have.
 pub(super) fn deployment(cluster: &Cluster) -> Deployment {

@@ -250,6 +250,10 @@ impl Subject for Server {
         coverage::FORCED_KILL,
         coverage::RESTART,
         coverage::DROPPED_FILE,
+        coverage::CAS_TRIED,
+        coverage::CAS_DONE,
+        coverage::DELETE_TRIED,
+        coverage::DELETE_DONE,
         coverage::EMPTY_WITHOUT_LENGTH,
         coverage::EXCUSED_ABORT,
     ];
