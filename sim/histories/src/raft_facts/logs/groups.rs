@@ -51,7 +51,7 @@ pub(super) fn words_of(patterns: &Patterns) -> BTreeSet<String> {
         let mut plain = parts.next().unwrap_or_default().to_owned();
         // A letter after a backslash stands for a class of characters.
         parts.for_each(|part| {
-            plain += &part.strip_prefix(char::is_alphabetic).map_or(part.into(), |it| format!(" {it}"))
+            plain += &part.strip_prefix(char::is_alphabetic).map_or(part.into(), |it| format!(" {it}"));
         });
         all.extend(words(&plain).map(|word| word.text.to_owned()).filter(|word| word.chars().all(|c| !c.is_numeric())));
     }
