@@ -344,9 +344,10 @@ fn the_command_that_replays_a_failure_names_the_subject_and_its_files() {
     let document: Value = serde_json::from_slice(&output.stdout).expect("one JSON document");
     assert_eq!((&document["subject"], &document["nodes"]), (&"kvstore-go".into(), &serde_json::json!([3, 3])));
     let failure = &document["failures"][0];
-    let program = format!("{} ", env!("CARGO_BIN_EXE_scenarios"));
-    let replay = failure["replay"].as_str().expect("a command").strip_prefix(&program).expect("this program");
-    assert!(replay.contains("--subject kvstore-go") && replay.contains(&files), "{replay}");
+    let (program, replay) = failure["replay"].as_str().and_then(|command| command.split_once(' ')).expect("a command");
+    let hide = sim::__private::private_paths::hide;
+    assert_eq!(program, hide(env!("CARGO_BIN_EXE_scenarios")));
+    assert!(replay.contains("--subject kvstore-go") && replay.contains(&hide(&files)), "{replay}");
     let again: Value =
         serde_json::from_slice(&raft_sim(&format!("{replay} --json")).output().expect("it starts").stdout)
             .expect("one JSON document");
@@ -354,10 +355,8 @@ fn the_command_that_replays_a_failure_names_the_subject_and_its_files() {
     // For people, the replay ends with the commands that explain and shrink the same run.
     let text = String::from_utf8(raft_sim(replay).output().expect("it starts").stdout).expect("text");
     let run = replay.strip_prefix("replay ").expect("a replay");
-    assert!(
-        text.contains(&format!("{program}explain {run}")) && text.contains(&format!("{program}shrink {run}")),
-        "{text}"
-    );
+    let has = |verb| hide(&text).contains(&format!("{program} {verb} {run}"));
+    assert!(has("explain") && has("shrink"), "{text}");
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn a_bug_that_has_moved_fails_in_the_same_variation_on_any_number_of_threads() {
     );
     assert!(run(&here, "raft-sim regress a", 1).contains("1 tape: 0 passed, 1 failed"));
     let mut tape = read(&here.join("a/tape.json"));
-    assert_eq!((&tape["version"], &tape["variations"]["failed"]), (&json!(5), &json!(10)));
+    assert_eq!((&tape["version"], &tape["variations"]["failed"]), (&json!(6), &json!(10)));
     let fails_ms = read(&here.join("a/report.json"))["failure"]["virtual_ms"].as_u64().expect("a time");
     tape["plan"]["duration_ns"] = json!(fails_ms * 1_000_000 - 1);
     fs::write(here.join("moved.json"), tape.to_string()).expect("the folder is writable");

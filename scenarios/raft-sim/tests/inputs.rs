@@ -46,6 +46,32 @@ fn runs_begin_while_the_certificates_that_a_server_reads_are_valid() {
 }
 
 #[test]
+fn a_date_at_which_the_servers_fail_gives_way_to_that_of_another_certificate() {
+    let check = "cat $dir/*.der >/dev/null; sleep 3; [ $(date +%y) = 31 ] || exit 1";
+    let Some(project) = project(check, "") else { return };
+    project.write("past.der", &certificate(28));
+    project.write("next.der", &certificate(35));
+    project.write("used.der", &certificate(31));
+    let text = project.run(&format!("{FUZZ} --count 1"), 0);
+    assert_has(&text, "next.der is not valid…runs begin at 2031-03-31");
+    assert!(!text.contains("clients run on the machines of the servers"), "{text}");
+    project.write("used.der", &format!("\x7fELF{}", certificate(31)));
+    assert_has(&project.run(&format!("{FUZZ} --count 1"), 0), "runs begin at 2031-03-31");
+    project.write("used.der", "encrypted");
+    assert_has(&project.run(&format!("{FUZZ} --count 1"), 4), "have failed their trial");
+}
+
+#[test]
+fn a_new_module_beside_the_cluster_file_is_a_change_but_a_new_result_is_none() {
+    let Some(project) = project("ls $dir", "") else { return };
+    project.run(&format!("{FUZZ} --count 1 --shard 0/1 --out shards"), 0);
+    project.write("merged.json", "");
+    project.run("./raft-sim merge shards", 0);
+    project.write("speedups.py", "");
+    assert_has(&project.run("./raft-sim merge shards", 6), "has changed");
+}
+
+#[test]
 fn shards_do_not_go_on_or_merge_once_a_file_has_changed() {
     let Some(project) = project(". $dir/module; [ -e $dir/flag ] && mistake=segfault", "") else { return };
     let shard = format!("{FUZZ} --count 2 --shard 0/1 --out shards");
@@ -108,12 +134,29 @@ fn a_regression_test_follows_a_fix_in_the_cluster_file_and_its_undoing() {
 }
 
 #[test]
-fn a_regression_test_loses_the_faults_that_its_cluster_file_has_lost() {
+fn a_regression_test_is_inconclusive_once_its_cluster_file_has_lost_its_faults() {
     let Some(project) = project("[ -e started ] && exit 1; touch started; sync", "") else { return };
     project.edit("cluster.toml", "classes = []", "classes = ['process_crash', 'pause']");
     project.run("./raft-sim fuzz --cluster cluster.toml --count 20 --fail-fast --out found", 4);
     project.edit("cluster.toml", "400ms", "500ms");
     project.run("./raft-sim regress found", 4);
     project.edit("cluster.toml", "'process_crash', ", "");
-    project.run("./raft-sim regress found", 0);
+    assert_has(&project.run("./raft-sim regress found", 6), "no longer has:…crash");
+}
+
+#[test]
+fn a_regression_test_is_inconclusive_if_an_operation_always_fails() {
+    let Some(project) = Project::new("cc -pthread", "chatty.c") else { return };
+    project.describe(1, "lie", "without = ['liveness']");
+    project.edit("cluster.toml", "port = 8000", "port = 8000, delete = 'DELETE /{key}/0'");
+    project.edit("cluster.toml", "400ms", "2s");
+    project.run(&format!("{FUZZ} --count 1 --out found"), 1);
+    let tape = "found/cluster-cluster-0x0/original.json";
+    project.run(&format!(r#"sed -i s/"expects":.*/"expects":"clean",/ {tape}"#), 0);
+    project.edit("cluster.toml", "lie", "plain");
+    project.edit("cluster.toml", "2s", "20s");
+    project.run(&format!(r#"sed -i s/"duration_ns":.*/"duration_ns":20000000000,/ {tape}"#), 0);
+    project.run(&format!("./raft-sim regress {tape}"), 0);
+    project.edit("cluster.toml", "DELETE", "TYPO");
+    assert_has(&project.run(&format!("./raft-sim regress {tape}"), 6), "successful delete");
 }

@@ -328,13 +328,13 @@ impl Program {
                     let file = TapeFile::read(path)?;
                     let (mut tape, mut recorded) =
                         (file.tape(self.find_for(&file, arguments)?.subject, files)?, file.evidence());
-                    let is_updated = update(&mut tape, &mut recorded).map_err(at(path))?;
+                    let changes = update(&mut tape, &mut recorded).map_err(at(path))?;
                     cases.push(regress::Case {
                         path,
                         warnings: file.warnings(tape.subject()),
                         tape,
                         recorded,
-                        is_updated,
+                        changes,
                         text: file.text,
                     });
                 }

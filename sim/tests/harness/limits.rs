@@ -87,7 +87,8 @@ fn a_tape_may_last_for_a_month_if_little_happens_but_not_count_billions_of_reque
     let plan = changed(|plan| plan.duration_ns = 30 * 86_400_000 * MS);
     let decisions = Decisions { otherwise: Otherwise::Nothing, ..Decisions::default() };
     let mut tape = Tape { scenario: "toy".into(), seed: 1, expects: "clean".into(), plan, decisions };
-    sim::check_tape::<Toy>(&tape.write::<Toy>());
+    let stored = Tape::read::<Toy>(&tape.write::<Toy>()).expect("a month is allowed");
+    assert_eq!(sim::run::run_tape::<Toy>(&stored).expect("a valid plan").failure, None);
     tape.decisions.values.insert(Decision::Asks(Request { client: 0, number: u32::MAX - 1, attempt: 0 }), 1);
     let problem = Tape::read::<Toy>(&tape.write::<Toy>()).expect_err("each would be drawn").to_string();
     assert!(problem.contains("4294967295 requests"), "{problem}");

@@ -150,11 +150,11 @@ fn a_tape_that_ends_too_soon_still_finds_its_mistake_and_passes_without_it() {
         let shrunk =
             (0..).find_map(|seed| sim::shrink::shrink_seed(&scenario, seed, &Shrinking::usual()).expect("a plan"));
         let sim::shrink::Shrunk { mut tape, failure, .. } = shrunk.expect("a failure");
-        tape.plan.duration_ns = (failure.virtual_ms - 30) * 1_000_000;
+        let whole_ns = std::mem::replace(&mut tape.plan.duration_ns, (failure.virtual_ms - 30) * 1_000_000);
         let json = tape.write::<Raft>();
         let panic = catch_unwind(|| sim::check_tape::<Raft>(&json)).expect_err("the mistake is there");
         assert!(panic.downcast_ref::<String>().expect("a text").contains("nearby"), "{mistake:?}");
-        tape.plan.settings = Mistake::Nothing;
+        (tape.plan.settings, tape.plan.duration_ns) = (Mistake::Nothing, whole_ns);
         let counts = r#""variations": {"tried": 10, "failed": 10}, "expects""#;
         sim::check_tape::<Raft>(&tape.write::<Raft>().replacen(r#""expects""#, counts, 1));
     }

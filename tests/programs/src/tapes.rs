@@ -155,7 +155,8 @@ fn plays_a_tape_that_drops_a_held_write() {
 fn a_variation_without_a_verdict_is_not_counted_as_clean() {
     let mut test = Command::new(std::env::current_exe().expect("this program"));
     test.args(["--exact", "--ignored", "--nocapture", "tapes::plays_a_tape_that_drops_a_held_write"]);
-    let text = String::from_utf8(test.output().expect("it starts").stdout).expect("text");
+    let text = String::from_utf8(test.output().expect("it starts").stderr).expect("text");
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let number_before = |words| text.split_once(words)?.0.rsplit(' ').next()?.parse::<u64>().ok();
     let counts = number_before(" variations failed now").zip(number_before(" more had no verdict"));
     assert_eq!(counts.map(|(clean, undecided)| clean + undecided), Some(1_000), "{text}");

@@ -15,9 +15,9 @@ use super::{Scope, sort_by_key};
 pub const PROJECT: &str = "{project folder}";
 pub const HOME: &str = "{home folder}";
 
-/// A path in a text begins after one of these characters, or at the start.
-const BEFORE_PATH: [char; 5] = [' ', '"', '\'', '=', '('];
-const AFTER_PATH: [char; 6] = [' ', '"', '\'', ':', ',', ')'];
+/// A path in a text begins after one of these, or at the start.
+const BEFORE_PATH: [&str; 14] = [" ", "\t", "\"", "'", "`", "=", ",", "@", "(", "[", "<", "{", "file://", "file:"];
+const AFTER_PATH: [char; 11] = [' ', '\t', '"', '\'', '`', ':', ',', ')', ']', '>', '}'];
 
 struct Folder {
     /// The absolute path, in one of the ways in which files spell it.
@@ -137,13 +137,23 @@ pub fn home() -> Option<PathBuf> {
 }
 
 /// The absolute `path` as seen from the [`project`], if they share more than the root. Stored files have this form,
-/// since a later command may run in another folder.
+/// since a later command may run in another folder. If the way leads into the home folder, it begins with `~`.
 pub fn from_project(path: &Path) -> PathBuf {
     let project = project();
+    if let Some(below) = home().filter(|home| !project.starts_with(home)).and_then(|home| path.strip_prefix(home).ok())
+    {
+        return Path::new("~").join(below);
+    }
     let mut shared = project.ancestors().enumerate().filter(|(_, folder)| folder.parent().is_some());
     let relative =
         shared.find_map(|(up, folder)| Some(Path::new(&"../".repeat(up)).join(path.strip_prefix(folder).ok()?)));
     relative.unwrap_or_else(|| path.to_owned())
+}
+
+/// Undoes [`from_project`].
+pub fn in_project(stored: &str) -> PathBuf {
+    let in_home = Path::new(stored).strip_prefix("~").ok().zip(home()).map(|(below, home)| home.join(below));
+    in_home.unwrap_or_else(|| project().join(stored))
 }
 
 /// From now on, [`hide`] shows the paths in this folder relative to it, unless it knows another way to them.
@@ -184,8 +194,10 @@ pub(crate) fn without_private_paths(text: &str) -> String {
 pub fn without_paths(text: &str) -> String {
     let (mut plain, mut rest) = (String::new(), text);
     while let Some(first) = rest.chars().next() {
-        let is_path = ["/", "./", "../", "~/"].iter().any(|start| rest.starts_with(start));
-        if is_path && (plain.is_empty() || plain.ends_with(BEFORE_PATH)) {
+        let may_begin = plain.is_empty() || BEFORE_PATH.iter().any(|text| plain.ends_with(text));
+        let is_absolute = rest.starts_with('/') && !rest.starts_with("//") && may_begin;
+        // These may also follow a colon or an option, as in `-I./include`.
+        if is_absolute || ["./", "../", "~/"].iter().any(|start| rest.starts_with(start)) && !plain.ends_with('.') {
             plain.push('#');
             rest = rest.trim_start_matches(|one| !AFTER_PATH.contains(&one));
         } else {
@@ -229,5 +241,9 @@ mod tests {
     #[test]
     fn each_form_of_a_path_is_removed() {
         assert_eq!(without_paths("/a/b: read/write of \"../c\" (~/d) at ./e"), "#: read/write of \"#\" (#) at #");
+        for folder in ["/srv/kv", ".", "..", "~"] {
+            let text = format!("[{folder}/a.c:7] <{folder}/b> file://{folder}/c http://n1/k and so on.../");
+            assert_eq!(without_paths(&text), "[#:7] <#> file://# http://n1/k and so on.../");
+        }
     }
 }

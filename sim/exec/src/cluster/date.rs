@@ -1,6 +1,5 @@
 //! The date at which runs begin. It is fixed, unless the certificates of the servers need another.
 
-use std::cmp::Reverse;
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
@@ -16,8 +15,11 @@ use super::Description;
 const DAY_S: u64 = 24 * 3_600;
 /// A run and its jumps of the clock get this much room before and after the date, if the certificates last so long.
 const ROOM_S: u64 = 30 * DAY_S;
-/// A larger file is not searched for certificates.
+/// A larger file is searched for certificates only after a trial has failed, and so is a program.
 const MAX_BYTES: u64 = 1 << 20;
+/// Then too, a larger file is not searched, and neither is one in these folders of the system.
+const MAX_BYTES_OF_PROGRAM: u64 = 1 << 28;
+const SYSTEM: [&str; 2] = ["/usr/lib", "/usr/share"];
 /// A file with more certificates lists public authorities. Some of those have always expired.
 const MAX_CERTIFICATES: usize = 16;
 /// Debian and Red Hat keep single authorities below folders with these names.
@@ -74,8 +76,8 @@ pub(crate) struct Certificates {
 
 impl Certificates {
     /// Those that runs have read so far. Those that `cluster` contains or names count too, since a run may need them
-    /// only after a fault, or with some of its choices.
-    pub(crate) fn add(&mut self, cluster: &Description) {
+    /// only after a fault, or with some of its choices. A search that `is_thorough` also covers programs.
+    pub(crate) fn add(&mut self, cluster: &Description, is_thorough: bool) {
         let (mut paths, roles) = (cluster.inputs.read_paths(), cluster.roles());
         let of_roles = roles.iter().flat_map(|role| {
             role.extra.values().chain(&role.bootstrap).chain(role.env.values()).chain(role.files.values())
@@ -89,16 +91,18 @@ impl Certificates {
         }
         paths.sort_unstable();
         paths.dedup();
-        paths.iter().for_each(|path| self.add_file(path));
+        paths.iter().for_each(|path| self.add_file(path, is_thorough));
     }
 
-    fn add_file(&mut self, path: &str) {
-        let is_small = fs::metadata(path).is_ok_and(|file| file.is_file() && (1..=MAX_BYTES).contains(&file.len()));
-        let Some(real) = is_small.then(|| fs::canonicalize(path).ok()).flatten() else { return };
-        if real.iter().any(|name| TRUST_STORES.iter().any(|store| name == *store)) {
+    fn add_file(&mut self, path: &str, is_thorough: bool) {
+        let Ok(real) = fs::canonicalize(path) else { return };
+        let is_thorough = is_thorough && !SYSTEM.iter().any(|folder| real.starts_with(folder));
+        let lengths = 1..=if is_thorough { MAX_BYTES_OF_PROGRAM } else { MAX_BYTES };
+        let fits = real.metadata().is_ok_and(|file| file.is_file() && lengths.contains(&file.len()));
+        if !fits || real.iter().any(|name| TRUST_STORES.iter().any(|store| name == *store)) {
             return;
         }
-        let Some(bytes) = fs::read(real).ok().filter(|bytes| !bytes.starts_with(b"\x7fELF")) else { return };
+        let Some(bytes) = fs::read(real).ok().filter(|it| is_thorough || !it.starts_with(b"\x7fELF")) else { return };
         let is_key_store = Path::new(path).extension().is_some_and(|end| KEY_STORES.iter().any(|it| end == *it));
         if !self.add_bytes(&bytes, path) && is_key_store {
             self.encrypted.push(path.to_owned());
@@ -118,26 +122,40 @@ impl Certificates {
         !found.is_empty()
     }
 
-    /// The date nearest to the usual one at which they are valid, and notes for the user. If they are never all valid,
-    /// the newer ones count.
-    pub(crate) fn date(mut self) -> (Date, Vec<String>) {
-        self.all.sort_by_key(|one| Reverse(one.from));
-        let ((mut from, mut until), mut notes) = (Date::POSSIBLE, Vec::new());
-        for one in &self.all {
-            if one.from.max(from) < one.until.min(until) {
-                (from, until) = (one.from.max(from), one.until.min(until));
-            } else {
-                notes.push(format!("a certificate in {} is never valid together with the others", one.place));
+    /// The dates that are worth a trial, the best first. Each is the nearest to the usual one at which some of the
+    /// certificates are valid together. The more of them, the better.
+    pub(crate) fn dates(&self) -> Vec<Date> {
+        let around = |first: &Validity| {
+            let (mut from, mut until) = Date::POSSIBLE;
+            for one in [first].into_iter().chain(&self.all) {
+                if one.from.max(from) < one.until.min(until) {
+                    (from, until) = (one.from.max(from), one.until.min(until));
+                }
             }
-        }
-        notes.extend(self.encrypted.iter().map(|path| format!("the certificates in {path} cannot be read")));
+            let room = ROOM_S.min((until - from) / 2);
+            Date(Date::USUAL.0.clamp(from + room, until - room))
+        };
+        let mut all = Vec::from_iter(self.all.iter().map(around));
+        all.sort_by_key(|date| (self.invalid_at(*date).count(), date.0.abs_diff(Date::USUAL.0)));
+        all.push(Date::USUAL);
+        all
+    }
+
+    fn invalid_at(&self, date: Date) -> impl Iterator<Item = &Validity> {
+        self.all.iter().filter(move |one| !(one.from..one.until).contains(&date.0))
+    }
+
+    /// What the user should know about the choice of `date`.
+    pub(crate) fn notes(&self, date: Date) -> Vec<String> {
+        let invalid =
+            self.invalid_at(date).map(|one| format!("a certificate in {} is not valid in the runs", one.place));
+        let encrypted = self.encrypted.iter().map(|path| format!("the certificates in {path} cannot be read"));
+        let mut notes = Vec::from_iter(invalid.chain(encrypted));
         notes.dedup();
-        let room = ROOM_S.min((until - from) / 2);
-        let date = Date(Date::USUAL.0.clamp(from + room, until - room));
         if date != Date::USUAL || !notes.is_empty() {
             notes.push(format!("runs begin at {}. For another date, write the key date", String::from(date)));
         }
-        (date, notes)
+        notes
     }
 }
 
@@ -177,7 +195,7 @@ mod tests {
     fn date_for(files: &[Vec<u8>]) -> String {
         let mut certificates = Certificates::default();
         files.iter().for_each(|bytes| _ = certificates.add_bytes(bytes, "a"));
-        certificates.date().0.into()
+        certificates.dates()[0].into()
     }
 
     #[test]
@@ -190,10 +208,11 @@ mod tests {
     }
 
     #[test]
-    fn public_authorities_and_replaced_certificates_do_not_count() {
+    fn public_authorities_and_past_or_future_certificates_do_not_count() {
         let own = pem(&[("200101", "200103")]);
         assert_eq!(date_for(&[pem(&[("240101", "440101"); 17]), own.clone()]), "2020-01-02T00:00:00Z");
         assert_eq!(date_for(&[pem(&[("100101", "110101")]), own]), "2020-01-02T00:00:00Z");
+        assert_eq!(date_for(&[pem(&[("260101", "271201"), ("280101", "290101")])]), "2027-01-15T08:00:00Z");
     }
 
     #[test]

@@ -18,6 +18,8 @@ use super::{Cluster, Description, FirstStarts, Protocol, Span, Start, focus};
 const LONGEST_STEP_NS: u64 = 1_000_000_000_000_000;
 const WARM_UP_IN_TIMEOUTS: u64 = 4;
 const DURATION_IN_TIMEOUTS: u64 = 16;
+/// About the default of `recovery`.
+const RECOVERY_IN_TIMEOUTS: u64 = 120;
 /// Of so many classes or fewer, every run has all.
 const FEW_CLASSES: usize = 4;
 const SHORTEST_SYNC_NS: (u64, u64) = (1, 500_000);
@@ -432,7 +434,8 @@ impl Cluster {
     }
 
     /// The plan of a run that shows how the servers start, and whether they serve clients. It has no faults.
-    pub(crate) fn plan_of_trial(&self) -> Plan<Self> {
+    /// If it `is_patient`, the servers have as long as they have after faults.
+    pub(crate) fn plan_of_trial(&self, is_patient: bool) -> Plan<Self> {
         let Description { faults, workload, timeout: Span(timeout_ns), first_starts, .. } = &*self.0;
         let start = match first_starts {
             _ if !self.0.waits_until_ready() => Start::Timed,
@@ -442,9 +445,11 @@ impl Cluster {
         let warm_up_ns = faults.warm_up.map_or(WARM_UP_IN_TIMEOUTS * timeout_ns, |time| time.0);
         let (count, timeouts) =
             if workload.has_clients() { (workload.clients(), DURATION_IN_TIMEOUTS) } else { (0, 0) };
+        let recovery_ns = faults.recovery.map_or(RECOVERY_IN_TIMEOUTS * timeout_ns, |time| time.0);
+        let more_ns = if is_patient && workload.has_clients() { recovery_ns } else { 0 };
         let (set_up, think_ns) = (self.plan_of_set_up(), (timeout_ns / 16, timeout_ns / 4));
         Plan {
-            duration_ns: (warm_up_ns + timeouts * timeout_ns).max(1),
+            duration_ns: (warm_up_ns + timeouts * timeout_ns + more_ns).max(1),
             network: set_up.network,
             disk: set_up.disk,
             clients: Clients::Closed { count, think_ns, timeout_ns: 4 * timeout_ns },

@@ -17,10 +17,12 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 const DIR: &str = "{dir}";
 
 /// How much a run has learnt about a path.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Seen {
     Existence,
+    /// The names of the [modules](is_module) in a folder.
+    Modules,
     /// The bytes of a file, or the names in a folder.
     Content,
 }
@@ -58,13 +60,20 @@ fn stamp_of(path: &str) -> Option<Stamp> {
     fs::metadata(path).ok().map(|file| (file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
 }
 
+/// True for what Python or Java may load because a listing has it.
+fn is_module(path: &Path) -> bool {
+    let has_ending = path.extension().is_some_and(|end| ["py", "pyc", "so", "jar"].iter().any(|it| end == *it));
+    has_ending || path.join("__init__.py").exists()
+}
+
 /// `None` if nothing is at `path`.
 fn hash_of(path: &str, seen: Seen) -> Option<u64> {
     let (metadata, mut hasher) = (fs::metadata(path).ok()?, Xxh3::new());
-    if seen == Seen::Content && metadata.is_dir() {
+    if seen > Seen::Existence && metadata.is_dir() {
         let mut names = Vec::from_iter(fs::read_dir(path).into_iter().flatten().flatten().map(|it| it.file_name()));
         // Editors and Python leave these beside the sources.
         names.retain(|name| !name.as_encoded_bytes().starts_with(b".") && name != "__pycache__");
+        names.retain(|name| seen == Seen::Content || is_module(&Path::new(path).join(name)));
         names.sort_unstable();
         names.iter().for_each(|name| hasher.update(&[name.as_encoded_bytes(), b"/"].concat()));
     } else if let Some(mut file) =
@@ -110,17 +119,17 @@ impl Inputs {
         let mut all = self.all();
         let input = all.entry(path.to_owned()).or_insert_with(|| Input::of(path, seen));
         input.refresh(path);
-        if input.seen != seen && seen == Seen::Content && !input.has_changed {
+        if seen > input.seen && !input.has_changed {
             *input = Input::of(path, seen);
         }
     }
 
-    /// Called before a process lists a real `folder`. The folders of the cluster file and of the command do not count:
-    /// results appear in them, and Python lists them whenever it starts.
+    /// Called before a process lists a real `folder`. Results appear in the folders of the cluster file and of the
+    /// command, and Python lists those whenever it starts. So only modules count there.
     pub(super) fn note_listing(&self, folder: &str) {
-        if !self.dir.starts_with(folder) && !std::env::current_dir().is_ok_and(|here| here.starts_with(folder)) {
-            self.note(folder, Seen::Content);
-        }
+        let has_results =
+            self.dir.starts_with(folder) || std::env::current_dir().is_ok_and(|it| it.starts_with(folder));
+        self.note(folder, if has_results { Seen::Modules } else { Seen::Content });
     }
 
     /// The paths whose content a run has read.

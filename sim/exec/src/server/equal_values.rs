@@ -53,7 +53,8 @@ impl Statement {
         with_shared(|Stated(stated): &mut Stated| {
             // Keys that never repeat would test nothing. Keys with the name of a server would compare no replicas.
             let is_compared = stated.get(&place).is_some_and(|first| !has_peers || first.host != host);
-            let whence = if has_peers { ", from different machines" } else { "" };
+            let whence =
+                if has_peers { ", from different machines (keep the server's name out of the key)" } else { "" };
             sometimes_named(is_compared, &format!("two values of \"{name}\" for one key{whence}"));
             let first =
                 stated.entry(place).or_insert_with(|| First { host: host.to_owned(), hash, shown: shown(&value) });

@@ -49,7 +49,7 @@ impl CallLog {
     }
 
     fn write(&mut self, line: &str) {
-        let line = format!("{line}\n");
+        let line = sim::__private::private_paths::hide(line) + "\n";
         self.checksum.add(line.as_bytes());
         if let Ok(Err(error)) = self.file.as_mut().map(|file| file.write_all(line.as_bytes())) {
             self.file = Err(error);

@@ -11,7 +11,7 @@ use sim_engine::simulator::subject::SubjectInfo;
 use sim_engine::simulator::trace::Totals;
 use sim_engine::simulator::trace::evidence::Evidence;
 use sim_engine::simulator::trace::fact_counts::FactCounts;
-use sim_engine::simulator::trace::history::reports::RequestCounts;
+use sim_engine::simulator::trace::history::{self, reports::RequestCounts};
 use sim_histories::raft_facts::Patterns;
 
 /// The results of a campaign.
@@ -85,7 +85,7 @@ impl<'a> Ledger<'a> {
             let text = "no run has a verdict, since the histories show too little. To see why, replay a seed with \
                 --history FILE, and give that file to `raft-sim check`";
             all.add_gap(Cause::NoVerdict, text.to_owned());
-        } else if must_test && 2 * open_keys > keys {
+        } else if must_test && 2 * open_keys > keys && !checkers.off.contains(&history::NAME) {
             let text = format!(
                 "{open_keys} of {keys} keys were too costly to check for linearizability, so they may hide a \
                  violation. Use fewer clients or more keys. To test only the rest, opt out of `linearizability`"

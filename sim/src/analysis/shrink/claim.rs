@@ -12,7 +12,7 @@ use crate::stored::tape::AnyTape;
 use crate::support::checksums::is_unchanged;
 use crate::support::outputs::{Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at};
 use sim_engine::base::parse_seed;
-use sim_engine::base::private_paths::{HOME, PROJECT, home, project};
+use sim_engine::base::private_paths::{HOME, PROJECT, hide, home, project};
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::subject::SubjectInfo;
 
@@ -100,9 +100,10 @@ impl<'a> Claim<'a> {
 
     fn check_report(&self, report: &Value) -> Option<Reason> {
         let seed = report["seed"].as_str().and_then(|seed| parse_seed(seed).ok());
+        let has_command = |replay| report["replay"].as_str().map(hide) == Some(hide(replay));
         let is_same_run = self
             .run
-            .is_none_or(|(seeds, replay)| seed.is_some_and(|seed| seeds.contains(&seed)) || report["replay"] == replay);
+            .is_none_or(|(seeds, replay)| seed.is_some_and(|seed| seeds.contains(&seed)) || has_command(replay));
         self.check_failure(report, &report["failure"]["signature"]).or(Reason::OtherFailure.unless(is_same_run))
     }
 

@@ -24,7 +24,7 @@ use crate::command_line::numbers::counted;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use sim_engine::base::private_paths::project;
+use sim_engine::base::private_paths::in_project;
 use sim_engine::base::sort_by_key;
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
@@ -96,7 +96,7 @@ impl Shards {
     pub(in crate::command_line) fn file(&self, option: &str) -> Option<PathBuf> {
         let given = self.identity.files.get(option)?;
         let mut places = vec![given.clone()];
-        places.extend(self.identity.started_in.iter().map(|folder| project().join(folder).join(given)));
+        places.extend(self.identity.started_in.iter().map(|folder| in_project(folder).join(given)));
         let shard = self.copies.values().flatten().next().and_then(|(folder, _)| folder.canonicalize().ok());
         let names: Vec<_> = given.iter().collect();
         for above in shard.iter().flat_map(|shard| shard.ancestors().skip(1).take(MAX_LEVELS as usize + 1)) {

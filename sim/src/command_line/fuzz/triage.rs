@@ -24,7 +24,7 @@ use crate::command_line::session::Session;
 use crate::interfaces::cargo_test::updating::update;
 use crate::stored::tape::{AnyTape, Evidence};
 use crate::support::text_file;
-use sim_engine::base::private_paths::{from_project, hide, project};
+use sim_engine::base::private_paths::{from_project, hide, in_project};
 use sim_engine::base::sort_by_key;
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::subject::TapePaths;
@@ -231,8 +231,7 @@ impl Triage {
         let folder_of = |way: &DistinctFailure| {
             way.folder.clone().unwrap_or_else(|| reporter.folder_of_seed(way.seed, &way.signature))
         };
-        let earlier_cluster =
-            earlier.as_ref().and_then(|earlier| earlier.files.first()).map(|file| project().join(file));
+        let earlier_cluster = earlier.as_ref().and_then(|earlier| earlier.files.first()).map(|file| in_project(file));
         let (mut unfixed, mut replaced) = (Vec::new(), Vec::new());
         for way in earlier.into_iter().flat_map(|earlier| earlier.ways) {
             let renamed = failures.iter().find(|failure| failure.has_signature(&way.signature));
@@ -286,7 +285,7 @@ impl Triage {
         } else {
             let mut pairs = self.files.iter().zip(&own);
             self.files.len() == own.len()
-                && pairs.all(|(stored, own)| is_same_input(&project().join(stored), &project().join(own)))
+                && pairs.all(|(stored, own)| is_same_input(&in_project(stored), &in_project(own)))
         };
         self.subject == scenario.subject().name && self.scenario == scenario.name && has_same_files
     }
@@ -496,7 +495,7 @@ fn check_again(
     } else {
         (scenario.failing_tape(way.seed, &way.signature), None)
     };
-    update(&mut tape, &mut recorded).map_err(at(&file))?;
+    let changes = update(&mut tape, &mut recorded).map_err(at(&file))?;
     let doubts = Doubts::of(&tape, recorded.as_ref(), Search { jobs: args.jobs(), may_go_on, ..Search::USUAL })
         .map_err(at(&file))?;
     match doubts.failure() {
@@ -505,7 +504,7 @@ fn check_again(
             Ok(Some(failure.clone()))
         }
         Some(other) => Err(format!("its run now ends with another failure: {}", other.signature)),
-        None => doubts.conclusion(&tape).gaps.pop().map_or(Ok(None), |gap| Err(gap.text)),
+        None => changes.judge(doubts.conclusion(&tape)).gaps.pop().map_or(Ok(None), |gap| Err(gap.text)),
     }
 }
 

@@ -24,6 +24,7 @@ use crate::analysis::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::analysis::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::analysis::shrink::claim::Claim;
 use crate::analysis::shrink::folder::{timeline_of, write_tape};
+use crate::interfaces::cargo_test::updating::Changes;
 use crate::stored::tape::variations::with_counts_of;
 use crate::stored::tape::{AnyTape, Evidence, MAX_VARIATIONS, Variations};
 use crate::support::checksums::{amend, is_unchanged};
@@ -74,8 +75,7 @@ pub(super) struct Case<'a> {
     /// About its file. They were printed when it was read.
     pub(super) warnings: Vec<String>,
     pub(super) recorded: Option<Evidence>,
-    /// True if `tape` has the settings of a cluster file that has changed since.
-    pub(super) is_updated: bool,
+    pub(super) changes: Changes,
 }
 
 /// The result for one tape.
@@ -163,13 +163,13 @@ fn check(
     let path = case.path.to_string_lossy().into_owned();
     let doubts = muted(tape.subject(), || Doubts::of(tape, recorded.as_ref(), search))?;
     let recorded = recorded.as_ref().map(|recorded| recorded.counts);
-    let mut conclusion = doubts.conclusion(tape);
+    let mut conclusion = case.changes.judge(doubts.conclusion(tape));
     let verdict = conclusion.verdict();
     conclusion.warnings.iter().for_each(|warning| warn(&format!("{path}: {warning}")));
     conclusion.warnings.extend_from_slice(&case.warnings);
     let (summary, mut details) = if let Some(failure) = &doubts.own_failure {
         // `replay` plays the settings in the file of a tape.
-        let updated = case.is_updated.then(|| save_for_replay(session, tape, in_use)).flatten();
+        let updated = case.changes.has_other_settings.then(|| save_for_replay(session, tape, in_use)).flatten();
         let replay = updated.unwrap_or_else(|| replay_line(session, tape, &path));
         let details = format!("  {}\n\n{replay}", failure.with_detail(2));
         match verdict {

@@ -55,9 +55,9 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     let mut tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
     tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
     let mut recorded = Evidence::read(json).map_err(|problem| problem.to_string())?;
-    update(&mut tape, &mut recorded).map_err(|problem| format!("tape: {problem}"))?;
+    let changes = update(&mut tape, &mut recorded).map_err(|problem| format!("tape: {problem}"))?;
     let doubts = Doubts::of(&tape, recorded.as_ref(), Search::USUAL).map_err(|problem| problem.to_string())?;
-    let conclusion = doubts.conclusion(&tape);
+    let conclusion = changes.judge(doubts.conclusion(&tape));
     conclusion.warnings.iter().for_each(|warning| warn(warning));
     if let Some(failure) = &doubts.own_failure {
         let world = tape.record().ok().map(|(world, _)| world);

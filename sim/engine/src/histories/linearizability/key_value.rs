@@ -121,7 +121,8 @@ pub enum Outcome {
 
 impl Verb {
     /// The name of the operation in summaries.
-    pub(crate) fn name(self) -> &'static str {
+    #[doc(hidden)]
+    pub fn name(self) -> &'static str {
         match self {
             Self::Get => "get",
             Self::Put(_) => "put",

@@ -116,6 +116,10 @@ impl Code {
         self.row().checker
     }
 
+    pub(crate) fn has_checker_of(self, other: Self) -> bool {
+        self.checker() == other.checker()
+    }
+
     /// True for a failure to recover that is found without looking at the nodes' exposed state, and for a failed
     /// failover. Such a failure is meaningful only in a run that the scenario could have drawn, so the shrinker does
     /// not remove single messages from it.

@@ -42,7 +42,7 @@ impl RequestTotals {
         })
     }
 
-    pub(crate) fn add(&mut self, other: &Self) {
+    pub fn add(&mut self, other: &Self) {
         for requests in &other.0 {
             match self.0.binary_search_by(|own| own.workload.cmp(&requests.workload)) {
                 Ok(place) => self.0[place].add(requests),

@@ -35,7 +35,7 @@ impl Simulator {
     pub(super) fn classes_before_stall(&self, code: Code) -> Vec<&'static str> {
         use FaultClass::{ClockDrift, Duplication, Loss, ReorderedWrites, Reordering, StaleReplay, UnevenLatency};
         // Other checkers of this class, such as `runaway`, do not ask whether the cluster recovers.
-        if code.checker() != Code::NoProgress.checker() {
+        if !code.has_checker_of(Code::NoProgress) {
             return Vec::new();
         }
         // Counts would mislead for the steps of a plan: a process that ends after a failed write counts as a crash.

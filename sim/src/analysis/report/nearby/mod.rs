@@ -13,6 +13,7 @@ pub(crate) use self::search::Stage;
 use self::search::{Results, Served};
 pub(crate) use self::search::{Search, is_enough, is_weaker};
 use self::variation::Variation;
+use super::active_checkers::FEW_REQUESTS;
 use super::conclusion::{Cause, Conclusion};
 use super::ledger::unserved;
 use crate::analysis::run::growth::counts_memory;
@@ -72,7 +73,7 @@ impl Doubts {
             return Ok(Self::failed(tape.check_repeatable(RunReport::of(world, tape.seed))?.failure));
         }
         let mut results = search.find(tape, recorded);
-        results.served.add(Served::of(world, tape));
+        results.served.add(&Served::of(world, tape));
         let (own_known, recorded) = (known.map(|it| it.signature.clone()), recorded.map(|it| it.counts));
         let unused = if known.is_some() { Vec::new() } else { world.unused_decisions() };
         Ok(Self { own_failure: None, own_known, unused, events: world.events(), recorded, results })
@@ -95,8 +96,10 @@ impl Doubts {
         let has_variations = tape.expects_failure() && self.recorded.is_some();
         let is_outdated = 2 * self.unused.len() > tape.decisions.values.len() && (!has_variations || self.events == 0);
         let checker = checker_in(&tape.expects);
-        let Served { requests, has_raft_facts, has_assertion } = self.results.served;
-        let mut unserved = unserved(tape.subject(), requests);
+        let Served { requests, ref operations, has_raft_facts, has_assertion } = self.results.served;
+        let mut failing = operations.never_succeeded().filter(|(_, tried)| *tried >= FEW_REQUESTS as u64);
+        let mut unserved = unserved(tape.subject(), requests)
+            .or_else(|| failing.next().map(|(goal, tried)| format!("the runs never met {goal} (0 of {tried})")));
         let needs_facts = tape.subject().options.has_raft_facts && RULES.iter().any(|rule| rule.checker == checker);
         // The tape of a crash may end before its servers are up.
         let needs_replies = !tape.expects_failure() || [history::NAME, Code::Anomaly.checker()].contains(&checker);

@@ -11,10 +11,12 @@ use super::{Nearby, test_plan};
 use crate::analysis::run::AnyWorld;
 use crate::stored::tape::{AnyTape, Evidence, MAX_VARIATIONS, TestPlan, Variations};
 use crate::support::Threads;
+use sim_engine::histories::linearizability::{Outcome, Verb};
 use sim_engine::model::findings::{Failure, without_numbers};
 use sim_engine::model::plan::Plan;
 use sim_engine::simulator::trace::History;
 use sim_engine::simulator::trace::history::reports::RequestCounts;
+use sim_engine::simulator::trace::requests::RequestTotals;
 use sim_engine::stored::signatures::false_assertion_in;
 
 /// Runs are cheap until they have had so many events together. The first [`FEW_RUNS`] may have more.
@@ -74,10 +76,12 @@ pub(crate) struct Results {
 }
 
 /// What runs have given their checkers to check.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Served {
     /// Only those of real servers.
     pub(super) requests: RequestCounts,
+    /// The same by operation. A compare-and-set succeeds with any answer: after a fix, that of a tape may never write.
+    pub(super) operations: RequestTotals,
     pub(super) has_raft_facts: bool,
     /// True if the assertion was reached that the tape expects to be false.
     pub(super) has_assertion: bool,
@@ -90,14 +94,23 @@ impl Served {
         };
         // Other tapes may withhold the messages that a reply needs.
         let history = world.subject().platform.has_kernel.then(|| world.history());
+        let mut operations = history.map(|_| world.totals().features.requests).unwrap_or_default();
+        for op in history.into_iter().flat_map(|history| history.ops().iter()) {
+            if op.access.verb != Verb::Get && op.returned.is_some_and(|(_, outcome)| outcome != Outcome::Done) {
+                let all = operations.0.iter_mut().filter_map(|it| it.operations.get_mut(op.access.verb.name()));
+                all.for_each(|counts| counts.succeeded += 1);
+            }
+        }
         Self {
+            operations,
             requests: history.map(History::request_counts).unwrap_or_default(),
             has_raft_facts: world.fact_counts().is_some_and(|counts| counts.facts > 0),
             has_assertion: false_assertion_in(&tape.expects).is_some_and(is_reached),
         }
     }
 
-    pub(super) fn add(&mut self, other: Self) {
+    pub(super) fn add(&mut self, other: &Self) {
+        self.operations.add(&other.operations);
         self.requests.iter_mut().zip(other.requests).for_each(|(sum, more)| *sum = (sum.0 + more.0, sum.1 + more.1));
         self.has_raft_facts |= other.has_raft_facts;
         self.has_assertion |= other.has_assertion;
@@ -271,7 +284,7 @@ impl Results {
         let Some(Attempt { variation, events, work, failure, is_undecided, is_lucky, served, .. }) = attempt else {
             return;
         };
-        self.served.add(served);
+        self.served.add(&served);
         (self.events, self.work) = (self.events + events, self.work + work);
         match failure {
             None if is_undecided => self.undecided += 1,

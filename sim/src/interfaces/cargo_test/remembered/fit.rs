@@ -308,7 +308,7 @@ fn parts(plan: &AnyPlan) -> Vec<(Part, u64)> {
     parts.into_iter().map(|part| (part, 0)).chain(lengths).chain(amounts).collect()
 }
 
-fn has_class(plan: &AnyPlan, class: FaultClass) -> bool {
+pub(crate) fn has_class(plan: &AnyPlan, class: FaultClass) -> bool {
     use FaultClass::{Ambush, CrashInWrite, ShuffledRestart};
     // These only say when and how many nodes crash, which a shrunk run spells out.
     ![Ambush, CrashInWrite, ShuffledRestart].contains(&class) && contains(plan, class)
