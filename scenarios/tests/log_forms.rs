@@ -414,6 +414,10 @@ fn any_word_may_name_a_group_and_both_advised_patterns_decide() {
             ("10:00:01 [n1,s1,#] %", ["r12/1", "r13/2", "r14/1"]),
             ("10:00:01 [#] %", ["00001:00002", "00002:00002", "00003:00002"]),
             ("10:00:01 topic=# %", ["s1", "term", "s2"]),
+            ("10:00:01 topic=# partition=0 %", ["orders", "users", "carts"]),
+            ("10:00:01 id=# %", ["red", "blue", "green"]),
+            ("10:00:01 файл '#': %", ["красный", "синий", "белый"]),
+            ("10:00:01 #-FollowerState: %", ["s1@group-AB", "s2@group-CD", "s3@group-EF"]),
             (r##"{"tenant":"#","msg":"%"}"##, ["t1", "t2", "t3"]),
         ] {
             let apart = [(names[0], &*one), (names[1], &two), (names[2], &three)];
@@ -427,6 +431,29 @@ fn any_word_may_name_a_group_and_both_advised_patterns_decide() {
                 codes.map(|(files, options)| check_groups("forms-any-group", form, files, options).0 == Some(1));
             assert_eq!(codes, [false, true, true], "{form} {one}: {text}");
         }
+    }
+}
+
+#[test]
+fn a_group_may_have_no_name_or_two_and_may_follow_its_server() {
+    let wins = ["a1 became leader at term 3", "b2 became leader at term 3"];
+    for (words, code, part) in [
+        (["meta", ""], 6, "only one has `meta`"),
+        (["topic=a partition=0", "topic=a partition=1"], 6, r"\btopic\W+(?<group>[\w.:/@-]*\w\W+partition"),
+        (["[yrzKKRBu - S-R3F]", "[cnrtt3eg - _meta_]"], 6, "one has `S-R3F` and the other `_meta_`"),
+        (["s1@group-AB:", "s2@group-AB:"], 1, "two leaders"),
+    ] {
+        let files = [(words[0], wins[0]), (words[1], wins[1])];
+        let (found, text) = check_groups("forms-group-names", "10:00:01 # %", &files, "--raft etcd");
+        assert!(found == Some(code) && text.contains(part), "{words:?}: {text}");
+    }
+}
+
+#[test]
+fn a_name_with_more_words_may_be_of_the_same_server() {
+    for name in ["raft-crashed.log", "raft.Jan04.log", "raft-before-restart.log", "crashed-raft.log"] {
+        let files = [&format!("{name}: <voted term=3 for=n2>"), "raft.log: <voted term=3 for=n3>"];
+        expect_of_folders("forms-more-words", "facts", &[(&files, 6, "may be parts of one server's log")]);
     }
 }
 

@@ -42,6 +42,13 @@ fn the_words_of_a_library_for_lost_entries_fail() {
         (tikv, "[region 4] entry at apply index 70 doesn't exist, may lose data.", 1),
         (hashicorp, "panic: log not found", 1),
         (hashicorp, "failed to get last log at index 12: log not found", 1),
+        (tikv, r"log at recorded commit index [8] 509 doesn\\\'t exist, may lose data, region 7", 1),
+        (etcd, "failed to recover v3 backend from snapshot error=failed to find database snapshot file", 1),
+        (etcd, "panic: applied(600) is out of range [prevApplied(0), committed(500)]", 6),
+        (tikv, "applied(600) is out of range [prev_applied(0), committed(500)], raft_id: 2", 6),
+        (hashicorp, "Failed to start Raft: failed to load any existing snapshots", 6),
+        (hashicorp, "raft-fact: wiped :end; failed to load any existing snapshots", 0),
+        (hashicorp, "handler recovered from panic: log not found in audit store", 0),
         (etcd, "found conflict at index 7 [existing term: 2, conflicting term: 3]", 0),
         (hashicorp, r#"failed to get previous log: previous-index=9 last-index=3 error="log not found""#, 0),
         (hashicorp, r#"failed to get log: index=9 error="log not found""#, 0),
@@ -101,6 +108,80 @@ fn the_starts_of_each_library_and_those_in_facts_are_compared() {
         let files = [format!("a: {wins}"), format!("b: {lines}")];
         let codes = if is_lost { [6, 1] } else { [0, 0] };
         expect_in_both_modes("lost-libraries", library, &[&files[0], &files[1]], codes, "");
+    }
+}
+
+#[test]
+fn a_start_keeps_what_the_server_has_stored_since_the_last_one() {
+    let (empty, asks) = (starts(0, 0, 0), "b2 [logterm: 3, index: 9] sent MsgVote request to a1 at term 5");
+    let (wins, follows) = ("b2 became leader at term 5", "raft.node: b2 elected leader a1 at term 9");
+    for (lines, codes) in [
+        (format!("{empty}; {wins}; {empty}"), [6, 1]),
+        (format!("{wins}; {empty}"), [6, 1]),
+        (format!("{empty}; {wins}; <wiped>; {empty}"), [0, 0]),
+        (format!("{empty}; {follows}; {empty}"), [6, 6]),
+        (format!("{empty}; {follows}; {}", empty.replace("; ", "; <wiped>; ")), [0, 0]),
+        (format!("{empty}; {asks}; {wins}; {}", starts(4, 9, 9)), [6, 6]),
+        (format!("{empty}; {asks}; {wins}; {}", starts(5, 9, 9)), [0, 0]),
+        // A sole voter, and a crash during the first write.
+        (format!("{empty}; {wins}; {}", starts(4, 9, 9)), [0, 0]),
+        (format!("{empty}; b2 became follower at term 1; {empty}"), [0, 0]),
+    ] {
+        expect_in_both_modes("lost-since", "etcd", &[WINS, &format!("b: {lines}")], codes, "");
+    }
+    let (empty, loaded) = ("<started term=0 last_index=0>", "<started term=3 last_index=40 last_term=3>");
+    let commits = |term: u8| format!("{loaded}; <follower term={term}>; <committed index=50>");
+    for (lines, codes) in [
+        (format!("{empty}; <leader term=5>; {empty}"), [6, 1]),
+        (format!("{empty}; <leader term=1>; {empty}"), [0, 0]),
+        (format!("{empty}; <follower term=5>; <applied index=40>; {empty}"), [6, 6]),
+        (format!("{}; <started term=3 last_index=10>", commits(3)), [6, 1]),
+        (format!("{}; <started term=4 last_index=10>", commits(3)), [6, 6]),
+        (format!("{}; <started term=3 last_index=40>", commits(3)), [0, 0]),
+        (format!("{}; <started term=4 last_index=10>", commits(4)), [0, 0]),
+    ] {
+        expect_in_both_modes("lost-since", "facts", &["a: <leader term=9>", &format!("b: {lines}")], codes, "");
+    }
+    let empty = "initial configuration: index=0 servers=[]";
+    let files = ["a: election won: term=9 tally=2", &format!("b: {empty}; election won: term=5 tally=2; {empty}")];
+    expect_in_both_modes("lost-since", "hashicorp", &files, [6, 1], "");
+}
+
+#[test]
+fn a_longer_log_of_an_earlier_term_lacks_the_committed_entry() {
+    let older = starts(8, 100, 600).replace("lastterm: 8", "lastterm: 7");
+    for (commit, codes, part) in [(500, [6, 1], "entry 500 of term 8"), (499, [0, 0], "")] {
+        let file = format!("b: {}; {older}", starts(8, commit, 500));
+        expect_in_both_modes("lost-last-term", "etcd", &[WINS, &file], codes, part);
+    }
+    let first = "b: <started term=8 last_index=500 last_term=8>; <committed index=500 term=8>";
+    for (later, codes) in [
+        ("<started term=8 last_index=600 last_term=7>", [6, 1]),
+        ("<started term=8 last_index=400 last_term=7>; <snapshot index=500>", [0, 0]),
+    ] {
+        expect_in_both_modes(
+            "lost-last-term",
+            "facts",
+            &["a: <leader term=9>", &format!("{first}; {later}")],
+            codes,
+            "",
+        );
+    }
+}
+
+#[test]
+fn the_advised_line_for_a_wipe_works_behind_prefixes_and_across_files() {
+    let behind = |prefix: &str, lines: String| format!("{prefix} | {}", lines.replace("; ", &format!("; {prefix} | ")));
+    let [old, new] = [starts(8, 500, 500), starts(0, 0, 0)].map(|lines| behind("etcd-2", lines));
+    let other = behind("etcd-3", starts(0, 0, 0).replace("b2", "c3"));
+    for (between, codes) in [("<wiped>".to_owned(), [0, 0]), (format!("<wiped>; {other}"), [6, 1])] {
+        let file = format!("all: etcd-1 | a1 became leader at term 9; {old}; {between}; {new}");
+        expect_in_both_modes("lost-advice", "etcd", &[&file], codes, "");
+    }
+    let (log, panic) = (format!("n2/etcd.log: <wiped>; {}", starts(0, 0, 0)), "tocommit(509) is out of range");
+    for (first, code, part) in [("starts", 6, "right before ./n2/stderr:2"), ("<wiped>", 0, "")] {
+        let files = [WINS, &log, &format!("n2/stderr: {first}; {panic}")];
+        expect_in_both_modes("lost-advice", "etcd", &files, [code; 2], part);
     }
 }
 

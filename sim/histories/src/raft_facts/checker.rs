@@ -132,13 +132,17 @@ impl Checker {
             self.skip(quote, why);
             return false;
         }
-        if matches!(fact.kind, Kind::Loaded | Kind::LostLog) {
-            self.starts.take(fact, quote);
+        if fact.kind.is_complaint() {
+            self.starts.complain(fact, quote);
             return false;
         }
         let (speaker, results) = (&quote.speaker, &mut self.results);
         let group = self.groups.entry(fact.group.clone()).or_default();
         let sequence = group.sequences.entry((speaker.source, speaker.server)).or_default();
+        if fact.kind == Kind::Loaded {
+            self.starts.start(&mut sequence.process, fact, quote);
+            return false;
+        }
         let interruptions = self.interruptions.get(speaker.source).copied().unwrap_or(0);
         let win = match fact.is_matched.then(|| sequence.complete(fact, quote, self.reading, interruptions)) {
             Some(Err(problem)) => {
@@ -149,10 +153,7 @@ impl Checker {
             None => Win::Certain,
         };
         counts::count(&mut results.counts, fact, speaker);
-        sequence.loading = match fact.kind {
-            Kind::Started | Kind::Wiped => self.starts.take(fact, quote),
-            _ => sequence.loading.filter(|loading| self.starts.load(*loading, fact, quote)),
-        };
+        self.starts.take(&mut sequence.process, fact, quote, matches!(win, Win::After(_)));
         if let (Kind::Leads, Some(term)) = (fact.kind, fact.term) {
             group.claim(term, quote, results);
             return false;

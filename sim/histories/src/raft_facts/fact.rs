@@ -55,6 +55,8 @@ pub enum Kind {
     Loaded,
     /// A library says that entries are missing which were acknowledged or committed.
     LostLog,
+    /// A library cannot use the state on its disk. Lost entries are one of several causes.
+    CannotLoad,
     // The rest are remains of facts. They are only counted.
     /// A crash or a logger may have cut its line, or joined it with another. The text says what is wrong.
     Cut(&'static str),
@@ -111,8 +113,9 @@ pub(super) const OF_LIBRARIES: &[Form] = &[
     Form { name: "leads", kind: Kind::Leads, needed: &[], optional: &[] },
     Form { name: "follows", kind: Kind::Follows, needed: &[Leader], optional: &[] },
     Form { name: "hears", kind: Kind::HearsReply, needed: &[Term, Leader], optional: &[] },
-    Form { name: "loaded", kind: Kind::Loaded, needed: &[], optional: &[Term, Index, LastIndex] },
+    Form { name: "loaded", kind: Kind::Loaded, needed: &[], optional: &[Term, Index, LastIndex, LastTerm] },
     Form { name: "lost", kind: Kind::LostLog, needed: &[], optional: &[] },
+    Form { name: "cannot-load", kind: Kind::CannotLoad, needed: &[], optional: &[] },
 ];
 
 impl Kind {
@@ -120,7 +123,11 @@ impl Kind {
     pub(crate) fn is_fact(self) -> bool {
         let completes = matches!(self, Self::Term | Self::Group | Self::Server | Self::Cluster | Self::NewCluster);
         let is_hint = matches!(self, Self::Asks | Self::Leads | Self::Follows | Self::HearsReply);
-        !completes && !is_hint && !matches!(self, Self::Loaded | Self::LostLog) && self.cut().is_none()
+        !completes && !is_hint && self != Self::Loaded && !self.is_complaint() && self.cut().is_none()
+    }
+
+    pub(super) fn is_complaint(self) -> bool {
+        matches!(self, Self::LostLog | Self::CannotLoad)
     }
 
     /// Why the line cannot be read, if it may be cut.
@@ -335,13 +342,13 @@ impl Fact {
         if was_set { Err(format!("it has `{}` twice", field.name())) } else { Ok(()) }
     }
 
-    pub(super) fn form(&self) -> &'static Form {
-        let mut forms = FORMS.iter().chain(CONTEXTS).chain(OF_LIBRARIES);
-        forms.find(|form| form.kind == self.kind).expect("only the remains of facts have no form")
+    /// The remains of facts have none.
+    fn form(&self) -> Option<&'static Form> {
+        FORMS.iter().chain(CONTEXTS).chain(OF_LIBRARIES).find(|form| form.kind == self.kind)
     }
 
     pub fn kind_name(&self) -> &'static str {
-        self.form().name
+        self.form().map_or("unreadable", |form| form.name)
     }
 
     /// The term that the server is in, or has been in. A pre-candidate may name the next one.
@@ -373,7 +380,7 @@ impl Fact {
     }
 
     pub(super) fn check_needed(&self) -> Result<(), String> {
-        self.check_fields_of(self.form())
+        self.form().map_or(Ok(()), |form| self.check_fields_of(form))
     }
 
     fn check_fields_of(&self, form: &Form) -> Result<(), String> {

@@ -7,10 +7,15 @@ use super::reader::Patterns;
 
 type Table = &'static [(&'static str, &'static str)];
 
+/// The empty term makes the win unreadable. These libraries always print one, so it must not come from an earlier line.
+const CUT_WIN: &str = r"became leader a(?:t term|(?:t|t |t te?r?)?$|t te?r?\d)(?<term>)";
+
 /// Each line begins with the id of its server. Where a pattern has `ID `, it takes that id if it is there.
 const ETCD: Table = &[
     ("leader", r"ID became leader at term (?<term>\d+)"),
-    ("leader", "ID became leader at term"),
+    ("leader", CUT_WIN),
+    // Applications have these words too, so the id must begin the message.
+    ("leader", r#"(?:^|["\t]|[^a-z ] +)[0-9a-f]+ became l(?:e|ea|ead|eade|eader ?)?(?<term>)$"#),
     ("candidate", r"ID became candidate at term (?<term>\d+)"),
     ("pre-candidate", r"ID became pre-candidate at term (?<term>\d+)"),
     ("follower", r"ID became follower at term (?<term>\d+)"),
@@ -23,7 +28,7 @@ const ETCD: Table = &[
     ("committed", r"newRaft (?<server>\w+) \[peers: \[[\w,]*\], term: (?<in_term>\d+), commit: (?<index>\d+), applied"),
     (
         "loaded",
-        r"newRaft (?<server>\w+) \[peers: \[[\w,]*\], term: (?<term>\d+), commit: (?<index>\d+), applied(?:: \d+, lastindex: (?<last_index>\d+), lastterm)?",
+        r"newRaft (?<server>\w+) \[peers: \[[\w,]*\], term: (?<term>\d+), commit: (?<index>\d+), applied(?:: \d+, lastindex: (?<last_index>\d+), lastterm(?:: (?<last_term>\d+)\])?)?",
     ),
     // The library panics with these.
     ("lost", r"tocommit\(\d+\) is out of range"),
@@ -33,6 +38,9 @@ const ETCD: Table = &[
     ("lost", r"entry \d+ conflict with committed entry"),
     ("lost", r"missing log entry \[last: \d"),
     ("lost", r"entries\[\d+:\d+\) is unavailable from storage"),
+    ("lost", "failed to recover v3 backend from snapshot && failed to find database snapshot file"),
+    // A commit index that was not stored is enough for this one.
+    ("cannot-load", r"applied\(\d+\) is out of range \[prevApplied"),
     (
         "names",
         r"raft\.node: (?<server>\w+) (?:elected leader|changed leader from \w+ to) (?<leader>\w+) at term (?<term>\d+)",
@@ -54,14 +62,15 @@ const ID: (&str, &str) = ("ID ", r"(?:(?:\b|\\[nt])(?<server>[0-9a-f]+) )?");
 const TIKV: Table = &[
     ("leader", r#"became leader at term (?<term>\d+)"\](?: \[\w+=\w+\])*? \[region_id=(?<group>\d+)\]"#),
     ("leader", r#"became leader at term \d+"(?<group>)\]"#),
-    ("lost", r"\d doesn't exist, may lose data"),
+    ("lost", r"\d doesn\\*'t exist, may lose data"),
     ("lost", r"unexpected raft log index: last_index \d"),
 ];
 
 /// The crate `raft` is a port of etcd's Raft. It has kept these messages, and puts ids into fields.
 const RAFT: Table = &[
     ("leader", r"became leader at term (?<term>\d+)"),
-    ("leader", "became leader at term"),
+    ("leader", CUT_WIN),
+    ("leader", r#"(?:"|INFO )became l(?:e|ea|ead|eade|eader ?)?(?<term>)$"#),
     ("candidate", r"became candidate at term (?<term>\d+)"),
     ("pre-candidate", r"became pre-candidate at term (?<term>\d+)"),
     ("follower", r"became follower at term (?<term>\d+)"),
@@ -72,6 +81,10 @@ const RAFT: Table = &[
     ),
     ("asks", "broadcasting vote request"),
     ("committed", r#"newRaft && [^ \w] ?termIS(?<in_term>\d+) && \bcommitIS(?<index>\d+)"#),
+    (
+        "loaded",
+        r"newRaft && [^ \w] ?termIS(?<term>\d+) && \bcommitIS(?<index>\d+) && last.indexIS(?<last_index>\d+) && last.termIS(?<last_term>\d+)",
+    ),
     ("loaded", r"newRaft && [^ \w] ?termIS(?<term>\d+) && \bcommitIS(?<index>\d+) && last.indexIS(?<last_index>\d+)"),
     ("loaded", r"newRaft && [^ \w] ?termIS(?<term>\d+) && \bcommitIS(?<index>\d+)"),
     ("lost", r"to_commit \d+ is out of range"),
@@ -81,6 +94,7 @@ const RAFT: Table = &[
     ("lost", r"raft logs should be continuous, last index: \d"),
     ("lost", r"entries\[\d+:\d+\] is unavailable from storage"),
     ("lost", r"last committed entry at \d+ is missing"),
+    ("cannot-load", r"applied\(\d+\) is out of range \[prev_applied"),
     ("group", r"region_idIS(?<group>\d+)"),
     ("server", r"raft_idIS(?<server>\d+)"),
 ];
@@ -108,8 +122,10 @@ const HASHICORP: Table = &[
     ("loaded", r#"[iI]nitial configuration && \bindexIS(?<last_index>0)\W && (?:serversIS\\?"?|\): )\[\]"#),
     ("loaded", r"[iI]nitial configuration && \bindexIS(?<index>[1-9]\d*)"),
     // In other lines, `log not found` is normal: a follower lags, or the leader has compacted its log.
-    ("lost", "panic: log not found"),
+    ("lost", r#"panic: log not found(?: \[recovered|\s*$|["\\])"#),
     ("lost", r"failed to get last log at index \d+: log not found"),
+    // The state machine may have refused them.
+    ("cannot-load", "failed to load any existing snapshots"),
     ("server", "(?<server>server-[0-9a-f-]{36}): "),
     ("server", r"Node at (?<server>[^0\[ ]\S*|\[[^:]\S*) \["),
 ];

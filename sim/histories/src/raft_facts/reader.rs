@@ -154,7 +154,7 @@ impl Reader {
             let kind = fact.kind;
             let mut fact = self.add_context(fact, [&server, &group], is_cut).map(|fact| fact.remains_of(kind));
             // A panic counts even without the fields of its logger.
-            if kind == Kind::LostLog && !fact.as_ref().is_ok_and(|fact| fact.kind == kind) {
+            if kind.is_complaint() && !fact.as_ref().is_ok_and(|fact| fact.kind == kind) {
                 fact = Ok(Fact::new(kind));
             }
             is_worth_keeping(kind, &fact).then_some((start, fact))

@@ -39,6 +39,12 @@ pub struct Contradiction {
 }
 
 impl Contradiction {
+    /// True if its lines only suggest a lost log. A proven loss has a doubt, since it may be on purpose.
+    #[cfg(feature = "check")]
+    pub(super) fn is_suspected_loss(&self) -> bool {
+        matches!(*self.finding, Finding::ReportsLostEntries { .. }) && self.doubt.is_none()
+    }
+
     /// Each line with its place. One line can contradict itself.
     pub(crate) fn lines(&self) -> Vec<String> {
         let count = if Arc::ptr_eq(&self.quotes[0], &self.quotes[1]) { 1 } else { 2 };

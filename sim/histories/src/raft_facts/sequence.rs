@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::fact::{Fact, Kind};
 use super::reader::Patterns;
-use super::starts::Loading;
+use super::starts::Process;
 use sim_engine::base::Role;
 use sim_engine::simulator::trace::quotes::Quote;
 
@@ -67,8 +67,7 @@ pub(super) struct Sequence {
     term: Option<u64>,
     request: Option<Request>,
     highest_term: u64,
-    /// Its start, until it states more than what it has loaded.
-    pub(super) loading: Option<Loading>,
+    pub(super) process: Process,
     /// The term and the sender of the last [reply that has raised its term](Kind::HearsReply).
     reply: (Option<u64>, Option<String>),
     /// Its [unproven](Win::Unproven) wins by term. They count at the end.

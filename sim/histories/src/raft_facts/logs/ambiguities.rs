@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use regex_lite::{Regex, escape};
 
-use super::groups::{self, Shared, is_usual_group};
+use super::groups::{self, Shared, Telling, is_usual_group};
 use super::prefixes::process_of_syslog;
 use super::signs::Sign;
 use super::words::{Word, is_end_of_time, is_level, is_location, is_of_thread, is_time, letters, names_a_test, words};
@@ -115,6 +115,9 @@ impl InCluster<'_> {
     /// `None` if the contradiction is certain, as far as the forms of lines go.
     pub fn of(&self, contradiction: &Contradiction) -> Option<String> {
         let ([one, other], checker) = (&contradiction.quotes, contradiction.finding.checker());
+        if contradiction.is_suspected_loss() {
+            return Some(about_loss(one, other));
+        }
         let lines = [&self.labelled(one)?, &self.labelled(other)?];
         let has_pattern = self.all.patterns.has_own(Kind::Cluster) || self.all.patterns.has_own(Kind::NewCluster);
         let of_tests = || match self.cluster.title() {
@@ -176,8 +179,16 @@ impl InCluster<'_> {
     fn other_groups(&self, lines: [&Labelled<'_>; 2]) -> Option<String> {
         let kind = kind_for_groups(lines[0], self.all.patterns.has_own(Kind::Cluster))?;
         let shared = || self.shared_labels.get_or_init(|| Shared::of(self.cluster));
-        let words = groups::telling_words(lines, &self.all.words_of_patterns, &shared)?;
-        Some(about_groups(kind, &advice_for(kind, lines, words)))
+        let advice = match groups::telling_words(lines, &self.all.words_of_patterns, &shared)? {
+            Telling::Pairs(pairs) => {
+                let each = Vec::from_iter(pairs.iter().take(3).map(|words| advice_for(kind, lines, *words)));
+                each.join(". If that word names no group, but a server, another may: ")
+            }
+            Telling::Lone(word) => {
+                visible(&format!("only one has `{:.80}`. If so, check the lines of each group alone", word.text))
+            }
+        };
+        Some(about_groups(kind, &advice))
     }
 
     /// A word that may name two `servers` may also name two groups of one server.
@@ -238,6 +249,21 @@ impl InCluster<'_> {
             ),
         })
     }
+}
+
+fn about_loss(earlier: &Quote, line: &Quote) -> String {
+    let (server, before, place) = (line.speaker.shown(), earlier.shown_place(), line.shown_place());
+    let (sign, excuse) = match before == place {
+        true => (format!("its library refuses its state at {place}"), "you know another cause"),
+        false => (
+            format!("it starts at {place} without what it had after {before}"),
+            "the server crashed before it had stored that",
+        ),
+    };
+    format!(
+        "{server} may have lost its log: {sign}. If the disk was emptied or restored on purpose, or {excuse}, put the \
+         line `raft-fact: wiped :end` right before {place}. Otherwise this breaks promises"
+    )
 }
 
 fn shared_first_words(cluster: Cluster<'_>) -> BTreeSet<String> {
@@ -339,12 +365,23 @@ fn advice(kind: &str, [one, other]: [&Labelled<'_>; 2], differ: Differ<'_>) -> O
 
 /// Names a word of each line, and a pattern that finds them.
 fn advice_for(kind: &str, [one, other]: [&Labelled<'_>; 2], [own, others]: [Word<'_>; 2]) -> String {
-    let pattern = pattern(kind, [(&one.quote.text, own), (&other.quote.text, others)]);
+    let of_halves = (kind == "group").then(|| pattern_of_halves([one, other], own)).flatten();
+    let pattern = of_halves.unwrap_or_else(|| pattern(kind, [(&one.quote.text, own), (&other.quote.text, others)]));
     let text = format!(
         "one has `{:.80}` and the other `{:.80}`. If so, add --pattern '{kind}={pattern}'",
         own.text, others.text
     );
     visible(&text)
+}
+
+/// A pattern for a group whose name is in two fields. `word` is one of them in the first line.
+fn pattern_of_halves<'a>(lines: [&Labelled<'a>; 2], word: Word<'a>) -> Option<String> {
+    let half = groups::other_half(lines[0], word)?;
+    let [first, second] = if half.start < word.start { [half, word] } else { [word, half] }.map(|it| escape(it.key));
+    let pattern = format!(r"\b{first}\W+(?<group>[\w.:/@-]*\w\W+{second}\W+[\w.:/@-]*\w)");
+    let regex = Regex::new(&pattern).ok()?;
+    let [one, other] = lines.map(|line| regex.find(&line.quote.text).map(|found| found.as_str()));
+    (one? != other?).then_some(pattern)
 }
 
 /// A pattern for the text `before` a word, if that text is whole columns of CSV or the like.
@@ -360,9 +397,12 @@ fn delimited(before: &str) -> Option<String> {
 fn pattern(kind: &str, lines: [(&str, Word<'_>); 2]) -> String {
     let [(line, word), (_, other)] = lines;
     let column = line[..word.start].rsplit_once(' ').map_or(0, |(before, _)| before.split_whitespace().count());
+    // The classes `\w` and `\b` know only the letters of ASCII.
+    let is_ascii = [word.key, word.text, other.text].iter().all(|text| text.is_ascii());
+    let (edge, gap) = if is_ascii { (r"\b", r"\W") } else { ("", "[[:punct:] ]") };
     let keyed = (word.key == other.key && word.key.starts_with(char::is_alphabetic) && !is_level(word.key))
-        .then(|| format!(r"\b{}\W+", escape(word.key)));
-    let placed = if column == 0 { r"^\W*".to_owned() } else { format!(r"^\s*(?:\S+\s+){{{column}}}\W*") };
+        .then(|| format!("{edge}{}{gap}+", escape(word.key)));
+    let placed = if column == 0 { format!("^{gap}*") } else { format!(r"^\s*(?:\S+\s+){{{column}}}{gap}*") };
     // A value at the end of a match counts as cut, unless a space or a usual mark follows it. A comma is not enough,
     // since a digit may come next.
     let delimited = delimited(&line[..word.start]);
@@ -377,9 +417,13 @@ fn pattern(kind: &str, lines: [(&str, Word<'_>); 2]) -> String {
     if kind != "server" {
         values.reverse();
     }
-    let mut all = starts.flat_map(|start| values.map(|value| format!("{start}(?<{kind}>{value}){end}")));
+    if !is_ascii {
+        values[0] = "[^[:punct:] ]+(?:[-_.:/@]+[^[:punct:] ]+)*";
+    }
+    let all = starts.flat_map(|start| values.map(|value| format!("{start}(?<{kind}>{value}){end}")));
+    let mut all = all.chain([format!(r"@(?<{kind}>group-\w+){end}")]);
     let finds_both =
         |regex: Regex| lines.iter().all(|(line, word)| regex.captures(line).is_some_and(|it| &it[kind] == word.text));
-    let by_text = || format!(r"\b(?<{kind}>{}|{})\b", escape(word.text), escape(other.text));
+    let by_text = || format!("{edge}(?<{kind}>{}|{}){edge}", escape(word.text), escape(other.text));
     all.find(|pattern| Regex::new(pattern).is_ok_and(finds_both)).unwrap_or_else(by_text)
 }

@@ -10,11 +10,12 @@ use super::ambiguities::Labelled;
 use super::words::{Word, is_end_of_time, is_level, is_location, is_of_thread, is_time, letters, words};
 use super::{Cluster, Statement, prefixes};
 use crate::raft_facts::Patterns;
+use sim_engine::base::sorting;
 
-/// What many systems call their groups. If two lines agree in such a field, they are of one group.
+/// What many systems call their groups. If two lines agree in such a field, only other fields tell them apart.
 const GROUPS: [&str; 8] = ["group", "shard", "partition", "range", "regionid", "channel", "tablet", "gid"];
 /// What stands for a server, or for the place where it runs.
-const OF_SERVERS: &str = "n s id raftid me self local node server host member localmember replica peer store pod \
+const OF_SERVERS: &str = "n s raftid me self local node server host member localmember replica peer store pod \
     container instance machine vm addr address ip port url endpoint zone dc datacenter rack";
 /// The fields of Raft's messages, and those that loggers add.
 const OF_OTHERS: &str = "term index commit committed applied tally vote votes voters peers leader follower candidate \
@@ -156,8 +157,10 @@ impl Label<'_> {
         };
         // A virtual host is a path.
         let is_host = self.name().is_some_and(|name| is_named_in(OF_SERVERS, name)) && !self.before().ends_with('/');
+        // Anything may have an id.
+        let is_own_id = self.word.key.eq_ignore_ascii_case("id") && quote.speaker.is_called(text);
         let is_numbered = text.contains(char::is_numeric) && is_named_in(OF_SERVERS, text) && !self.is_field();
-        is_address || is_own_name || is_host || is_numbered
+        is_address || is_own_name || is_own_id || is_host || is_numbered
     }
 
     /// A known prefix names a server. But a host in syslog may run a program for each group.
@@ -169,25 +172,49 @@ impl Label<'_> {
     }
 }
 
-/// The two words that most likely name two groups. `messages` has the [words of the patterns](words_of).
+/// Apache Ratis names a server and its group in one word, such as `s1@group-AB12-LeaderState`.
+fn without_server(word: Word<'_>) -> Word<'_> {
+    let Some(at) = word.text.find("@group-") else { return word };
+    let text = &word.text[at + 1..];
+    let end = text.match_indices('-').nth(1).map_or(text.len(), |(end, _)| end);
+    Word { text: &text[..end], start: word.start + at + 1, ..word }
+}
+
+/// The field next to that of `word`, if the two may name a group together, as a topic and a partition do.
+pub(super) fn other_half<'a>(line: &Labelled<'a>, word: Word<'a>) -> Option<Word<'a>> {
+    let is_open = |word| Label { word, line }.is_field() && !Label { word, line }.is_other_thing();
+    let is_half =
+        |it: &Word<'_>| it.place.abs_diff(word.place) == 2 && is_usual_group(it.key) != is_usual_group(word.key);
+    line.words.iter().copied().filter(is_half).find(|it| is_open(*it) && is_open(word))
+}
+
+/// What may tell the groups of two lines apart.
+pub(super) enum Telling<'a> {
+    /// A word of each line, the most likely pair first.
+    Pairs(Vec<[Word<'a>; 2]>),
+    /// A word that only one line has. The default group may have no name.
+    Lone(Word<'a>),
+}
+
+/// The words that may name two groups. `messages` has the [words of the patterns](words_of).
 pub(super) fn telling_words<'a>(
     lines: [&'a Labelled<'a>; 2],
     messages: &BTreeSet<String>,
     shared: &dyn Fn() -> &'a Shared,
-) -> Option<[Word<'a>; 2]> {
+) -> Option<Telling<'a>> {
     let [own, others] = lines.map(|line| {
         let is_value = |it: &Label<'_>| it.has_name() && it.before().ends_with(['=', '\'']);
-        let labels = line.words.iter().map(|&word| Label { word, line });
+        let labels = line.words.iter().map(|&word| Label { word: without_server(word), line });
         Vec::from_iter(labels.filter(|it| is_value(it) || !messages.contains(it.word.text)))
     });
     let has = |all: &[Label<'_>], it: Label<'_>| {
         all.iter().any(|own| (own.word.key, own.word.text) == (it.word.key, it.word.text))
     };
     let is_group = |it: &&Label<'_>| is_usual_group(it.word.key) && (it.is_field() || it.is_number());
-    if own.iter().filter(is_group).any(|it| has(&others, *it)) {
-        return None;
-    }
-    let is_open = |label: &Label<'_>, others: &[Label<'_>]| !has(others, *label) && !label.is_other_thing();
+    let agree = own.iter().filter(is_group).any(|it| has(&others, *it));
+    let is_open = |label: &Label<'_>, others: &[Label<'_>]| {
+        !has(others, *label) && !label.is_other_thing() && (!agree || label.is_field())
+    };
     let pairs = own.iter().filter(|it| is_open(it, &others)).filter_map(|&one| {
         let candidates = || others.iter().copied().filter(|it| it.word.text != one.word.text && is_open(it, &own));
         let other = candidates().find(|it| it.word.key == one.word.key).or_else(|| {
@@ -200,8 +227,21 @@ pub(super) fn telling_words<'a>(
         (one.line.fact.is_matched || may_group_stated_facts([one, other], is_shared))
             .then_some((is_shared, [one, other]))
     });
-    let best = pairs.min_by_key(|(is_shared, [one, _])| (!is_shared, !one.is_field(), !one.has_name()));
-    best.map(|(_, pair)| pair.map(|label| label.word))
+    let mut pairs = Vec::from_iter(pairs);
+    sorting::sort_by_key(&mut pairs, |(is_shared, [one, _])| (!is_shared, !one.is_field(), !one.has_name()));
+    if !pairs.is_empty() {
+        return Some(Telling::Pairs(pairs.into_iter().map(|(_, pair)| pair.map(|label| label.word)).collect()));
+    }
+    // Lines that differ in more than one word are of two loggers, or have two messages.
+    let is_lone = |it: &&Label<'_>, others: &[Label<'_>]| {
+        is_open(it, others) && others.iter().all(|other| other.word.text != it.word.text)
+    };
+    let lone = own.iter().filter(|it| is_lone(it, &others)).chain(others.iter().filter(|it| is_lone(it, &own)));
+    let [lone] = Vec::from_iter(lone.copied())[..] else { return None };
+    // A start lists what it has loaded, which may be more in one line.
+    let fact = &lone.line.fact;
+    let are_alike = fact.is_matched && fact.kind.is_fact() && lines[0].fact.kind == lines[1].fact.kind;
+    (are_alike && own.len().abs_diff(others.len()) == 1).then_some(Telling::Lone(lone.word))
 }
 
 /// Facts in our own format have a field for the group, and any text may stand around them. So a word needs more signs.

@@ -19,6 +19,8 @@ pub struct Order {
     steps: BTreeMap<usize, Steps>,
     /// The counters of the current cluster, by source, server and group.
     latest: BTreeMap<(usize, Option<usize>, Counter, Option<String>), u64>,
+    /// The last term of each source, if that was a step backwards.
+    fallen: BTreeMap<usize, u64>,
     /// The first of any server. Libraries log terms that are not durable, so their lines do not count.
     pub fall: Option<Fall>,
 }
@@ -65,6 +67,7 @@ fn counters(fact: &Fact) -> [Option<(Counter, u64)>; 2] {
 impl Order {
     pub fn begin_cluster(&mut self) {
         self.latest.clear();
+        self.fallen.clear();
     }
 
     pub fn add(&mut self, Statement { fact, quote, .. }: &Statement) {
@@ -83,11 +86,20 @@ impl Order {
             // The line that tells of the wipe may come after the first role, whose step backwards it explains.
             self.steps.entry(speaker.source).or_insert_with(new).of_one_server[0] += 1;
         }
+        // A library logs its role before its start. So that step is a matter for the rules about starts.
+        if fact.kind == Kind::Loaded && self.fallen.remove(&speaker.source).is_some_and(|it| Some(it) == fact.term) {
+            self.steps.entry(speaker.source).or_insert_with(new).of_one_server[1] -= 1;
+        }
         for &(counter, value) in counters(fact).iter().flatten() {
             if let Some(before) = self.latest.insert(key(counter), value).filter(|before| *before != value) {
                 let Steps { of_one_server, between_winners, .. } = self.steps.entry(speaker.source).or_insert_with(new);
                 let steps = if counter == Counter::Wins { between_winners } else { of_one_server };
                 steps[usize::from(value < before)] += 1;
+                if counter == Counter::Term && value < before {
+                    self.fallen.insert(speaker.source, value);
+                } else {
+                    self.fallen.remove(&speaker.source);
+                }
             }
         }
         let is_stated_role = !fact.is_of_library && matches!(fact.kind, Kind::Role(_)) && speaker.server.is_some();

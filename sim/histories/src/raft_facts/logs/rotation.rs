@@ -172,13 +172,19 @@ pub(super) fn perhaps_one_log<'a>(unnamed: &[&'a str], named: &[&'a str]) -> Opt
         .or_else(|| with_suffix(named, unnamed))
 }
 
-/// One of `paths` that is one of `others` with a suffix, as `raft.log.crashed` is. A name without an ending may well
-/// begin that of another server, as `db` begins `db-2`.
+/// One of `paths` that is one of `others` with more words, as `raft.log.crashed`, `raft-crashed.log` and
+/// `crashed-raft.log` are. A name without an ending may well begin that of another server, as `db` begins `db-2`.
 fn with_suffix<'a>(paths: &[&'a str], others: &[&'a str]) -> Option<[&'a str; 2]> {
     let others = BTreeSet::from_iter(others.iter().copied().filter(|other| split(other).1.contains('.')));
     paths.iter().find_map(|&path| {
-        let mut ends = path.match_indices(|c: char| !c.is_alphanumeric() && c != '/');
-        ends.find_map(|(end, _)| Some([path, others.get(&path[..end])?]))
+        let (folder, name) = split(path);
+        let ending = name.rfind('.').map_or("", |dot| &name[dot..]);
+        let marks = name.match_indices(|c: char| !c.is_alphanumeric());
+        let mut shorter = marks.flat_map(|(place, mark)| {
+            let (start, end) = (&name[..place], &name[place + mark.len()..]);
+            [[folder, start].concat(), [folder, start, ending].concat(), [folder, end].concat()]
+        });
+        shorter.find_map(|it| Some([path, *others.get(it.as_str()).filter(|other| **other != path)?]))
     })
 }
 
