@@ -6,6 +6,7 @@ mod causes;
 mod debugger;
 mod doctor;
 mod inputs;
+mod limits;
 mod privacy;
 mod project;
 mod regression;

@@ -16,10 +16,10 @@ use seccompiler::{
 use syscalls::Sysno;
 
 use super::tracee::SYSCALL_BYTES;
-use super::{Limit, Registers, Stop, Tracee};
+use super::{Limit, Registers, Stop, Tracee, memory_limits};
 
 /// These calls never block, and their results repeat as long as one thread runs at a time. So does `mmap` without a
-/// file, and `mprotect` unless it allows writes.
+/// file, and `mprotect` unless it allows writes. Under a [limit on memory](memory_limits), those that allocate trap.
 const UNTRAPPED: &str =
     "munmap madvise mremap brk rt_sigreturn sigaltstack getpid gettid arch_prctl set_robust_list restart_syscall";
 
@@ -42,6 +42,11 @@ pub(super) static BOTH: LazyLock<Result<[BpfProgram; 2], BackendError>> = LazyLo
         let has_flag = SeccompCmpOp::MaskedEq(flag as u64);
         let condition = SeccompCondition::new(argument, SeccompCmpArgLen::Dword, has_flag, value as u64)?;
         untrapped.insert(call.id().into(), vec![SeccompRule::new(vec![condition])?]);
+    }
+    if memory_limits::is_capped() {
+        for call in [Sysno::mmap, Sysno::mremap, Sysno::brk] {
+            untrapped.remove(&i64::from(call.id()));
+        }
     }
     let allow = |rules, others| SeccompFilter::new(rules, others, SeccompAction::Allow, TargetArch::x86_64)?.try_into();
     let without_signal = rules_for(&format!("{UNTRAPPED} {ORDINARY}"));

@@ -23,6 +23,7 @@
 //! | Clocks, which programs read without a call | `shared.rs` replaces the code that does so |
 //! | The instructions `rdtsc` and `cpuid` | they are made to fault, and `instructions.rs` emulates them |
 //! | A seccomp filter around the tracer | `filters.rs` |
+//! | Limits on memory, which tracees inherit | `memory_limits.rs` |
 //! | How long a thread spins without a call | `spin.rs`, and `breakpoints.rs` for loops that count |
 
 mod breakpoints;
@@ -32,6 +33,7 @@ mod filters;
 mod instructions;
 mod lending;
 mod memory;
+mod memory_limits;
 #[cfg(feature = "tools")]
 pub(crate) mod probes;
 mod regions;
@@ -45,6 +47,7 @@ mod trapping;
 pub(crate) use self::breakpoints::Breakpoints;
 pub(crate) use self::instructions::emulate_instruction;
 pub(crate) use self::memory::Memory;
+pub(crate) use self::memory_limits::is_allocation;
 pub(crate) use self::regions::Region;
 pub(crate) use self::sandbox::{MAX_STACK_BYTES, STACK_BYTES, Sandbox};
 use self::shared::SHARED_FD;

@@ -12,6 +12,7 @@ use std::ops::ControlFlow;
 use nix::sys::ptrace::{self, regset::NT_PRFPREG};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::memory_limits::{is_allocation, is_capped};
 use super::{Limit, Registers, Stop, Tracee, trapping};
 
 /// The CPU time after which a thread is first looked at. It is four times as long before each further look.
@@ -57,8 +58,14 @@ pub(crate) fn run(
     trapping::begin();
     tracee.resume(libc::PTRACE_CONT, signal)?;
     loop {
-        if let Some(stop) = tracee.try_wait()? {
-            return Ok(Some(stop));
+        match tracee.try_wait()? {
+            // The turn goes on, so that a loop which allocates is still looked at.
+            Some(Stop::Trap) if is_capped() && let at = tracee.registers()? && is_allocation(&at) => {
+                tracee.allocate(&at)?;
+                tracee.resume(libc::PTRACE_CONT, 0)?;
+            }
+            Some(stop) => return Ok(Some(stop)),
+            None => {}
         }
         let cpu_ns = cpu_ns(tracee);
         let is_first = began_ns.is_none();

@@ -137,6 +137,10 @@ impl Kernel {
         let [_, command, at, ..] = call.arguments;
         if call.number != Sysno::shmctl || command as i32 != libc::IPC_STAT && !SHM_STAT.contains(&(command as i32)) {
             self.shared_memory_s = self.wall_ns() / SECOND;
+            if call.number == Sysno::shmat {
+                let thread = &self.threads[&call.thread];
+                thread.tracee.allocate(&thread.registers)?;
+            }
             return Ok(Outcome::Real);
         }
         let result = self.call_for_real(call, Sysno::shmctl, call.arguments)?;

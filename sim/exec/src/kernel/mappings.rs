@@ -78,7 +78,9 @@ impl Kernel {
             }
             _ => return Err(Errno::ENODEV.into()),
         };
-        Ok(Outcome::Done(caller.call(Sysno::mmap, [at, length, access, flags, descriptor, offset])?))
+        let result = caller.call(Sysno::mmap, [at, length, access, flags, descriptor, offset])?;
+        self.threads[&call.thread].tracee.check_allocation(result, length)?;
+        Ok(Outcome::Done(result))
     }
 
     /// Returns a real descriptor that the caller has for a real file, or for the copy of a simulated one.

@@ -234,7 +234,10 @@ impl Kernel {
         }
         self.land(Some(call.process))?;
         let thread = self.thread(call.thread);
-        Caller::at_trap(thread.tracee, &thread.registers).execute([rdi, arguments, environment, 0, 0, 0])??;
+        match Caller::at_trap(thread.tracee, &thread.registers).execute([rdi, arguments, environment, 0, 0, 0])? {
+            Err(code @ (Errno::ENOMEM | Errno::EAGAIN)) => return Err(Limit::of("execute a program")(code).into()),
+            result => result?,
+        }
         // As in Linux, the other threads are gone, and the caller has the id of the first.
         let (tracee, all) = (self.thread(call.process).tracee, self.threads_of(call.process));
         let mut caller = None;

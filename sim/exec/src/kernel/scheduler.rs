@@ -312,21 +312,28 @@ impl Kernel {
         Ok(())
     }
 
-    /// Lets a thread run. At a trap, it has its registers afterwards. An `mprotect` is only noted, and takes no time.
+    /// Lets a thread run. At a trap, it has its registers afterwards. An `mprotect` or an allocation is only noted,
+    /// and takes no time.
     fn run_to_stop(&mut self, id: Id, mut signal: i32) -> Result<Option<Stop>, Limit> {
         let tracee = self.thread(id).tracee;
         loop {
             match self.run_observed(id, std::mem::take(&mut signal))? {
                 Some(Stop::Trap) => {}
                 Some(Stop::Signal(libc::SIGSYS)) if tracee.return_to_trap()? => {}
+                stop @ Some(Stop::Signal(libc::SIGSEGV)) => {
+                    let allowed_bytes = self.soft_limit(self.threads[&id].process, libc::RLIMIT_STACK);
+                    return tracee.check_stack(allowed_bytes).map(|()| stop);
+                }
                 other => return Ok(other),
             }
             let registers = tracee.registers()?;
-            if registers.orig_rax != Sysno::mprotect.id() as u64 {
+            if registers.orig_rax == Sysno::mprotect.id() as u64 {
+                self.allow_stores(id, registers.rdi..registers.rdi.saturating_add(registers.rsi));
+            } else if !host::is_allocation(&registers) {
                 self.thread(id).registers = registers;
                 return Ok(Some(Stop::Trap));
             }
-            self.allow_stores(id, registers.rdi..registers.rdi.saturating_add(registers.rsi));
+            tracee.allocate(&registers)?;
         }
     }
 
