@@ -247,6 +247,39 @@ fn a_campaign_keeps_the_known_failures_in_its_own_file() {
 }
 
 #[test]
+fn a_campaign_keeps_an_edit_of_the_file_that_it_reads() {
+    let here = folder("outputs-curated");
+    let file = here.join("a/campaign.json");
+    // The second form is a new folder with only the user's file.
+    for (option, before) in [("--known a", ":"), ("--known a", "rm a/.raft-* a/*.html"), ("--against a", ":")] {
+        run(&here, &format!("rm -rf a; {FUZZ} --no-shrink --out a; {before}"), 0);
+        edit(&file, |campaign| campaign["ways"] = Value::Array(Vec::new()));
+        let edited = read(&file);
+        for _ in 0..2 {
+            let warnings = run(&here, &format!("{FUZZ} --no-shrink --out a {option}"), 1);
+            assert!(warnings.contains("keeping a/campaign.json"), "{option}: {warnings}");
+            assert_eq!(read(&file), edited);
+        }
+    }
+    let later = here.join("a/campaign-kvstore-go-swarm.json");
+    assert!(read(&later).contains("\"ongoing\""));
+    fs::remove_file(&later).expect("the folder is writable");
+    let edited = read(&file);
+    run(&here, &format!("{FUZZ} --no-shrink --out a --forever"), 1);
+    assert!(read(&file) == edited && read(&later).contains("two_leaders"));
+}
+
+#[test]
+fn a_campaign_goes_on_in_the_unedited_file_that_it_reads() {
+    let here = folder("outputs-nightly");
+    for before in [":", "rm a/.raft-*"] {
+        run(&here, &format!("rm -rf a; {FUZZ} --no-shrink --out a; {before}"), 0);
+        assert!(!run(&here, &format!("{FUZZ} --no-shrink --out a --against a"), 1).contains("keeping a/campaign"));
+        assert!(read(here.join("a/campaign.json")).contains("\"ongoing\""));
+    }
+}
+
+#[test]
 fn a_saved_variation_replaces_only_one_of_the_same_failure() {
     let (here, line) = (folder("outputs-variation"), "RAFT_SIM_ARTIFACTS=saved raft-sim regress a --budget 20");
     run(&here, &format!("{FUZZ} --no-shrink --out a"), 1);

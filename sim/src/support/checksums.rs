@@ -28,6 +28,12 @@ pub(crate) fn is_unchanged(path: &Path) -> bool {
     !listed.is_empty() && now().is_some_and(|now| listed.contains(&now))
 }
 
+/// True if `path` has a checksum, whether or not that still fits.
+#[cfg(feature = "command-line")]
+pub(crate) fn is_listed(path: &Path) -> bool {
+    !listed(path).is_empty()
+}
+
 /// Writes a file and its checksum. An error names the file.
 pub(crate) fn write_with(write: Write, file: &Path, text: &str) -> Result<(), String> {
     update(file, checksum(text), &mut || write(file, text)).map_err(|error| format!("{}: {error}", file.display()))

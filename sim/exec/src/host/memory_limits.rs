@@ -31,7 +31,10 @@ static CAPS: LazyLock<Vec<Cap>> = LazyLock::new(|| {
         let (bytes, _) = getrlimit(resource).ok()?;
         (bytes != libc::RLIM_INFINITY).then_some(Cap { bytes, option, usage })
     };
-    [(Resource::RLIMIT_AS, 'v', "VmSize:"), (Resource::RLIMIT_DATA, 'd', "VmData:")].into_iter().filter_map(cap).collect()
+    [(Resource::RLIMIT_AS, 'v', "VmSize:"), (Resource::RLIMIT_DATA, 'd', "VmData:")]
+        .into_iter()
+        .filter_map(cap)
+        .collect()
 });
 
 /// The hard limit of the stack, if it is below what servers are told. They do not inherit the soft one.

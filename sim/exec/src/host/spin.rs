@@ -60,7 +60,11 @@ pub(crate) fn run(
     loop {
         match tracee.try_wait()? {
             // The turn goes on, so that a loop which allocates is still looked at.
-            Some(Stop::Trap) if is_capped() && let at = tracee.registers()? && is_allocation(&at) => {
+            Some(Stop::Trap)
+                if is_capped()
+                    && let at = tracee.registers()?
+                    && is_allocation(&at) =>
+            {
                 tracee.allocate(&at)?;
                 tracee.resume(libc::PTRACE_CONT, 0)?;
             }

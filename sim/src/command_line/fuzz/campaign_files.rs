@@ -1,11 +1,12 @@
 //! The names of a campaign's files in the folder of `--out`, which other campaigns and the user may share.
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 
 use super::report::Reporter;
 use super::triage::Triage;
 use crate::analysis::run::AnyScenario;
-use crate::support::checksums::{amend, is_unchanged, write_with};
+use crate::support::checksums::{is_listed, is_unchanged, write_with};
 use crate::support::outputs::{Place, Reason, choose, is_same_file, obstacle_at};
 use crate::support::whole::{replace, write};
 use sim_engine::base::file_name;
@@ -16,41 +17,55 @@ pub(super) const FILE: &str = "campaign.json";
 
 /// The file in `folder` that the campaign writes.
 pub(super) fn to_write(folder: &Path, reporter: &Reporter<'_>) -> Place {
-    let args = &reporter.args;
+    find(folder, reporter).0
+}
+
+/// The file in `folder` with the latest results of the campaign, if there is one. The user may have edited it.
+pub(super) fn latest(folder: &Path, reporter: &Reporter<'_>) -> Option<PathBuf> {
+    find(folder, reporter).1
+}
+
+/// Returns [`to_write`] and [`latest`].
+fn find(folder: &Path, reporter: &Reporter<'_>) -> (Place, Option<PathBuf>) {
+    let (args, latest) = (&reporter.args, Cell::new(None));
     let is_compared = reporter.is_endless || args.against.as_ref().is_some_and(|against| is_same_file(against, folder));
     let check = |file: &Path, text: &str| match serde_json::from_str::<Triage>(text) {
         Ok(stored) if !stored.is_of(reporter) => Some(Reason::OtherCampaign),
-        // A campaign that reads the file takes over what the user has written there.
-        Ok(_) => Reason::OtherContent.unless(is_compared || args.known.includes(file) || !is_edited(file)),
+        Ok(_) => {
+            latest.set(Some(file.to_owned()));
+            // The folders of early releases have no checksums. A campaign that reads such a file goes on in it.
+            let is_read = is_compared || args.known.includes(file);
+            Reason::OtherContent.unless(is_unchanged(file) || is_read && !is_users(file))
+        }
         Err(_) => Some(Reason::OtherContent),
     };
     let obstacle = |file: &Path| {
         obstacle_at(file, &[], &|text| check(file, text))
             .or_else(|| obstacle_at(&page(file), &[], &|text| Reason::OtherContent.unless(is_page(text))))
     };
-    choose(&folder.join(FILE), &second_name(folder, &reporter.scenario), true, &obstacle)
+    let place = choose(&folder.join(FILE), &second_name(folder, &reporter.scenario), true, &obstacle);
+    (place, latest.take())
 }
 
 fn is_page(text: &str) -> bool {
     text.starts_with("<!doctype html>") && text.contains("<h2>Checkers</h2>\n<pre>")
 }
 
-/// Without a checksum, nobody knows whether a file was edited.
-fn is_edited(file: &Path) -> bool {
-    file.exists() && !is_unchanged(file)
+/// True if the user has edited the file of a `campaign`, or has put it there without its checksum and its page.
+pub(super) fn is_users(campaign: &Path) -> bool {
+    if is_listed(campaign) { !is_unchanged(campaign) } else { !page(campaign).exists() }
 }
 
 /// Writes the file that [`to_write`] has chosen.
 pub(super) fn write_results(file: &Path, json: &str) -> Result<(), String> {
-    let written = if is_edited(file) { amend(file, json) } else { write_with(replace, file, json) };
-    written.map_err(|problem| format!("--out: cannot write {problem}"))
+    write_with(replace, file, json).map_err(|problem| format!("--out: cannot write {problem}"))
 }
 
 /// Writes the page beside the file of its `campaign`.
 pub(super) fn write_page(campaign: &Path, html: &str) -> Result<(), String> {
     let usual = page(campaign);
     let obstacle =
-        |file: &Path| obstacle_at(file, &[], &|text| Reason::OtherContent.unless(is_page(text) && !is_edited(file)));
+        |file: &Path| obstacle_at(file, &[], &|text| Reason::OtherContent.unless(is_page(text) && is_unchanged(file)));
     let place = choose(&usual, &usual, true, &obstacle);
     // A campaign writes its page several times.
     let file = if place.path.exists() { place.path } else { place.announce() };
@@ -59,8 +74,8 @@ pub(super) fn write_page(campaign: &Path, html: &str) -> Result<(), String> {
 
 /// The file in `folder` that the campaign is compared with: its own, or else one from other files.
 pub(super) fn to_compare_with(folder: &Path, reporter: &Reporter<'_>) -> PathBuf {
-    let files = [to_write(folder, reporter).path, second_name(folder, &reporter.scenario)];
-    files.into_iter().find(|file| file.exists()).unwrap_or_else(|| folder.join(FILE))
+    let of_other_files = Some(second_name(folder, &reporter.scenario)).filter(|file| file.exists());
+    latest(folder, reporter).or(of_other_files).unwrap_or_else(|| folder.join(FILE))
 }
 
 fn second_name(folder: &Path, scenario: &AnyScenario) -> PathBuf {

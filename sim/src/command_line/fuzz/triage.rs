@@ -175,7 +175,8 @@ impl Triage {
         let Reporter { session, args, scenario, .. } = reporter;
         let is_endless = tally.is_endless();
         // An endless campaign updates its own list. What is new stays new until the process ends.
-        let is_update = earlier.as_ref().is_some_and(|earlier| earlier.file.is_some());
+        let last_file = earlier.as_ref().and_then(|earlier| earlier.file.clone());
+        let is_update = last_file.is_some();
         let state_after = |before: Option<&DistinctFailure>, is_found| match before {
             Some(before) if is_update && is_found && before.is_news() => before.state,
             _ => State::after(before.map(|way| way.state), is_found),
@@ -259,7 +260,7 @@ impl Triage {
         let mut triage = Self { unfixed, ..with(ways) };
         if let Some(folder) = &args.out {
             let place = campaign_files::to_write(folder, reporter);
-            let file = if is_update { place.path } else { place.announce() };
+            let file = if last_file.as_ref() == Some(&place.path) { place.path } else { place.announce() };
             match triage.write(&file, args.known.includes(&file)) {
                 Ok(()) => triage.file = Some(file),
                 Err(problem) => problems.push(problem),
@@ -283,11 +284,29 @@ impl Triage {
                 self.ways.iter().all(|way| spellings.iter().any(|name| way.replay.contains(name)))
             })
         } else {
-            let mut pairs = self.files.iter().zip(&own);
-            self.files.len() == own.len()
-                && pairs.all(|(stored, own)| is_same_input(&in_project(stored), &in_project(own)))
+            self.has_files(&own)
         };
         self.subject == scenario.subject().name && self.scenario == scenario.name && has_same_files
+    }
+
+    fn has_files(&self, files: &[String]) -> bool {
+        let mut pairs = self.files.iter().zip(files);
+        self.files.len() == files.len() && pairs.all(|(own, other)| is_same_input(&in_project(own), &in_project(other)))
+    }
+
+    /// True if both have the same subject, scenario and files.
+    fn is_same_campaign(&self, other: &Self) -> bool {
+        self.subject == other.subject && self.scenario == other.scenario && self.has_files(&other.files)
+    }
+
+    fn parse(text: &str) -> Result<Self, String> {
+        crate::support::check_depth(text)?;
+        serde_json::from_str(text).map_err(|error| error.to_string())
+    }
+
+    /// The signatures of the failures that are not fixed.
+    fn open_signatures(&self) -> impl Iterator<Item = String> {
+        self.ways.iter().filter(|way| !way.is_fixed()).map(|way| way.signature.clone())
     }
 
     /// Reads the campaign that `--against` names. `fuzz` calls this before it runs anything.
@@ -302,8 +321,8 @@ impl Triage {
 
     /// Reads the campaign of `reporter` in `folder`. `None` if it has none.
     pub(super) fn read_if_there(folder: &Path, reporter: &Reporter<'_>) -> Result<Option<Self>, String> {
-        let file = campaign_files::to_write(folder, reporter).path;
-        let mut earlier = file.exists().then(|| Self::read(&file, &reporter.scenario)).transpose()?;
+        let file = campaign_files::latest(folder, reporter);
+        let mut earlier = file.map(|file| Self::read(&file, &reporter.scenario)).transpose()?;
         // The user may have moved the folder, or may name it from another place.
         for run in earlier.iter_mut().flat_map(|earlier| &mut earlier.ways).filter_map(|way| way.folder.as_mut()) {
             *run = folder.join(run.file_name().unwrap_or_default());
@@ -405,7 +424,7 @@ fn warn_of_dropped(reporter: &Reporter<'_>, failures: &[Failure], compared: Opti
         failures.iter().any(|failure| failure.has_signature(&way.signature))
             || compared.is_some_and(|compared| compared.ways.iter().any(|other| other.signature == way.signature))
     };
-    let replaced = Triage::read_if_there(out, reporter).ok().flatten();
+    let replaced = Triage::read(&campaign_files::to_write(out, reporter).path, &reporter.scenario).ok();
     for way in replaced.iter().flat_map(|replaced| &replaced.ways).filter(|way| !way.is_fixed() && !is_kept(way)) {
         let (out, DistinctFailure { checker, replay, .. }) = (out.display(), way);
         warn(&format!(
@@ -417,13 +436,11 @@ fn warn_of_dropped(reporter: &Reporter<'_>, failures: &[Failure], compared: Opti
 
 /// The signatures of the distinct failures in the text of a campaign's file, without those that are fixed.
 pub(in crate::command_line) fn signatures_in(text: &str) -> Result<Vec<String>, String> {
-    crate::support::check_depth(text)?;
-    let campaign: Triage = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    let open = campaign.ways.into_iter().filter(|way| !way.is_fixed());
-    Ok(open.map(|way| way.signature).collect())
+    Ok(Triage::parse(text)?.open_signatures().collect())
 }
 
-/// The signatures of the distinct failures in the campaigns of this folder, without those that are fixed.
+/// The signatures of the distinct failures in the campaigns of this folder, without those that are fixed. If the user
+/// has edited the file of a campaign, its later results do not count: they would bring back what the user has removed.
 ///
 /// # Errors
 /// If the folder has no campaign, or a file is damaged. The message is one line and names the file.
@@ -442,12 +459,15 @@ pub(in crate::command_line) fn signatures(folder: &Path) -> Result<Vec<String>, 
             "there is no such file; name a folder that `fuzz --out` has written".into(),
         ));
     }
-    let mut signatures = Vec::new();
+    let (mut edited, mut others) = (Vec::new(), Vec::new());
     for path in files {
         let text = text_file::read(&path).map_err(|error| at(&path, error.to_string()))?;
-        signatures.extend(signatures_in(&text).map_err(|problem| at(&path, problem))?);
+        let campaign = Triage::parse(&text).map_err(|problem| at(&path, problem))?;
+        let list = if campaign_files::is_users(&path) { &mut edited } else { &mut others };
+        list.push(campaign);
     }
-    Ok(signatures)
+    others.retain(|other| !edited.iter().any(|edited| edited.is_same_campaign(other)));
+    Ok(edited.iter().chain(&others).flat_map(Triage::open_signatures).collect())
 }
 
 /// The folder of an earlier failure in that of `--against` or of an endless campaign, which the user may have moved.
