@@ -61,6 +61,13 @@ fn an_output_that_does_not_fit_into_memory_is_an_error_of_the_command() {
 }
 
 #[test]
+fn a_long_run_has_a_result_even_if_only_its_records_fit_into_memory() {
+    let here = with_tape("limits-result", 380);
+    let text = run(&here, "ulimit -v 300000 -c 0; raft-sim replay tape.json --trace json", 2);
+    assert!(text.contains("Nothing was violated") && text.contains("memory"), "{text}");
+}
+
+#[test]
 fn a_failure_is_shown_without_its_slice_if_the_records_do_not_fit() {
     let here = with_tape("limits-failing", 380);
     // No cluster recovers so fast.

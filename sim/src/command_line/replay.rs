@@ -235,7 +235,8 @@ fn show(
         Err(format!("the run has {events}; the limit for a timeline is {}", grouped(MAX_RECORDED)))
     } else {
         if report.totals.events > SLOW_TO_RECORD && recorded.is_none() {
-            tell(&format!("recording {events}; --json shows the result at once"));
+            // An output may not fit into memory, and that ends the process.
+            tell(&format!("{}\nrecording {events}; --json shows only the result", result_of(report)));
         }
         with_records(args, report, recorded, record).map_err(|error| error.problem)
     };
@@ -249,8 +250,7 @@ fn show(
                 warn(&problem);
             }
             if !args.json {
-                let result = report.failure.as_ref().map(|failure| format!("FAILED: {}", failure.with_detail(8)));
-                problems.extend(print(result.as_deref().unwrap_or("Nothing was violated.")).err());
+                problems.extend(print(&result_of(report)).err());
             }
             return exit::conclude(code, &problems);
         }
@@ -270,6 +270,12 @@ fn show(
         );
     }
     exit::conclude(code, &problems)
+}
+
+/// The result of a run, without its timeline.
+fn result_of(report: &RunReport) -> String {
+    let failure = report.failure.as_ref().map(|failure| format!("FAILED: {}", failure.with_detail(8)));
+    failure.unwrap_or_else(|| "Nothing was violated.".to_owned())
 }
 
 fn write_history(world: &AnyWorld, file: &Path) -> std::io::Result<()> {
