@@ -131,6 +131,17 @@ fn summaries_and_merged_shards_count_the_successes_of_each_operation() {
     assert_eq!(requests(project.run("./raft-sim merge shards --json", 0)), whole);
 }
 
+#[test]
+fn the_summary_names_a_declared_operation_that_no_run_has_tried() {
+    let Some(project) = project() else { return };
+    describe(&project, "plain", "faults = { runs = 'dense', classes = [], duration = '200ms' }");
+    project.edit("chatty.toml", "nodes = [1]", "nodes = [1]\nclients = 2\ndelete = 'PUT /{key}/0'");
+    // Half of the dense runs have no delete.
+    let summary = |seed: u64| fuzz(&project, &format!("--seeds {seed}..{}", seed + 1), 0);
+    let mut summaries = (0..30).map(summary).inspect(|text| assert_has(text, "  successes   delete "));
+    assert!(summaries.any(|text| text.contains("delete NOT TESTED, get ")));
+}
+
 /// A queue in the client itself, which only pretends to use the server's disk. The reply with its first message is lost.
 const QUEUE: &str = "
 import json, sys

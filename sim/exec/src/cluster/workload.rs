@@ -49,6 +49,9 @@ pub(crate) struct Workload {
     pub(crate) refusals: Vec<String>,
     /// Which operations clients ask for. By default, those that the protocol has or that have a template.
     pub(crate) operations: Option<Vec<Operation>>,
+    /// Those that the file has, and this run leaves out.
+    #[serde(skip)]
+    pub(super) switched_off: Vec<Operation>,
     /// By default, the seed of a dense run chooses.
     pub(super) clients: Option<u16>,
     #[serde(default = "default_keys")]
@@ -174,7 +177,22 @@ impl Workload {
         }
     }
 
+    /// The names of the operations on linearizable registers that the file has, whatever this run leaves out.
+    pub(crate) fn declared_operations(&self) -> Vec<&'static str> {
+        let name = |operation: &Operation| match operation {
+            Operation::Get => "get",
+            Operation::Put => "put",
+            Operation::Cas => "cas",
+            Operation::Delete => "delete",
+        };
+        match self.calls() {
+            Some(_) => Vec::new(),
+            None => self.operations().iter().chain(&self.switched_off).map(name).collect(),
+        }
+    }
+
     pub(super) fn switch_off(&mut self, operation: Operation) {
+        self.switched_off.extend(self.operations().contains(&operation).then_some(operation));
         self.operations = Some(self.operations().iter().copied().filter(|other| *other != operation).collect());
     }
 

@@ -79,6 +79,7 @@ pub(super) fn deployment(cluster: &Cluster) -> Deployment {
     let mut deployment = cluster.deployment();
     deployment.expected = EXPECTED;
     deployment.workload_name.clone_from(&cluster.0.workload.name);
+    deployment.operations = cluster.0.workload.declared_operations();
     deployment
 }
 

@@ -106,7 +106,11 @@ pub(super) fn request_rows(text: &mut String, scenario: &AnyScenario, totals: &R
     let mut rows = String::new();
     for (place, requests) in totals.0.iter().enumerate() {
         let share = |(name, counts): (&String, &Successes)| {
-            format!("{name} {} of {}", grouped(counts.succeeded), grouped(counts.tried)).replace(' ', "\u{a0}")
+            let share = match counts.tried {
+                0 => format!("{name} NOT TESTED"),
+                tried => format!("{name} {} of {}", grouped(counts.succeeded), grouped(tried)),
+            };
+            share.replace(' ', "\u{a0}")
         };
         let shares = Vec::from_iter(requests.operations.iter().map(share)).join(", ");
         let workload = requests.workload.as_ref().map_or(String::new(), |name| format!("{name}: "));

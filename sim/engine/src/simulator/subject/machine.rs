@@ -154,6 +154,9 @@ pub struct Deployment {
     pub workload: Option<Workload>,
     /// The name that the cluster file gives its workload. A campaign counts the requests of each workload.
     pub workload_name: Option<String>,
+    /// The operations on keys that the cluster file declares, such as `cas`, even if this run leaves them out. A
+    /// campaign names those that no run has tried.
+    pub operations: Vec<&'static str>,
     /// True if the polls of a log are watches. Some clients then keep a watch open for a long time, or wait far ahead
     /// of the log.
     pub has_watches: bool,

@@ -22,7 +22,8 @@ pub struct WorkloadRequests {
 /// The requests of one operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Successes {
-    /// The requests that have reached a node. Retries do not count.
+    /// The requests that have reached a node. Retries do not count. It is 0 for a declared operation that no
+    /// client has tried.
     pub tried: u64,
     /// Those that were carried out. A compare-and-set must have written, and an acquire must have got the lock.
     pub succeeded: u64,
@@ -37,7 +38,7 @@ impl RequestTotals {
     /// Such an operation fits any history.
     pub fn never_succeeded(&self) -> impl Iterator<Item = (String, u64)> {
         self.0.iter().flat_map(|requests| {
-            let failing = requests.operations.iter().filter(|(_, counts)| counts.succeeded == 0);
+            let failing = requests.operations.iter().filter(|(_, counts)| counts.tried > 0 && counts.succeeded == 0);
             failing.map(|(name, counts)| (format!("a successful {name} of {}", requests.title()), counts.tried))
         })
     }

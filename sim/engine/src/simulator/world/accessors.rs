@@ -2,7 +2,7 @@
 
 use crate::base::{HostSet, NodeId};
 use crate::model::plan::{Clients, Decision, Engine, Plan};
-use crate::simulator::trace::requests::WorkloadRequests;
+use crate::simulator::trace::requests::{Successes, WorkloadRequests};
 use crate::simulator::trace::{History, Mark, MarkCounts, Record, Totals};
 use crate::simulator::world::{Cluster, Simulator};
 
@@ -88,7 +88,11 @@ impl Simulator {
         }
         let deployment = self.cluster.plan.settings.deployment.as_ref();
         let workload = deployment.and_then(|deployment| deployment.workload_name.clone());
-        let requests = WorkloadRequests { workload, refused: self.context.refused_requests, ..self.history.requests() };
+        let mut requests = self.history.requests();
+        (requests.workload, requests.refused) = (workload, self.context.refused_requests);
+        for operation in deployment.iter().flat_map(|deployment| &deployment.operations) {
+            requests.count(operation, Successes::default());
+        }
         (requests.tried() > 0).then_some(requests)
     }
 
