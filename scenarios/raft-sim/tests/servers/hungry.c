@@ -12,7 +12,9 @@
 #define MUCH (2L << 30)
 #define IS(name) !strcmp(way, name)
 
-static void *map(long bytes, int access) { return mmap(0, bytes, access, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0); }
+static void *map(long bytes, int access) {
+    return mmap(0, bytes, access, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+}
 
 static int has_memory(const char *way) {
     if (IS("mmap")) return map(MUCH, PROT_WRITE) != MAP_FAILED;
@@ -42,7 +44,8 @@ int main(int count, char **words) {
         int client = accept(listener, 0, 0);
         while (!strstr(text, "\r\n\r\n") && (more = read(client, text + length, 1023 - length)) > 0) length += more;
         if (sscanf(text, "%*s /k%ld/%ld", &key, &value) == 2) values[key] = value;
-        if (length) dprintf(client, "HTTP/1.1 %d X\r\nConnection: close\r\n\r\n%ld", values[key] ? 200 : 404, values[key]);
+        if (length)
+            dprintf(client, "HTTP/1.1 %d X\r\nConnection: close\r\n\r\n%ld", values[key] ? 200 : 404, values[key]);
         close(client);
     }
 }

@@ -57,8 +57,8 @@ pub(crate) fn is_allocation(at: &Registers) -> bool {
 }
 
 impl Tracee {
-    /// For a thread at the trap of a call that the real kernel makes, and that may need memory. Under a limit, this lets
-    /// the call run to its end, and checks its result. Otherwise the call is made when the thread goes on.
+    /// For a thread at the trap of a call that the real kernel makes, and that may need memory. Under a limit, this
+    /// lets the call run to its end, and checks its result. Otherwise the call is made when the thread goes on.
     pub(crate) fn allocate(self, at: &Registers) -> Result<(), Limit> {
         if !is_capped() {
             return Ok(());
@@ -83,8 +83,8 @@ impl Tracee {
         if result == -(Errno::ENOMEM as i64) { self.check_refusal(bytes, CAPS.iter()) } else { Ok(()) }
     }
 
-    /// For a thread that stands at a `SIGSEGV`, which is how Linux refuses to grow a stack. Its process was told that the
-    /// stack may have `allowed_bytes`.
+    /// For a thread that stands at a `SIGSEGV`, which is how Linux refuses to grow a stack. Its process was told that
+    /// the stack may have `allowed_bytes`.
     pub(crate) fn check_stack(self, allowed_bytes: u64) -> Result<(), Limit> {
         const SEGV_MAPERR: i32 = 1;
         if !is_capped() && STACK_CAP.is_none() {
