@@ -151,7 +151,7 @@ fn a_regression_test_is_inconclusive_if_an_operation_always_fails() {
     project.edit("cluster.toml", "port = 8000", "port = 8000, delete = 'DELETE /{key}/0'");
     project.edit("cluster.toml", "400ms", "2s");
     project.run(&format!("{FUZZ} --count 1 --out found"), 1);
-    let tape = "found/cluster-cluster-0x0/original.json";
+    let tape = project.run("find found -name original.json", 0).trim().to_owned();
     project.run(&format!(r#"sed -i s/"expects":.*/"expects":"clean",/ {tape}"#), 0);
     project.edit("cluster.toml", "lie", "plain");
     project.edit("cluster.toml", "2s", "20s");

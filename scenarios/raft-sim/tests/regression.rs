@@ -50,7 +50,7 @@ fn a_known_bug_neither_blocks_a_verdict_nor_counts_as_evidence() {
     project.edit("cluster.toml", "hasty", "fussy");
     let text = project.run("./raft-sim regress shrunk/tape.json --known known", 0);
     assert_has(&text, "passed…more had a known failure");
-    assert_has(&project.run("./raft-sim regress shrunk/tape.json --known known --budget 6", 6), "clean variations");
+    assert_has(&project.run("./raft-sim regress shrunk/tape.json --known known --budget 6", 6), "clean…variations");
     let text = project.run("./raft-sim regress shrunk/tape.json", 6);
     assert_has(&text, "--known…crash/stops: …the length is unlucky\n  replay: ");
     let command = text.split_once("replay: ").and_then(|(_, rest)| rest.lines().next()).unwrap_or_default();

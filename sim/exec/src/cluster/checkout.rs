@@ -32,9 +32,9 @@ impl Cluster {
         }
         // A tape has the folders that its maker's runs have used. After a fix, the servers may need others.
         if cluster.has_whole_path {
-            cluster.path.forget_uses()
+            cluster.path.forget_uses();
         } else {
-            cluster.path.add_users()
+            cluster.path.add_users();
         }
         cluster.todays_file = todays_file;
         cluster.set_view();
