@@ -96,9 +96,11 @@ impl CProgram {
         let mut plan = sim_exec::scenario(file).expect("the file is valid").plan(seed);
         (plan.clients, plan.recovery) = (Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, None);
         if let Some(model) = self.model {
-            let mut settings = serde_json::to_value(&plan.settings).expect("plain data");
-            settings["model"] = model.into();
-            plan.settings = serde_json::from_value(settings).expect("settings");
+            let (scenario, expects, decisions) = ("cluster".to_owned(), "clean".to_owned(), Default::default());
+            let json = sim::tape::Tape { scenario, seed, expects, plan, decisions }.write::<Server>();
+            let mut tape: serde_json::Value = json.parse().expect("a tape is JSON");
+            tape["plan"]["settings"]["model"] = model.into();
+            plan = sim::tape::Tape::read::<Server>(&tape.to_string()).expect("a valid tape").plan;
         }
         plan.duration_ns = plan.duration_ns.max(self.least_ns);
         World::recording(plan, seed).expect("the plan is valid")

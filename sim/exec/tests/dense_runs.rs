@@ -287,7 +287,7 @@ fn a_failure_that_needs_many_requests_and_no_fault_shrinks_to_one_burst() {
     if !sim_exec::is_available() {
         return;
     }
-    let left = left_of(harmless_rounds(&deployed("tires", 1, "clients = 3", ""), 100));
+    let left = left_of(harmless_rounds(&deployed("tires", 1, "clients = 3\nmachines = 0", ""), 100));
     assert_eq!((left.steps.len(), left.bursts.len()), (0, 1), "{left:#?}");
 }
 

@@ -93,6 +93,6 @@ fn values_for_one_key_must_be_equal_on_all_nodes() {
     assert_never_passes(&stating(r#""key": 7, "value": {id}"#), "assertions", "\"state\" differ\nfor the key 7, n");
     assert_never_passes(&stating(r#""key": 7"#), "assertions", "missing field `value`");
     let apart = stating(r#""key": {id}, "value": {id}"#);
-    let goal = "two values of \"state\" for one key, from different machines";
+    let goal = "two values of \"state\" for one key, from different machines (keep the server's name out of the key)";
     assert_eq!(never_met(&apart, &assert_clean(&apart)), [goal]);
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use sim::subject::RequestId;
+use sim::subject::servers::{ClientModel, client_model};
 use sim::workload::{self, Action, Call, Event};
 use sim::{Choice, NodeId, Outputs, Response};
 
@@ -45,6 +46,8 @@ pub(super) struct Clients {
     pub(super) last_error: String,
     /// On a client machine, the servers that some clients ask next. The others ask any.
     next_servers: BTreeMap<u16, NodeId>,
+    /// On a client machine, the server that has last carried out a write, and a read, unless it has failed one since.
+    serving: [Option<NodeId>; 2],
     /// For each client of a workload with sessions: the index of its server, and its last request if that has not succeeded. After such
     /// a request, the client turns to the next server.
     sessions: BTreeMap<u16, (usize, Option<u32>)>,
@@ -53,7 +56,7 @@ pub(super) struct Clients {
 
 impl Clients {
     pub(super) fn new(maelstrom: Maelstrom, choice: Choice) -> Self {
-        let (connections, programs, ended, last_error, next_servers, sessions) = Default::default();
+        let (connections, programs, ended, last_error, next_servers, serving, sessions) = Default::default();
         Self {
             connections,
             maelstrom,
@@ -63,6 +66,7 @@ impl Clients {
             is_healed: false,
             last_error,
             next_servers,
+            serving,
             sessions,
             choice,
         }
@@ -103,7 +107,8 @@ impl Clients {
                 // A watch stays with its server while the writes of its client fail over.
                 let call = asked.call().filter(|_| !self.is_healed);
                 let watched = call.and_then(|call| self.programs.watched_server(call));
-                let server = watched.unwrap_or_else(|| self.choose_server(machine, id));
+                let serving = self.serving[usize::from(asked.is_read())].filter(|_| self.stays(machine, &asked));
+                let server = watched.or(serving).unwrap_or_else(|| self.choose_server(machine, id));
                 log::info!(target: "client", "asks {}", cluster.name(server));
                 sim::subject::servers::note_asked(server);
                 server
@@ -193,7 +198,11 @@ impl Clients {
                 matches!(&result, Ok(Answer::Reply(workload::Reply::Events(events))) if events.iter().all(is_progress));
             let is_final = request.asked.call().is_some_and(|call| call.is_final);
             let moves_on = is_final && !is_waiting && workload.served_by != ServedBy::Leader;
-            self.choose_next_server(machine, (id, request.server), result.is_ok() && !moves_on);
+            let serving = &mut self.serving[usize::from(request.asked.is_read())];
+            *serving = if result.is_ok() { Some(request.server) } else { serving.filter(|it| *it != request.server) };
+            if result.is_err() || !self.stays(machine, &request.asked) {
+                self.choose_next_server(machine, (id, request.server), result.is_ok() && !moves_on);
+            }
             match result {
                 Ok(answer) => {
                     let has_written = has_written(&request.asked, &answer);
@@ -214,6 +223,16 @@ impl Clients {
             }
         }
         Ok(())
+    }
+
+    /// True if such a request goes to the server that has last carried out its kind. After the faults, one server is
+    /// enough for writes, as it is for clients beside the servers. With `served_by = "leader"`, that holds for reads too.
+    fn stays(&self, machine: Machine<'_>, asked: &Asked) -> bool {
+        let workload = &machine.cluster.workload;
+        self.is_healed
+            && (!asked.is_read() || workload.served_by == ServedBy::Leader)
+            && !workload.calls().is_some_and(|calls| calls.has_sessions())
+            && client_model() != ClientModel::Early
     }
 
     /// The server that a client on this machine asks.
