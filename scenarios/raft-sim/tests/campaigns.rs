@@ -443,6 +443,34 @@ fn clients_have_their_own_machine_unless_the_server_listens_only_on_loopback() {
     }
 }
 
+/// A client program that keeps one register in a file of its machine.
+const IN_A_FILE: &str = r#"while read -r call; do
+    id=${call#*\"id\":}; id=${id%%[,\}]*}; value=null
+    case $call in *put*) value=${call#*\"value\":}; echo "${value%%[,\}]*}" > register ;; *) [ -e register ] && read -r value < register ;; esac
+    echo "{\"id\":$id,\"type\":\"ok\",\"value\":$value}"
+done"#;
+
+#[test]
+fn clients_stay_beside_the_servers_if_they_could_do_less_elsewhere() {
+    let Some(project) = Project::in_c() else { return };
+    let are_beside = || {
+        let line = "./raft-sim fuzz --cluster cluster.toml --count 1 --no-shrink --without linearizability; true";
+        project.run_words(&["sh", "-c", line], 0).contains("clients run on the machines of the servers")
+    };
+    project.write("start", "[ $1 = 2 ] && exec ${0%/*}/server $1 $2; exec ${0%/*}/server $1 none");
+    for (second, expected) in [("none", false), ("loopback", true)] {
+        project.describe(2, second, "");
+        project.edit("cluster.toml", "./server", "sh {dir}/start");
+        assert_eq!(are_beside(), expected, "{second}");
+    }
+    project.describe(1, "none", "env.BIND = '{bind}'\nchoices.bind = ['0.0.0.0', '127.0.0.1']");
+    assert!(are_beside());
+    project.write("client", IN_A_FILE);
+    let workload = "workload = { protocol = 'program', command = 'sh {dir}/client', keys = 1, clients = 1 }";
+    project.write("cluster.toml", &format!("nodes = 1\ncommand = 'sleep 999'\ntimeout = '100ms'\n{workload}\n{LIGHT}"));
+    assert!(are_beside());
+}
+
 #[test]
 fn a_stall_after_a_disk_error_names_the_opt_out_that_passes() {
     let Some(project) = Project::in_c() else { return };

@@ -40,6 +40,12 @@ fn mentions(text: &str, name: &str) -> bool {
 }
 
 impl Description {
+    /// True if an alternative names a loopback address. Servers may then listen only there, though not in a trial.
+    pub(crate) fn may_choose_loopback(&self) -> bool {
+        let all = serde_json::to_string(&self.choices).expect("settings are plain data");
+        ["127.0.0.1", "localhost", "::1"].iter().any(|address| all.contains(address))
+    }
+
     /// `template` with the chosen values. They may have other placeholders, and any number of words.
     pub(super) fn with_choices(&self, template: &str) -> String {
         fill(template, &mut |name| Some(self.chosen.get(name).or(self.choices.get(name)?.first())?.to_string()))

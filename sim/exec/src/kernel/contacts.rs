@@ -20,11 +20,18 @@ impl Kernel {
         if matches!(self.files[&file].object, Object::Disk(_) | Object::NamedPipe { .. } | Object::Datagrams { .. }) {
             self.note_local_contact(call);
         }
+        if matches!(self.files[&file].object, Object::Disk(_)) && !self.is_of_server() {
+            self.notices.push(Notice::WriteOfClient { job: self.processes[&call.process].job });
+        }
+    }
+
+    fn is_of_server(&self) -> bool {
+        self.hardware.address.octets()[3] <= self.hardware.servers
     }
 
     /// Called for a call that can reach only the programs of this machine.
     pub(super) fn note_local_contact(&mut self, call: &Call) {
-        if self.hardware.address.octets()[3] <= self.hardware.servers {
+        if self.is_of_server() {
             self.note_contact(call);
         }
     }

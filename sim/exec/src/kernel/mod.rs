@@ -140,6 +140,8 @@ pub(crate) enum Notice {
     Sync { path: String },
     /// A job that is no server has got data from a server's machine, or has given data to the one that it runs on.
     Contact { job: Id },
+    /// A job has written to the disk of a client machine.
+    WriteOfClient { job: Id },
     /// A server has changed a name below [`DATA`]. `made` is the path from there, unless it was removed.
     DataName { job: Id, made: Option<String>, held_data: bool },
 }

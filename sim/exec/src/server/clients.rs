@@ -9,7 +9,7 @@ use sim::{Choice, NodeId, Outputs, Response};
 
 use super::host::Stop;
 use super::milestones::{self, Fact};
-use super::{Feature, Server, coverage};
+use super::{Feature, Server, coverage, trial};
 use crate::cluster::{Machine, Protocol, ServedBy};
 use crate::kernel::{Id, Kernel, Limit};
 use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Reply, Request, races};
@@ -18,6 +18,8 @@ use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Re
 const PATIENCE_IN_TIMEOUTS: u64 = 8;
 /// After the faults, each server must answer a read of each key, up to this number.
 const MAX_PROBED_KEYS: u16 = 32;
+/// With `served_by = "leader"`, one in so many reads of a client machine goes to any server.
+const LEAVES_ONE_IN: u64 = 3;
 
 /// Reads that find out whether the server of this machine works. They are in no history.
 pub(super) struct Probe {
@@ -107,6 +109,11 @@ impl Clients {
                 // A watch stays with its server while the writes of its client fail over.
                 let call = asked.call().filter(|_| !self.is_healed);
                 let watched = call.and_then(|call| self.programs.watched_server(call));
+                // Some reads leave the leader, since another server may answer them with an old value.
+                let may_leave = asked.is_read() && !self.is_healed && cluster.workload.served_by == ServedBy::Leader;
+                if may_leave && client_model() != ClientModel::Early && self.choice.below(LEAVES_ONE_IN) == 0 {
+                    self.next_servers.remove(&id.client);
+                }
                 let serving = self.serving[usize::from(asked.is_read())].filter(|_| self.stays(machine, &asked));
                 let server = watched.or(serving).unwrap_or_else(|| self.choose_server(machine, id));
                 log::info!(target: "client", "asks {}", cluster.name(server));
@@ -205,6 +212,7 @@ impl Clients {
             }
             match result {
                 Ok(answer) => {
+                    trial::note_success(request.server, request.asked.is_read());
                     let has_written = has_written(&request.asked, &answer);
                     milestones::note(Fact::Served { id, server: request.server, has_written }, machine);
                     if has_written && !self.is_healed {

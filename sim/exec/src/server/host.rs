@@ -526,7 +526,8 @@ impl Host {
             }
             Notice::DataName { .. } => {}
             Notice::Contact { job } if self.clients.programs.has(job) => sometimes_named(true, CONTACT),
-            Notice::Contact { .. } => {}
+            Notice::WriteOfClient { job } if self.clients.programs.has(job) => super::trial::note_write_to_disk(),
+            Notice::Contact { .. } | Notice::WriteOfClient { .. } => {}
             Notice::Refused { job, what } => {
                 role_of(job).inspect(|role| self.drive.0.borrow_mut().note_refusal(role, &what));
                 self.output_of(job).into_iter().for_each(|output| output.add_refusal(what.clone()));

@@ -2,10 +2,11 @@
 //!
 //! A trial is a short run without faults. Like the set-up, it depends only on the settings and the real files.
 
+use std::cell::Cell;
 use std::thread;
 
-use sim::Plan;
 use sim::run::World;
+use sim::{NodeId, Plan};
 
 use super::Server;
 use crate::cluster::{Certificates, Cluster, Date, Suite};
@@ -16,6 +17,8 @@ const MAX_DATES: usize = 6;
 const SEED: u64 = u64::MAX;
 /// A trial looks at its history after so many events.
 const EVENTS_BETWEEN_LOOKS: u64 = 16;
+/// After the first write, clients have so many timeouts to use the other servers.
+const TIMEOUTS_AFTER_WRITE: u64 = 6;
 
 /// Gives each workload of `suite` its date and its client machines.
 ///
@@ -72,52 +75,92 @@ fn settle_here(all: &mut [Cluster]) {
     }
 }
 
-/// The first of the `possible` numbers of client machines with which the cluster works at `date`.
+/// The first of the `possible` numbers of client machines with which the cluster works at `date`. Clients get a machine
+/// of their own only if they can do there what they can do beside the servers.
 fn client_machines(cluster: &Cluster, possible: &[u8], date: Date) -> Option<u8> {
     let plan = |machines, is_patient| {
         let settled = cluster.changed(|it| (it.workload.machines, it.date) = (Some(machines), Some(date)));
         settled.plan_of_trial(is_patient)
     };
-    let &[best, other] = possible else {
-        return matches!(trial(plan(possible[0], true)), Trial::Works { .. }).then_some(possible[0]);
+    let (&[own, beside], false) = (possible, cluster.0.may_choose_loopback()) else {
+        let only = possible[possible.len() - 1];
+        return trial(plan(only, true)).works().then_some(only);
     };
-    let short_ns = plan(best, false).duration_ns;
-    match trial(plan(best, false)) {
-        Trial::Works { .. } => Some(best),
-        Trial::Fails => None,
-        // The servers may serve only their own machines, or start slowly.
-        Trial::Waits => {
-            let Trial::Works { after_ns } = trial(plan(other, true)) else { return None };
-            let was_slow = 2 * after_ns > short_ns && matches!(trial(plan(best, true)), Trial::Works { .. });
-            Some(if was_slow { best } else { other })
-        }
+    let mut remote = trial(plan(own, false));
+    if remote.has_failed || remote.is_complete {
+        // A bug that only such clients reach must not send them away.
+        return remote.works().then_some(own);
     }
+    let local = trial(plan(beside, true));
+    let is_slow = 2 * local.first_write_ns.unwrap_or(0) > plan(own, false).duration_ns;
+    if is_slow && !remote.reach.uses_disk {
+        remote = trial(plan(own, true));
+    }
+    let is_no_worse = !remote.reach.uses_disk
+        && remote.reach.servers.count_ones() >= local.reach.servers.count_ones()
+        && remote.reach.has_read >= local.reach.has_read;
+    if remote.works() && is_no_worse { Some(own) } else { local.works().then_some(beside) }
 }
 
-enum Trial {
-    /// The clients can use the servers from where they are.
-    Works { after_ns: u64 },
-    /// The run has failed before any answer.
-    Fails,
-    /// No write has succeeded.
-    Waits,
+/// What the clients of a run have done.
+#[derive(Clone, Copy, Default)]
+struct Reach {
+    /// A bit for each server that has carried out a request.
+    servers: u64,
+    has_read: bool,
+    /// True if a client program has written to the disk of a client machine. It may take that for the server's.
+    uses_disk: bool,
+}
+
+// The machines of a run share a thread.
+thread_local! {
+    static REACH: Cell<Reach> = Cell::default();
+}
+
+/// Called when `server` has carried out the request of a client.
+pub(super) fn note_success(server: NodeId, is_read: bool) {
+    let Reach { servers, has_read, uses_disk } = REACH.get();
+    REACH.set(Reach { servers: servers | 1 << server.0, has_read: has_read || is_read, uses_disk });
+}
+
+pub(super) fn note_write_to_disk() {
+    REACH.set(Reach { uses_disk: true, ..REACH.get() });
+}
+
+#[derive(Default)]
+struct Trial {
+    reach: Reach,
+    /// When a write has first succeeded. Without clients, there is none to wait for.
+    first_write_ns: Option<u64>,
+    /// True if clients have read and written, and have used every server, all through the network.
+    is_complete: bool,
+    has_failed: bool,
+}
+
+impl Trial {
+    /// True if the clients can use the servers. A failure after an answer is left to the campaign.
+    fn works(&self) -> bool {
+        if self.has_failed { self.reach.servers != 0 } else { self.first_write_ns.is_some() }
+    }
 }
 
 fn trial(plan: Plan<Cluster>) -> Trial {
-    let has_clients = plan.settings.0.workload.has_clients();
+    let cluster = &plan.settings.0;
+    let (asked, rest_ns) = (cluster.asked().len() as u32, TIMEOUTS_AFTER_WRITE * cluster.timeout.0);
+    let has_clients = cluster.workload.has_clients();
+    let mut trial = Trial { first_write_ns: (!has_clients).then_some(u64::MAX), ..Trial::default() };
     let mut world = World::<Server>::new(plan, SEED).expect("the plan is valid for any checked settings");
-    let answered = |world: &World<Server>| world.history().request_counts().map(|(_, answered)| answered > 0);
-    while world.step() {
-        if world.events().is_multiple_of(EVENTS_BETWEEN_LOOKS) && matches!(answered(&world), [_, _, true]) {
-            break;
+    REACH.take();
+    loop {
+        let goes_on = (0..EVENTS_BETWEEN_LOOKS).all(|_| world.step());
+        let [_, _, (_, writes)] = world.history().request_counts();
+        trial.first_write_ns = trial.first_write_ns.or((writes > 0).then(|| world.now_ns()));
+        (trial.reach, trial.has_failed) = (REACH.get(), world.failure().is_some());
+        let Reach { servers, has_read, uses_disk } = trial.reach;
+        trial.is_complete = writes > 0 && has_read && servers.count_ones() == asked && !uses_disk;
+        let has_waited = trial.first_write_ns.is_some_and(|at_ns| world.now_ns() > at_ns.saturating_add(rest_ns));
+        if !goes_on || trial.is_complete || has_waited {
+            return trial;
         }
-    }
-    let works = Trial::Works { after_ns: world.now_ns() };
-    match (answered(&world), world.failure().is_some()) {
-        // A bug that only such clients reach must not send them away.
-        ([_, _, true], _) | ([true, _, _], true) => works,
-        (_, true) => Trial::Fails,
-        (_, false) if has_clients => Trial::Waits,
-        (_, false) => works,
     }
 }
