@@ -70,7 +70,7 @@ fn a_loop_that_only_yields_fails_and_names_its_task() {
         sleep(Duration::MAX).await;
         Ok(())
     });
-    never_rests(&scenario, concat!("the task spawned at ", file!(), ":"));
+    never_rests(&scenario, &format!("the task spawned at {}:", crate::this_file()));
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn tasks_that_wake_each_other_fail() {
         }
         pending().await
     });
-    never_rests(&scenario, concat!("the task spawned at ", file!(), ":"));
+    never_rests(&scenario, &format!("the task spawned at {}:", crate::this_file()));
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn an_endless_loop_beside_a_waiting_task_fails_after_the_faults() {
     for scenario in [sleeps, closed] {
         let failure = failure(&scenario);
         assert!(failure.starts_with("after the faults, the tasks of n1 never come to rest"), "{failure}");
-        assert!(failure.contains(concat!("the task spawned at ", file!(), ":")), "{failure}");
+        assert!(failure.contains(&format!("the task spawned at {}:", crate::this_file())), "{failure}");
         assert!(failure.contains("1000000 polls"), "{failure}");
     }
 }

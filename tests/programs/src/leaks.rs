@@ -63,7 +63,8 @@ fn growth_names_the_places_that_make_tasks_sockets_and_files() {
         });
         scenario.with_long_runs(2).without(&["liveness"])
     };
-    let places = ["tasks spawned", "sockets opened", "files opened"].map(|things| format!("{things} at {}:", file!()));
+    let places = ["tasks spawned", "sockets opened", "files opened"]
+        .map(|things| format!("{things} at {}:", crate::this_file()));
     assert_fails(&scenario(true), 2, &["growth", &places[0], &places[1], &places[2]]);
     assert_eq!(first_failure(&scenario(false), 2), None);
 }
@@ -89,7 +90,11 @@ fn a_node_must_pause_between_its_dials() {
     };
     for addresses in [["n2:9"; 2], ["n2:80"; 2], ["n2:9", "n2:10"]] {
         // A race run is too short to show it.
-        assert_fails(&scenario(addresses, usize::MAX), 10, &["runaway", "without a pause", "10.0.0.2:", file!()]);
+        assert_fails(
+            &scenario(addresses, usize::MAX),
+            10,
+            &["runaway", "without a pause", "10.0.0.2:", &crate::this_file()],
+        );
         assert_eq!(first_failure(&scenario(addresses, 5), 5), None);
     }
 }

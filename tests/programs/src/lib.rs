@@ -63,3 +63,10 @@ mod failed_requests;
 mod liveness;
 #[cfg(all(feature = "hermetic", target_os = "linux", target_arch = "x86_64"))]
 mod one_verdict;
+
+/// The file of the caller, as reports name it.
+#[cfg(test)]
+#[track_caller]
+fn this_file() -> String {
+    sim::__private::private_paths::hide(std::panic::Location::caller().file())
+}

@@ -41,7 +41,7 @@ fn a_deadlock_is_reported_with_the_place_where_each_task_was_spawned() {
     };
     assert_eq!(failures("locks-in-order", false), []);
     let detail = &failures("locks-crossed", true)[0].1.detail;
-    assert!(detail.contains("deadlock") && detail.contains(concat!("spawned at ", file!(), ":")), "{detail}");
+    assert!(detail.contains("deadlock") && detail.contains(&format!("spawned at {}:", crate::this_file())), "{detail}");
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn detail<S: Subject>(scenario: &Scenario<S>) -> String {
 #[track_caller]
 fn reports_only<S: Subject>(scenario: &Scenario<S>, text: &str) {
     let detail = detail(scenario);
-    let sources = file!().trim_end_matches("panics.rs");
+    let sources = crate::this_file().replace("panics.rs", "");
     assert!(detail.starts_with(&format!("panic: {text} at {sources}")) && detail.lines().count() == 1, "{detail}");
 }
 
@@ -90,7 +90,7 @@ fn a_poisoned_lock_names_the_panic_that_was_caught() {
         drop(lock.lock().unwrap());
         pending().await
     });
-    assert!(detail(&scenario).contains(concat!("may be the cause: the cause at ", file!())));
+    assert!(detail(&scenario).contains(&format!("may be the cause: the cause at {}", crate::this_file())));
 }
 
 #[test]
