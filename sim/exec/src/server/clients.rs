@@ -50,6 +50,8 @@ pub(super) struct Clients {
     next_servers: BTreeMap<u16, NodeId>,
     /// On a client machine, the server that has last carried out a write, and a read, unless it has failed one since.
     serving: [Option<NodeId>; 2],
+    /// The servers whose last read after the faults has failed. Their own probes decide whether they must serve.
+    unreadable: Vec<NodeId>,
     /// For each client of a workload with sessions: the index of its server, and its last request if that has not succeeded. After such
     /// a request, the client turns to the next server.
     sessions: BTreeMap<u16, (usize, Option<u32>)>,
@@ -58,7 +60,8 @@ pub(super) struct Clients {
 
 impl Clients {
     pub(super) fn new(maelstrom: Maelstrom, choice: Choice) -> Self {
-        let (connections, programs, ended, last_error, next_servers, serving, sessions) = Default::default();
+        let (connections, programs, ended, last_error, next_servers, serving, unreadable, sessions) =
+            Default::default();
         Self {
             connections,
             maelstrom,
@@ -69,6 +72,7 @@ impl Clients {
             last_error,
             next_servers,
             serving,
+            unreadable,
             sessions,
             choice,
         }
@@ -116,6 +120,11 @@ impl Clients {
                 }
                 let serving = self.serving[usize::from(asked.is_read())].filter(|_| self.stays(machine, &asked));
                 let server = watched.or(serving).unwrap_or_else(|| self.choose_server(machine, id));
+                let is_avoided = asked.is_read()
+                    && self.unreadable.contains(&server)
+                    && self.may_avoid(machine)
+                    && !asked.call().is_some_and(|call| call.is_final);
+                let server = self.serving[1].filter(|_| is_avoided).unwrap_or(server);
                 log::info!(target: "client", "asks {}", cluster.name(server));
                 sim::subject::servers::note_asked(server);
                 server
@@ -205,6 +214,10 @@ impl Clients {
                 matches!(&result, Ok(Answer::Reply(workload::Reply::Events(events))) if events.iter().all(is_progress));
             let is_final = request.asked.call().is_some_and(|call| call.is_final);
             let moves_on = is_final && !is_waiting && workload.served_by != ServedBy::Leader;
+            if self.is_healed && request.asked.is_read() {
+                self.unreadable.retain(|server| *server != request.server);
+                self.unreadable.extend(result.is_err().then_some(request.server));
+            }
             let serving = &mut self.serving[usize::from(request.asked.is_read())];
             *serving = if result.is_ok() { Some(request.server) } else { serving.filter(|it| *it != request.server) };
             if result.is_err() || !self.stays(machine, &request.asked) {
@@ -236,10 +249,13 @@ impl Clients {
     /// True if such a request goes to the server that has last carried out its kind. After the faults, one server is
     /// enough for writes, as it is for clients beside the servers. With `served_by = "leader"`, that holds for reads too.
     fn stays(&self, machine: Machine<'_>, asked: &Asked) -> bool {
-        let workload = &machine.cluster.workload;
+        self.may_avoid(machine) && (!asked.is_read() || machine.cluster.workload.served_by == ServedBy::Leader)
+    }
+
+    /// True if a request may keep away from a server that has failed its kind.
+    fn may_avoid(&self, machine: Machine<'_>) -> bool {
         self.is_healed
-            && (!asked.is_read() || workload.served_by == ServedBy::Leader)
-            && !workload.calls().is_some_and(|calls| calls.has_sessions())
+            && !machine.cluster.workload.calls().is_some_and(|calls| calls.has_sessions())
             && client_model() != ClientModel::Early
     }
 
