@@ -44,6 +44,8 @@ pub(super) struct Clients {
     pub(super) probe: Option<Probe>,
     /// True once the faults are over.
     pub(super) is_healed: bool,
+    /// True once a client machine has closed the idle connections from the time of the faults.
+    has_reconnected: bool,
     /// Why a request has last failed.
     pub(super) last_error: String,
     /// On a client machine, the servers that some clients ask next. The others ask any.
@@ -69,6 +71,7 @@ impl Clients {
             ended,
             probe: None,
             is_healed: false,
+            has_reconnected: false,
             last_error,
             next_servers,
             serving,
@@ -108,6 +111,13 @@ impl Clients {
         kernel: &mut Kernel,
     ) -> Result<(), Limit> {
         let (cluster, now_ns) = (machine.cluster, kernel.now_ns());
+        // A crashed server resets each old connection at its next use. That is no failure of the recovered cluster.
+        if cluster.is_client(machine.node)
+            && self.may_avoid(machine)
+            && !std::mem::replace(&mut self.has_reconnected, true)
+        {
+            self.connections.close_idle(&mut kernel.network);
+        }
         let server = match id.filter(|_| cluster.is_client(machine.node)) {
             Some(id) => {
                 // A watch stays with its server while the writes of its client fail over.
