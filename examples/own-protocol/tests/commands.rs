@@ -56,7 +56,12 @@ fn the_commands_that_a_failing_campaign_prints_work_as_they_are_printed() {
         }
     }
     let report = fs::read_to_string(here.join(first_folder(&here)).join("report.txt")).expect("a report");
-    assert!(report.contains(HASTY) && report.lines().all(|line| line.len() < 300), "{report}");
+    assert!(report.lines().all(|line| line.len() < 300), "{report}");
+    // People share the report, so it names the program by a relative path.
+    let command = report.lines().find_map(|line| line.strip_prefix("shrunk ")).expect("a command");
+    let Output { stdout, .. } =
+        Command::new("sh").args(["-c", command]).current_dir(&here).output().expect("it starts");
+    assert!(String::from_utf8_lossy(&stdout).contains("FAILED") && !report.contains(HASTY), "{report}");
 }
 
 /// The folder of the first failing run, as the program names it.

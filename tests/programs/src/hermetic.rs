@@ -220,7 +220,7 @@ fn a_clock_that_is_set_back_reaches_system_time_and_not_instant() {
 #[test]
 fn a_run_begins_at_the_date_of_its_scenario_and_a_tape_keeps_that() {
     let scenario = case("date", |_: Plain| async {
-        Err(format!("it is day {}", UNIX_EPOCH.elapsed().unwrap().as_secs() / 86_400).into())
+        Err(format!("it is day {}", UNIX_EPOCH.elapsed().unwrap().as_secs() / 86_400))
     });
     let plan = scenario.with_date(UNIX_EPOCH + Duration::from_secs(20_000 * 86_400)).plan(1);
     let tape =
