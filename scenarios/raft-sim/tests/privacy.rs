@@ -15,7 +15,8 @@ fn checkout(project: &Project, home: &str) {
     project.run_words(&["cp", "/bin/true", &format!("{home}/tools/helper")], 0);
     let whole = project.folder.join(home).join("kv/deploy/start");
     let file = format!(
-        "nodes = 1\ncommand = \"sh {{dir}}/start '{}'\"\ntimeout = '100ms'\nworkload = {{ protocol = 'redis', port = 1 }}",
+        "nodes = 1\ncommand = \"sh {{dir}}/start '{}'\"\ntimeout = '100ms'\n\
+         workload = {{ protocol = 'redis', port = 1 }}",
         whole.display()
     );
     project.write(&format!("{home}/kv/deploy/kv.toml"), &file);
@@ -63,7 +64,7 @@ fn no_result_names_the_folder_of_the_user() {
     assert!(assert_private(&out) > 20);
     assert_has(
         &fs::read_to_string(out.join("campaign/index.html")).unwrap(),
-        "cd deploy &amp;&amp; …--cluster './kv.toml'",
+        "cd …git rev-parse --show-toplevel…/deploy &amp;&amp; …--cluster './kv.toml'",
     );
 }
 

@@ -20,7 +20,7 @@ use super::notes::notes_on;
 use super::story::Story;
 use crate::analysis::run::AnyWorld;
 use crate::trace::{Contradiction, List, Slice};
-use sim_engine::base::private_paths::{from_project, hide};
+use sim_engine::base::private_paths::{hide, project};
 use sim_engine::base::{NodeId, quoted};
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::checkers;
@@ -180,12 +180,15 @@ fn page_of(
     page_with(&serde_json::to_string(&data).unwrap_or_default())
 }
 
-/// `cd FOLDER && `, which leads from the root of the checkout to the current folder. The commands on a page have paths
-/// that are relative to that. Empty if the two are the same.
+/// `cd FOLDER && `, which leads from anywhere in the checkout to the current folder. The commands on a page have paths
+/// that are relative to that, and the reader of the page is elsewhere. Empty if there is no checkout.
 pub(crate) fn change_of_folder() -> String {
-    let folder = from_project(&std::env::current_dir().unwrap_or_default());
-    let has_way = folder.is_relative() && !folder.as_os_str().is_empty();
-    if has_way { format!("cd {} && ", quoted(&folder.to_string_lossy())) } else { String::new() }
+    let (root, here) = (project(), std::env::current_dir().unwrap_or_default());
+    let tools = [(".git", "git rev-parse --show-toplevel"), (".hg", "hg root"), (".jj", "jj root")];
+    let Some((_, finds_root)) = tools.iter().find(|(name, _)| root.join(name).exists()) else { return String::new() };
+    let below = here.strip_prefix(&root).unwrap_or(&here).to_string_lossy();
+    let below = if below.is_empty() { String::new() } else { format!("/{}", quoted(&below)) };
+    format!("cd \"$({finds_root})\"{below} && ")
 }
 
 /// Puts JSON into the template. `<` only occurs in strings, and would otherwise let a text end the script that it is in.
