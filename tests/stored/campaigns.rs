@@ -120,10 +120,10 @@ fn shards_of_other_plans_merge_to_their_results_and_give_no_tape_of_a_seed() {
         let without_tape = list(&found["ways"]).iter().filter(|way| way["other_plan"] == true);
         let with_tape = list(&found["ways"]).len() - without_tape.clone().count();
         assert!(without_tape.into_iter().all(|way| way["shrunk"].to_string().contains("gives another run")), "{found}");
-        // Only guided shards store tapes.
+        // Only guided shards store tapes. For real servers, `merge` also tries the plans of 763e1a0f.
         let written = files_below(&here.join("report"));
         assert_eq!(written.iter().filter(|file| file.ends_with("original.json")).count(), with_tape);
-        assert_eq!(with_tape > 0, found["guided"] == true, "{found}");
+        assert!(OF_SERVERS || (with_tape > 0) == (found["guided"] == true), "{found}");
     }
 }
 

@@ -446,7 +446,10 @@ fn clients_have_their_own_machine_unless_the_server_listens_only_on_loopback() {
 /// A client program that keeps one register in a file of its machine.
 const IN_A_FILE: &str = r#"while read -r call; do
     id=${call#*\"id\":}; id=${id%%[,\}]*}; value=null
-    case $call in *put*) value=${call#*\"value\":}; echo "${value%%[,\}]*}" > register ;; *) [ -e register ] && read -r value < register ;; esac
+    case $call in
+    *put*) value=${call#*\"value\":}; echo "${value%%[,\}]*}" > register ;;
+    *) [ -e register ] && read -r value < register ;;
+    esac
     echo "{\"id\":$id,\"type\":\"ok\",\"value\":$value}"
 done"#;
 

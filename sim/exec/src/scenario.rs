@@ -6,7 +6,7 @@ use sim::Scenario;
 
 use crate::Server;
 use crate::host::{Limit, Sandbox};
-use crate::server::scenario_of_file;
+use crate::server::scenarios_of_file;
 
 /// The scenario of a cluster file, for [`sim::check`] and for campaigns. Its runs are checked as its workload says, and for liveness.
 ///
@@ -15,7 +15,7 @@ use crate::server::scenario_of_file;
 /// # Errors
 /// One line that says what is wrong in the file, or what this machine must allow.
 pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
-    scenario_of_file(file.as_ref())
+    scenarios_of_file(file.as_ref()).map(|(scenario, _)| scenario)
 }
 
 /// True if this machine can run real servers. If not, it prints why, also where `cargo test` captures the output of tests.
@@ -36,11 +36,15 @@ pub fn add_to(program: sim::command_line::Program) -> sim::command_line::Program
         "unmodified Linux servers, as --cluster FILE describes them",
         |files| {
             let file = files.get(<Server as sim::Subject>::NAME).ok_or("--subject: cluster needs --cluster FILE")?;
-            let scenario = scenario(file)?;
+            let (scenario, earlier) = scenarios_of_file(file)?;
             // One workload with client machines is enough.
             let settings = (0..64).map(|seed| scenario.plan(seed).settings.0).max_by_key(|one| one.workload.machines());
             let note = settings.as_deref().map(note_on).unwrap_or_default();
-            Ok([scenario].into_iter().collect::<sim::command_line::Scenarios<Server>>().with_note(note))
+            Ok([scenario]
+                .into_iter()
+                .collect::<sim::command_line::Scenarios<Server>>()
+                .with_note(note)
+                .with_earlier(earlier))
         },
     );
     program.with_file(protocol, "Test the unmodified Linux servers that this cluster file (TOML) describes")

@@ -88,7 +88,8 @@ impl CProgram {
     pub(crate) fn world(&self, arguments: &str, planned: &str, seed: u64) -> World<Server> {
         let text = format!(
             "{}\ndate = 2027-01-15T08:00:00Z\nnodes = {}\ncommand = './program {arguments}'\ntimeout = '1s'\n\
-             workload = {{ protocol = 'redis', port = 1, machines = 0 }}\nfaults = {{ classes = [], planned = [{planned}] }}\n",
+             workload = {{ protocol = 'redis', port = 1, machines = 0 }}\n\
+             faults = {{ classes = [], planned = [{planned}] }}\n",
             self.keys, self.nodes
         );
         let file = self.folder.join("cluster.toml");

@@ -120,6 +120,17 @@ fn stored_tapes_keep_their_settings_and_their_failures() {
 }
 
 #[test]
+fn the_failures_in_a_shard_of_0_2_0_replay_and_shrink() {
+    let is_meant = |folder: &std::path::PathBuf| folder.ends_with("763e1a0f/shards/servers-failing");
+    let Some(here) = campaigns::copies("shards").into_iter().find(is_meant) else { return };
+    let found = campaigns::document(&here, "merge out --out report --shrink-time 60s");
+    let [way] = campaigns::list(&found["ways"]) else { panic!("{found}") };
+    let folder = way["folder"].as_str().expect("it is shrunk");
+    let replayed = campaigns::document(&here, &format!("replay --tape {folder}/original.json"));
+    assert_eq!(replayed["failure"]["detail"], campaigns::read(&here.join("merged.json"))["ways"][0]["detail"]);
+}
+
+#[test]
 fn the_defaults_of_an_old_model_become_settings() {
     let tape: Value = read(&files::root().join("56930f9f/tapes/short-plan.json")).parse().expect("JSON");
     let converted = |model: u32| {

@@ -104,9 +104,10 @@ pub(super) enum Verb {
     /// count.
     ///
     /// Another version of the program may generate different plans from the same seeds. `merge` then warns. It reports
-    /// the stored counts and failures, but cannot replay or shrink the failures, and writes no tapes. Without tapes, a
-    /// later `--against` cannot confirm a fix. It marks a failure that does not occur again as inconclusive. `merge`
-    /// also applies the coverage goals of its own version, so its result may be inconclusive.
+    /// the stored counts and failures, but cannot replay or shrink the failures, and writes no tapes. Only for real
+    /// servers does it still draw the plans of version 0.2.0. Without tapes, a later `--against` cannot confirm a fix.
+    /// It marks a failure that does not occur again as inconclusive. `merge` also applies the coverage goals of its own
+    /// version, so its result may be inconclusive.
     Merge(MergeArgs),
     /// Run one seed or tape again, and show what happened
     Replay(ReplayArgs),

@@ -417,7 +417,9 @@ impl Program {
         }
         // A tape has its settings. It may only need to be told where its programs are.
         for option in self.files.iter().filter(|option| option.subject.is_some()) {
-            let arg = option.arg().help("Play the tapes with this file, instead of the one that each finds. For a folder, take the file of that name there");
+            let help = "Play the tapes with this file, instead of the one that each finds. For a folder, take the file \
+                of that name there";
+            let arg = option.arg().help(help);
             parser = parser.mut_subcommand("regress", |verb| verb.arg(arg));
             let arg = option.arg().help("Where the file of the shards is now, if it has moved");
             parser = parser.mut_subcommand("merge", |verb| verb.arg(arg));

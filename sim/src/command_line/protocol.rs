@@ -38,6 +38,8 @@ pub struct Scenarios<S: Subject> {
 struct AnyScenarios {
     all: Vec<AnyScenario>,
     note: String,
+    /// See [`Scenarios::with_earlier`].
+    earlier: Option<AnyScenario>,
 }
 
 impl<S: Subject> Scenarios<S> {
@@ -46,6 +48,14 @@ impl<S: Subject> Scenarios<S> {
     #[must_use]
     pub fn with_note(mut self, note: String) -> Self {
         self.any.note = note;
+        self
+    }
+
+    /// Adds the only scenario as an earlier release has drawn it. `merge` repeats the failures of old shards with it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_earlier(mut self, scenario: Scenario<S>) -> Self {
+        self.any.earlier = Some(scenario.erased());
         self
     }
 }
@@ -68,7 +78,7 @@ impl<S: Subject> FromIterator<Scenario<S>> for Scenarios<S> {
         for scenario in scenarios {
             all.push(scenario.erased());
         }
-        Self { any: AnyScenarios { all, note: String::new() }, subject: PhantomData }
+        Self { any: AnyScenarios { all, note: String::new(), earlier: None }, subject: PhantomData }
     }
 }
 
@@ -151,7 +161,7 @@ impl AnyScenarios {
 impl AnyProtocol {
     /// Finds the scenario that the user has named, narrows it, and switches off the checkers of `--without`.
     pub(super) fn find(&self, session: &Session, target: &Target) -> Result<Found, String> {
-        let AnyScenarios { all, note } = (self.scenarios)(&session.files)?;
+        let AnyScenarios { all, note, earlier } = (self.scenarios)(&session.files)?;
         let known = || all.iter().map(|scenario| scenario.name).collect::<Vec<_>>().join(", ");
         let scenario = match &target.scenario {
             None => all.first().cloned().ok_or_else(|| format!("{} has no scenario", self.name()))?,
@@ -167,8 +177,9 @@ impl AnyProtocol {
                 })?
             }
         };
-        let scenario = target.narrowing.apply(scenario)?;
-        Ok(Found { scenario: scenario.without(&target.off(self.subject)?), note })
+        let as_chosen =
+            |scenario| Ok::<_, String>(target.narrowing.apply(scenario)?.without(&target.off(self.subject)?));
+        Ok(Found { scenario: as_chosen(scenario)?, note, earlier: earlier.and_then(|it| as_chosen(it).ok()) })
     }
 
     pub(super) fn name(&self) -> &'static str {
@@ -219,6 +230,8 @@ pub(super) struct Found {
     pub(super) scenario: AnyScenario,
     /// A line about it, or nothing.
     pub(super) note: String,
+    /// See [`Scenarios::with_earlier`].
+    pub(super) earlier: Option<AnyScenario>,
 }
 
 impl<S: Subject> std::fmt::Debug for Protocol<S> {

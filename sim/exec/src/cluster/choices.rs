@@ -42,8 +42,8 @@ fn mentions(text: &str, name: &str) -> bool {
 impl Description {
     /// True if an alternative names a loopback address. Servers may then listen only there, though not in a trial.
     pub(crate) fn may_choose_loopback(&self) -> bool {
-        let all = serde_json::to_string(&self.choices).expect("settings are plain data");
-        ["127.0.0.1", "localhost", "::1"].iter().any(|address| all.contains(address))
+        let mut alternatives = self.choices.values().flatten().map(Alternative::to_string);
+        alternatives.any(|text| ["127.0.0.1", "localhost", "::1"].iter().any(|address| text.contains(address)))
     }
 
     /// `template` with the chosen values. They may have other placeholders, and any number of words.

@@ -28,9 +28,10 @@ pub(super) fn draw_settings(plan: &Plan<Cluster>, choice: &mut Choice) -> Cluste
         }
         cluster.cpus = cluster.cpus.or((choice.below(4) > 0 && !has_pauses).then_some(1));
         // A late timer is a short pause, so the file must allow those.
+        let is_chosen = choice.fixed.classes().is_none_or(|chosen| chosen.contains(&FaultClass::Pause));
         let may_pause = cluster.fault_classes().contains(&FaultClass::Pause)
             && !cluster.opts_out_of(FaultClass::Pause, choice)
-            && choice.fixed.classes().is_none_or(|chosen| chosen.contains(&FaultClass::Pause));
+            && (is_chosen || cluster.draws_early_plans);
         cluster.timer_slack = (choice.below(4) > 0 && may_pause).then_some(Span(cluster.timeout.0 / 50));
     })
 }
@@ -55,7 +56,8 @@ fn draw_workload(cluster: &Description, choice: &mut Choice) -> Cluster {
     }
     let read_percent = *choice.pick(&[20, 50, 80, 80]);
     workload.read_percent = workload.read_percent.or(workload.calls().is_none().then_some(read_percent));
-    for (operation, one_in) in [(Operation::Cas, 4), (Operation::Delete, 2)] {
+    let without_cas_one_in = if cluster.draws_early_plans { 2 } else { 4 };
+    for (operation, one_in) in [(Operation::Cas, without_cas_one_in), (Operation::Delete, 2)] {
         if workload.calls().is_none() && workload.operations().contains(&operation) && choice.below(one_in) == 0 {
             workload.switch_off(operation);
         }

@@ -7,6 +7,7 @@ use sim::__private::{LostDisks, ShortPlans, add_faults_around_facts, draw_recipe
 use sim::choices::Choices;
 use sim::faults::{Effect, Fault, Moment, Step, WriteError};
 use sim::plan::{Clients, DiskPlan, Network, Plan, Recipe, RecoveryPhase};
+use sim::subject::servers::ClientModel;
 use sim::subject::{HostSet, MAX_NODES};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 
@@ -290,7 +291,7 @@ impl Description {
     /// True if the file or the command line opts out of `class`. A class that `classes` only does not list is not
     /// meant.
     pub(super) fn opts_out_of(&self, class: FaultClass, choice: &Choice) -> bool {
-        self.faults.without.contains(&class) || choice.fixed.removes(class)
+        !self.draws_early_plans && (self.faults.without.contains(&class) || choice.fixed.removes(class))
     }
 
     /// Those of the [`fault_classes`](Self::fault_classes) that the plans of a campaign must have.
@@ -343,7 +344,7 @@ impl Cluster {
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
         let (mut classes, clients) =
             (self.0.fault_classes(), u64::from(workload.clients()) * u64::from(workload.has_clients()));
-        classes.retain(|class| !choice.fixed.removes(*class));
+        classes.retain(|class| !self.0.opts_out_of(*class, choice));
         let short_plans = ShortPlans::of(&classes, self.0.nodes, choice.fixed);
         let lost_disks = LostDisks::of(&classes, self.0.nodes, choice.fixed);
         let recipe = draw_recipe(&settings.0.recipes(short_plans.is_some(), lost_disks.is_some()), own);
@@ -373,6 +374,9 @@ impl Cluster {
         let timeouts_ns = (timeout_ns / 2, *timeout_ns);
         let mut plan = nemesis.draw(choice, machines, settings, timeouts_ns);
         plan.recipe = Some(recipe);
+        if self.0.draws_early_plans {
+            plan.client_model = ClientModel::Early;
+        }
         match (recipe, short_plans, lost_disks) {
             (Recipe::ShortPlans, Some(plans), _) => plans.add_to(&mut plan, *timeout_ns, choice),
             (Recipe::LostDisk, _, Some(losses)) => losses.add_to(&mut plan, *timeout_ns, choice),

@@ -197,6 +197,9 @@ pub(crate) struct Description {
     /// True for a tape that has all folders of its maker's `PATH`.
     #[serde(skip)]
     has_whole_path: bool,
+    /// See [`Cluster::for_early_shards`].
+    #[serde(skip)]
+    draws_early_plans: bool,
     /// All that a seed can choose from the whole file, in words.
     #[serde(skip)]
     alternatives: Vec<String>,

@@ -36,10 +36,24 @@ fn convert(cluster: &mut Description) {
         cluster.excuse_aborts.get_or_insert(true);
     }
     if cluster.model < 8 {
-        cluster.date.get_or_insert(Date::USUAL);
-        cluster.workload.machines.get_or_insert(0);
+        restore_defaults_of_model_7(cluster);
     }
     cluster.has_whole_path = cluster.model < 8;
     cluster.has_outdated_machines = cluster.model < FIRST_WITH_CURRENT_MACHINES;
     cluster.model = cluster.model.max(MODEL);
+}
+
+fn restore_defaults_of_model_7(cluster: &mut Description) {
+    cluster.date.get_or_insert(Date::USUAL);
+    cluster.workload.machines.get_or_insert(0);
+}
+
+impl Cluster {
+    /// These settings of a file, with which a seed gives the plan that it gave in model 7. A shard stores only seeds.
+    pub(crate) fn for_early_shards(&self) -> Self {
+        self.changed(|cluster| {
+            restore_defaults_of_model_7(cluster);
+            cluster.draws_early_plans = true;
+        })
+    }
 }

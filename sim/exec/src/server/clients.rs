@@ -1,15 +1,14 @@
 //! The requests that a machine carries to servers: those of the simulator's clients, and its own probes.
 
-use std::collections::BTreeMap;
-
 use sim::subject::RequestId;
-use sim::subject::servers::{ClientModel, client_model};
 use sim::workload::{self, Action, Call, Event};
-use sim::{Choice, NodeId, Outputs, Response};
+use sim::{Choice, Outputs, Response};
 
 use super::host::Stop;
 use super::milestones::{self, Fact};
-use super::{Feature, Server, coverage, trial};
+use super::routing::{Ending, Routing};
+use super::trial::Reach;
+use super::{Feature, Server, coverage};
 use crate::cluster::{Machine, Protocol, ServedBy};
 use crate::kernel::{Id, Kernel, Limit};
 use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Reply, Request, races};
@@ -18,8 +17,6 @@ use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Re
 const PATIENCE_IN_TIMEOUTS: u64 = 8;
 /// After the faults, each server must answer a read of each key, up to this number.
 const MAX_PROBED_KEYS: u16 = 32;
-/// With `served_by = "leader"`, one in so many reads of a client machine goes to any server.
-const LEAVES_ONE_IN: u64 = 3;
 
 /// Reads that find out whether the server of this machine works. They are in no history.
 pub(super) struct Probe {
@@ -48,22 +45,13 @@ pub(super) struct Clients {
     has_reconnected: bool,
     /// Why a request has last failed.
     pub(super) last_error: String,
-    /// On a client machine, the servers that some clients ask next. The others ask any.
-    next_servers: BTreeMap<u16, NodeId>,
-    /// On a client machine, the server that has last carried out a write, and a read, unless it has failed one since.
-    serving: [Option<NodeId>; 2],
-    /// The servers whose last read after the faults has failed. Their own probes decide whether they must serve.
-    unreadable: Vec<NodeId>,
-    /// For each client of a workload with sessions: the index of its server, and its last request if that has not succeeded. After such
-    /// a request, the client turns to the next server.
-    sessions: BTreeMap<u16, (usize, Option<u32>)>,
-    choice: Choice,
+    routing: Routing,
+    pub(super) reach: Reach,
 }
 
 impl Clients {
     pub(super) fn new(maelstrom: Maelstrom, choice: Choice) -> Self {
-        let (connections, programs, ended, last_error, next_servers, serving, unreadable, sessions) =
-            Default::default();
+        let (connections, programs, ended, last_error, reach) = Default::default();
         Self {
             connections,
             maelstrom,
@@ -73,11 +61,8 @@ impl Clients {
             is_healed: false,
             has_reconnected: false,
             last_error,
-            next_servers,
-            serving,
-            unreadable,
-            sessions,
-            choice,
+            routing: Routing::new(choice),
+            reach,
         }
     }
 
@@ -113,7 +98,7 @@ impl Clients {
         let (cluster, now_ns) = (machine.cluster, kernel.now_ns());
         // A crashed server resets each old connection at its next use. That is no failure of the recovered cluster.
         if cluster.is_client(machine.node)
-            && self.may_avoid(machine)
+            && Routing::avoids_failures(cluster, self.is_healed)
             && !std::mem::replace(&mut self.has_reconnected, true)
         {
             self.connections.close_idle(&mut kernel.network);
@@ -123,18 +108,7 @@ impl Clients {
                 // A watch stays with its server while the writes of its client fail over.
                 let call = asked.call().filter(|_| !self.is_healed);
                 let watched = call.and_then(|call| self.programs.watched_server(call));
-                // Some reads leave the leader, since another server may answer them with an old value.
-                let may_leave = asked.is_read() && !self.is_healed && cluster.workload.served_by == ServedBy::Leader;
-                if may_leave && client_model() != ClientModel::Early && self.choice.below(LEAVES_ONE_IN) == 0 {
-                    self.next_servers.remove(&id.client);
-                }
-                let serving = self.serving[usize::from(asked.is_read())].filter(|_| self.stays(machine, &asked));
-                let server = watched.or(serving).unwrap_or_else(|| self.choose_server(machine, id));
-                let is_avoided = asked.is_read()
-                    && self.unreadable.contains(&server)
-                    && self.may_avoid(machine)
-                    && !asked.call().is_some_and(|call| call.is_final);
-                let server = self.serving[1].filter(|_| is_avoided).unwrap_or(server);
+                let server = watched.unwrap_or_else(|| self.routing.choose(cluster, (id, &asked), self.is_healed));
                 log::info!(target: "client", "asks {}", cluster.name(server));
                 sim::subject::servers::note_asked(server);
                 server
@@ -224,18 +198,12 @@ impl Clients {
                 matches!(&result, Ok(Answer::Reply(workload::Reply::Events(events))) if events.iter().all(is_progress));
             let is_final = request.asked.call().is_some_and(|call| call.is_final);
             let moves_on = is_final && !is_waiting && workload.served_by != ServedBy::Leader;
-            if self.is_healed && request.asked.is_read() {
-                self.unreadable.retain(|server| *server != request.server);
-                self.unreadable.extend(result.is_err().then_some(request.server));
-            }
-            let serving = &mut self.serving[usize::from(request.asked.is_read())];
-            *serving = if result.is_ok() { Some(request.server) } else { serving.filter(|it| *it != request.server) };
-            if result.is_err() || !self.stays(machine, &request.asked) {
-                self.choose_next_server(machine, (id, request.server), result.is_ok() && !moves_on);
-            }
+            let ending = if result.is_err() { Ending::Failed } else { Ending::Served { moves_on } };
+            self.routing.note_end(machine.cluster, (id, &request), ending, self.is_healed);
             match result {
                 Ok(answer) => {
-                    trial::note_success(request.server, request.asked.is_read());
+                    self.reach.servers = self.reach.servers.with(request.server);
+                    self.reach.has_read |= request.asked.is_read();
                     let has_written = has_written(&request.asked, &answer);
                     milestones::note(Fact::Served { id, server: request.server, has_written }, machine);
                     if has_written && !self.is_healed {
@@ -254,44 +222,6 @@ impl Clients {
             }
         }
         Ok(())
-    }
-
-    /// True if such a request goes to the server that has last carried out its kind. After the faults, one server is
-    /// enough for writes, as it is for clients beside the servers. With `served_by = "leader"`, that holds for reads too.
-    fn stays(&self, machine: Machine<'_>, asked: &Asked) -> bool {
-        self.may_avoid(machine) && (!asked.is_read() || machine.cluster.workload.served_by == ServedBy::Leader)
-    }
-
-    /// True if a request may keep away from a server that has failed its kind.
-    fn may_avoid(&self, machine: Machine<'_>) -> bool {
-        self.is_healed
-            && !machine.cluster.workload.calls().is_some_and(|calls| calls.has_sessions())
-            && client_model() != ClientModel::Early
-    }
-
-    /// The server that a client on this machine asks.
-    fn choose_server(&mut self, machine: Machine<'_>, RequestId { client, number }: RequestId) -> NodeId {
-        let asked = machine.cluster.asked();
-        if !machine.cluster.workload.calls().is_some_and(|calls| calls.has_sessions()) {
-            return self.next_servers.remove(&client).unwrap_or_else(|| *self.choice.pick(&asked));
-        }
-        let (place, open) =
-            self.sessions.entry(client).or_insert_with(|| (self.choice.below(asked.len() as u64) as usize, None));
-        *place += usize::from(open.replace(number).is_some());
-        asked[*place % asked.len()]
-    }
-
-    /// After a failure, a client asks the next server, so that it soon finds one that works. It stays with a leader, and in its session.
-    fn choose_next_server(&mut self, machine: Machine<'_>, (id, server): (RequestId, NodeId), is_done: bool) {
-        if let Some((_, open)) = self.sessions.get_mut(&id.client) {
-            open.take_if(|number| *number == id.number && is_done);
-            return;
-        }
-        let asked = machine.cluster.asked();
-        let place = asked.iter().position(|other| *other == server).unwrap_or(0) + usize::from(!is_done);
-        if !is_done || machine.cluster.workload.served_by == ServedBy::Leader {
-            self.next_servers.insert(id.client, asked[place % asked.len()]);
-        }
     }
 
     fn end_probe(&mut self, machine: Machine<'_>, (has_served, has_replied): (bool, bool), now_ns: u64) {

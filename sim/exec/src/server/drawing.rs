@@ -14,13 +14,14 @@ use crate::host::{Limit, Sandbox};
 /// The plan of a tape is fitted to so many plans of its file.
 const PLANS: u64 = 512;
 
-/// See [`crate::scenario`].
-pub(crate) fn scenario_of_file(file: &Path) -> Result<Scenario<Server>, String> {
+/// The [scenario](crate::scenario) of a cluster file, and the one that version 0.2.0 has made of it.
+pub(crate) fn scenarios_of_file(file: &Path) -> Result<(Scenario<Server>, Scenario<Server>), String> {
     let at = |problem| format!("{}: {problem}", file.display());
     let mut suite = Suite::read(file, None).map_err(at)?;
     Sandbox::new(0).map_err(|Limit(problem)| problem)?;
+    let earlier = Suite(suite.0.iter().map(Cluster::for_early_shards).collect());
     trial::settle(&mut suite)?;
-    scenario_of(suite).map_err(at)
+    Ok((scenario_of(suite).map_err(at)?, scenario_of(earlier).map_err(at)?))
 }
 
 /// See [`sim::subject::Machine::with_tapes`].

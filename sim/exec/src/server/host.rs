@@ -526,7 +526,7 @@ impl Host {
             }
             Notice::DataName { .. } => {}
             Notice::Contact { job } if self.clients.programs.has(job) => sometimes_named(true, CONTACT),
-            Notice::WriteOfClient { job } if self.clients.programs.has(job) => super::trial::note_write_to_disk(),
+            Notice::WriteOfClient { job } if self.clients.programs.has(job) => self.clients.reach.uses_disk = true,
             Notice::Contact { .. } | Notice::WriteOfClient { .. } => {}
             Notice::Refused { job, what } => {
                 role_of(job).inspect(|role| self.drive.0.borrow_mut().note_refusal(role, &what));

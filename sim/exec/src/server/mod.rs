@@ -4,7 +4,7 @@
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `boot.rs`, `drive.rs` |
 //! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `tasks.rs` (what those three start), `output.rs`, `last_errors.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `aborts.rs`, `assertions.rs`, `raft_lines.rs` |
-//! | Requests | `clients.rs` |
+//! | Requests | `clients.rs`, `routing.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
 //! | From a cluster file to plans | `drawing.rs`, `trial.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
@@ -30,6 +30,7 @@ mod output;
 mod profile;
 mod raft_lines;
 mod reports;
+mod routing;
 mod service;
 mod set_up;
 mod storms;
@@ -51,7 +52,7 @@ use sim::workload::Workload;
 use sim::{Choice, Input, NodeId, Options, Outputs, Setup, Subject};
 
 use self::boot::Boot;
-pub(crate) use self::drawing::scenario_of_file;
+pub(crate) use self::drawing::scenarios_of_file;
 use self::drive::Drive;
 use self::host::{Host, Phase, Place, Stop};
 use crate::cluster::{Cluster, FileSystemKind};

@@ -2,10 +2,10 @@
 //!
 //! A trial is a short run without faults. Like the set-up, it depends only on the settings and the real files.
 
-use std::cell::Cell;
 use std::thread;
 
 use sim::run::World;
+use sim::subject::HostSet;
 use sim::{NodeId, Plan};
 
 use super::Server;
@@ -97,34 +97,29 @@ fn client_machines(cluster: &Cluster, possible: &[u8], date: Date) -> Option<u8>
         remote = trial(plan(own, true));
     }
     let is_no_worse = !remote.reach.uses_disk
-        && remote.reach.servers.count_ones() >= local.reach.servers.count_ones()
+        && remote.reach.servers.len() >= local.reach.servers.len()
         && remote.reach.has_read >= local.reach.has_read;
     if remote.works() && is_no_worse { Some(own) } else { local.works().then_some(beside) }
 }
 
-/// What the clients of a run have done.
+/// What clients have done.
 #[derive(Clone, Copy, Default)]
-struct Reach {
-    /// A bit for each server that has carried out a request.
-    servers: u64,
-    has_read: bool,
+pub(super) struct Reach {
+    /// The servers that have carried out a request.
+    pub(super) servers: HostSet,
+    pub(super) has_read: bool,
     /// True if a client program has written to the disk of a client machine. It may take that for the server's.
-    uses_disk: bool,
+    pub(super) uses_disk: bool,
 }
 
-// The machines of a run share a thread.
-thread_local! {
-    static REACH: Cell<Reach> = Cell::default();
-}
-
-/// Called when `server` has carried out the request of a client.
-pub(super) fn note_success(server: NodeId, is_read: bool) {
-    let Reach { servers, has_read, uses_disk } = REACH.get();
-    REACH.set(Reach { servers: servers | 1 << server.0, has_read: has_read || is_read, uses_disk });
-}
-
-pub(super) fn note_write_to_disk() {
-    REACH.set(Reach { uses_disk: true, ..REACH.get() });
+impl Reach {
+    fn with(self, other: Self) -> Self {
+        Self {
+            servers: self.servers.union(other.servers),
+            has_read: self.has_read || other.has_read,
+            uses_disk: self.uses_disk || other.uses_disk,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -140,24 +135,28 @@ struct Trial {
 impl Trial {
     /// True if the clients can use the servers. A failure after an answer is left to the campaign.
     fn works(&self) -> bool {
-        if self.has_failed { self.reach.servers != 0 } else { self.first_write_ns.is_some() }
+        if self.has_failed { !self.reach.servers.is_empty() } else { self.first_write_ns.is_some() }
     }
 }
 
 fn trial(plan: Plan<Cluster>) -> Trial {
     let cluster = &plan.settings.0;
-    let (asked, rest_ns) = (cluster.asked().len() as u32, TIMEOUTS_AFTER_WRITE * cluster.timeout.0);
+    let (asked, rest_ns) = (cluster.asked().len(), TIMEOUTS_AFTER_WRITE * cluster.timeout.0);
     let has_clients = cluster.workload.has_clients();
     let mut trial = Trial { first_write_ns: (!has_clients).then_some(u64::MAX), ..Trial::default() };
     let mut world = World::<Server>::new(plan, SEED).expect("the plan is valid for any checked settings");
-    REACH.take();
     loop {
-        let goes_on = (0..EVENTS_BETWEEN_LOOKS).all(|_| world.step());
+        let goes_on = (0..EVENTS_BETWEEN_LOOKS).all(|_| {
+            let goes_on = world.step();
+            let hosts = NodeId::all(world.plan().nodes).filter_map(|node| world.node(node)?.host.as_ref());
+            trial.reach = hosts.fold(trial.reach, |reach, host| reach.with(host.clients.reach));
+            goes_on
+        });
         let [_, _, (_, writes)] = world.history().request_counts();
         trial.first_write_ns = trial.first_write_ns.or((writes > 0).then(|| world.now_ns()));
-        (trial.reach, trial.has_failed) = (REACH.get(), world.failure().is_some());
+        trial.has_failed = world.failure().is_some();
         let Reach { servers, has_read, uses_disk } = trial.reach;
-        trial.is_complete = writes > 0 && has_read && servers.count_ones() == asked && !uses_disk;
+        trial.is_complete = writes > 0 && has_read && servers.len() as usize == asked && !uses_disk;
         let has_waited = trial.first_write_ns.is_some_and(|at_ns| world.now_ns() > at_ns.saturating_add(rest_ns));
         if !goes_on || trial.is_complete || has_waited {
             return trial;

@@ -13,10 +13,10 @@ use super::checkpoint::{Identity, PROGRESS, Progress, hash_of_program};
 use super::plan_hashes::PlanHashes;
 use super::report::{Missing, Reporter, Sample};
 use super::shard_number::Shard;
-use super::tally::Tally;
+use super::tally::{Group, Tally};
 use super::triage::Triage;
 use crate::analysis::report::conclusion::{Cause, Gap};
-use crate::analysis::run::changed_files;
+use crate::analysis::run::{AnyScenario, changed_files};
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::files::at;
@@ -31,8 +31,8 @@ use sim_engine::base::sort_by_key;
 const MAX_LEVELS: u32 = 3;
 
 const OTHER_PLANS: &str = "the shards ran other plans than this program draws, so this report has only their stored \
-    results. This program cannot replay or shrink their seeds. For that, and to run a missing shard, use the program \
-    and the files of the shards";
+    results. This program cannot replay or shrink their seeds, but only failures that have a tape. For the others, and \
+    to run a missing shard, use the program and the files of the shards";
 
 /// The shards of one campaign.
 pub(in crate::command_line) struct Shards {
@@ -108,6 +108,7 @@ impl Shards {
     pub(in crate::command_line) fn merge(self, session: &Session, args: &MergeArgs, found: Found) -> Outcome {
         let Identity { engine, ref seeds, is_guided, shard, .. } = self.identity;
         let chosen = (&self.target(), &EngineArgs::of(engine));
+        let earlier_scenario = found.earlier.clone().map(|scenario| scenario.under(engine));
         let mut reporter = Reporter::new(session, &args.report, chosen, found, seeds.clone(), Sample::Whole(None))?;
         reporter.is_guided = is_guided;
         reporter.has_other_plans = !self.identity.has_plans(PlanHashes::of(&reporter.scenario));
@@ -152,6 +153,9 @@ impl Shards {
                 reporter.missing.push(Missing { shard: index, seeds: left });
             }
         }
+        if let Some(scenario) = earlier_scenario.filter(|_| reporter.has_other_plans) {
+            tally.groups_mut().for_each(|group| add_tape(group, &scenario));
+        }
         reporter.left_out = (!reporter.missing.is_empty()).then(|| gap_of(&reporter.missing));
         reporter.conclude(&tally, earlier, Vec::new())
     }
@@ -177,6 +181,15 @@ impl Shards {
             let tally = Progress::read(folder).and_then(|progress| progress.into_tally(folder, features));
             tally.inspect_err(|problem| leave_out_damaged(problem)).ok()
         })
+    }
+}
+
+/// Gives `group` the tape of its seed in `scenario`, if that run ends as the stored one has.
+fn add_tape(group: &mut Group, scenario: &AnyScenario) {
+    let (tape, stored) = (scenario.failing_tape(group.seed, &group.failure.signature), &group.failure);
+    let failure = tape.run_once().ok().and_then(|report| report.failure);
+    if failure.is_some_and(|failure| failure.event == stored.event && failure.has_signature(&stored.signature)) {
+        group.tape.get_or_insert_with(|| tape.to_json());
     }
 }
 

@@ -101,7 +101,7 @@ impl<'a> Reporter<'a> {
         session: &'a Session,
         args: &'a ReportArgs,
         (target, engine): (&Target, &EngineArgs),
-        Found { scenario, note }: Found,
+        Found { scenario, note, .. }: Found,
         seeds: Range<u64>,
         sample: Sample,
     ) -> Result<Self, String> {
@@ -260,7 +260,8 @@ impl<'a> Reporter<'a> {
     }
 
     fn place_of(&self, group: &Group) -> Place {
-        let changed = group.tape.as_ref().map(|tape| format!("-guided-{:08x}", Fingerprint::of(tape) as u32));
+        let kind = if self.is_guided { "guided" } else { "earlier" };
+        let changed = group.tape.as_ref().map(|tape| format!("-{kind}-{:08x}", Fingerprint::of(tape) as u32));
         let usual = self.usual_folder(group.seed, &changed.unwrap_or_default());
         Claim::of_failure(&self.scenario, &group.failure).folder(&usual)
     }

@@ -92,7 +92,7 @@ pub(super) struct Group {
     pub(super) runs: u64,
     pub(super) seed: u64,
     pub(super) failure: Failure,
-    /// The text of the example's tape, if it [is changed](FailingRun::is_changed).
+    /// The text of the example's tape, if its seed alone does not repeat it.
     pub(super) tape: Option<String>,
 }
 
@@ -134,6 +134,10 @@ impl Tally {
 
     pub(super) fn group(&self, signature: &str) -> Option<&Group> {
         self.groups.get(signature)
+    }
+
+    pub(super) fn groups_mut(&mut self) -> impl Iterator<Item = &mut Group> {
+        self.groups.values_mut()
     }
 
     /// Notes that all runs of the next seed were added.

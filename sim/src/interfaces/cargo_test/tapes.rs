@@ -14,8 +14,8 @@ use sim_engine::base::{Environment, wrapped};
 use sim_engine::model::findings::Failure;
 use sim_engine::simulator::subject::{Subject, SubjectInfo};
 
-const WITHOUT_COUNTS: &str = " Shrink the run again on the code with the bug, or call `regress --record` there. To demand \
-    only that the tape's own run passes, set its \"expects\" to \"clean\".";
+const WITHOUT_COUNTS: &str = " Shrink the run again on the code with the bug, or call `regress --record` there. To \
+    demand only that the tape's own run passes, set its \"expects\" to \"clean\".";
 
 /// Plays a tape in a test, and fails the test if the run fails. `json` is the content of the tape's file.
 ///
