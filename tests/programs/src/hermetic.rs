@@ -219,7 +219,9 @@ fn a_clock_that_is_set_back_reaches_system_time_and_not_instant() {
 
 #[test]
 fn a_run_begins_at_the_date_of_its_scenario_and_a_tape_keeps_that() {
-    let scenario = case("date", |_: Plain| async {
+    let scenario = case("date", |node: Plain| async move {
+        // A tape is refused if no node starts with its settings.
+        node.sleep(MS).await;
         Err(format!("it is day {}", UNIX_EPOCH.elapsed().unwrap().as_secs() / 86_400))
     });
     let plan = scenario.with_date(UNIX_EPOCH + Duration::from_secs(20_000 * 86_400)).plan(1);

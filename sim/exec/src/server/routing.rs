@@ -161,6 +161,7 @@ mod tests {
             [0, 1, 2].map(|server| asked.iter().filter(|it| **it == NodeId(server)).count())
         };
         assert!(counts(false).iter().all(|count| *count > 5), "{:?}", counts(false));
-        assert!(matches!(counts(true), [6.., 1, 6..]), "{:?}", counts(true));
+        let [first, failing, third] = counts(true);
+        assert!(first > 5 && failing == 1 && third > 5, "{:?}", counts(true));
     }
 }
