@@ -44,7 +44,7 @@ pub fn add_to(program: sim::command_line::Program) -> sim::command_line::Program
                 .into_iter()
                 .collect::<sim::command_line::Scenarios<Server>>()
                 .with_note(note)
-                .with_earlier(earlier))
+                .with_earlier(&earlier))
         },
     );
     program.with_file(protocol, "Test the unmodified Linux servers that this cluster file (TOML) describes")

@@ -54,7 +54,7 @@ impl<S: Subject> Scenarios<S> {
     /// Adds the only scenario as an earlier release has drawn it. `merge` repeats the failures of old shards with it.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_earlier(mut self, scenario: Scenario<S>) -> Self {
+    pub fn with_earlier(mut self, scenario: &Scenario<S>) -> Self {
         self.any.earlier = Some(scenario.erased());
         self
     }
@@ -98,6 +98,8 @@ pub(super) struct AnyProtocol {
     searched: (&'static SubjectInfo, &'static dyn SearchedSubject),
     /// Returns the settings of `explore`. Without this, they come from a scenario.
     explored_settings: Option<Box<dyn Fn(bool) -> AnySettings>>,
+    /// `explore` refuses it.
+    shares_state: bool,
 }
 
 type DrawFrom = dyn Fn(&Files) -> Result<AnyScenarios, String>;
@@ -131,6 +133,7 @@ impl<S: Subject + 'static> Protocol<S> {
             scenarios: Box::new(move |files| Ok(scenarios(files)?.any)),
             searched: searched::<Replayed<S>>(),
             explored_settings: None,
+            shares_state: false,
         };
         Self { any, subject: PhantomData }
     }
@@ -145,6 +148,14 @@ impl<S: Subject + 'static> Protocol<S> {
     pub fn explored_as<E: Explorable + 'static>(mut self, settings: fn(bool) -> E::Settings) -> Self {
         self.any.searched = searched::<E>();
         self.any.explored_settings = Some(Box::new(move |pre_vote| AnySettings::of::<E>(settings(pre_vote))));
+        self
+    }
+
+    /// Its nodes share state outside their messages, so `explore` cannot copy them one by one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_shared_state(mut self) -> Self {
+        self.any.shares_state = true;
         self
     }
 }
@@ -205,6 +216,9 @@ impl AnyProtocol {
         let (name, (info, searched)) = (self.name(), self.searched);
         if self.subject.platform.has_kernel {
             return Err("--subject: `explore` does not apply to real servers; use `fuzz`".to_owned());
+        }
+        if self.shares_state {
+            return Err(format!("--subject: `explore` does not apply to {name}, whose nodes share state; use `fuzz`"));
         }
         match (&self.explored_settings, &args.scenario) {
             (Some(_), Some(scenario)) => {

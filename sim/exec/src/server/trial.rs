@@ -156,7 +156,7 @@ fn trial(plan: Plan<Cluster>) -> Trial {
         trial.first_write_ns = trial.first_write_ns.or((writes > 0).then(|| world.now_ns()));
         trial.has_failed = world.failure().is_some();
         let Reach { servers, has_read, uses_disk } = trial.reach;
-        trial.is_complete = writes > 0 && has_read && servers.len() as usize == asked && !uses_disk;
+        trial.is_complete = writes > 0 && has_read && servers.len() == asked && !uses_disk;
         let has_waited = trial.first_write_ns.is_some_and(|at_ns| world.now_ns() > at_ns.saturating_add(rest_ns));
         if !goes_on || trial.is_complete || has_waited {
             return trial;
