@@ -151,7 +151,7 @@ fn an_endless_campaign_that_has_no_seed_left_for_a_new_build_is_incomplete() {
 #[test]
 fn an_endless_campaign_keeps_one_example_of_a_failure_over_all_builds() {
     let here = folder("replaced");
-    let line = "raft-sim fuzz --subject kvstore-go --forever --out a --shrink-time 1s --time 0s --json";
+    let line = "raft-sim fuzz --subject kvstore-go --forever --out a --time 0s --json";
     for _ in 0..20 {
         let found: Value = serde_json::from_slice(&shell(&here, line).stdout).unwrap();
         let ways = found["ways"].as_array().unwrap();

@@ -108,7 +108,9 @@ fn a_second_ctrl_c_ends_shrinking_and_still_prints_the_failures() {
 fn campaigns_of_other_protocols_and_scenarios_share_a_folder_without_harm() {
     let here = folder("shared");
     for scenario in ["swarm", "elections", "swarm --without election_safety"] {
-        let output = shell(&here, &format!("raft-sim {FAILING} --scenario {scenario} --out all"));
+        // Without a limit on the time, since only a shrunk run has a page.
+        let fuzz = "raft-sim fuzz --subject kvstore-go --count 2";
+        let output = shell(&here, &format!("{fuzz} --scenario {scenario} --out all"));
         assert_eq!(output.status.code(), Some(1), "{}", words(&output.stderr));
     }
     let output = shell(&here, "raft-sim fuzz --subject raft-core --count 10 --out all");
