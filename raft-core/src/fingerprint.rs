@@ -19,6 +19,8 @@ impl<P: Hash, R> Raft<P, R> {
             now,
             election_timeout: _,
             is_stopped,
+            // Like the configuration, the driver sets it.
+            abstains: _,
             term,
             voted_for,
             log,

@@ -124,6 +124,7 @@
 
 extern crate alloc;
 
+mod abstaining;
 mod append;
 mod command;
 mod commit;

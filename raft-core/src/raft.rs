@@ -39,6 +39,8 @@ pub struct Raft<P, R = ChaCha8Rng> {
     /// Drawn anew for each campaign.
     pub(crate) election_timeout: Span,
     pub(crate) is_stopped: bool,
+    /// See `abstaining.rs`.
+    pub(crate) abstains: bool,
 
     pub(crate) term: Term,
     pub(crate) voted_for: Option<NodeId>,
@@ -176,6 +178,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
             now,
             election_timeout,
             is_stopped: false,
+            abstains: false,
             term: term_and_vote.term,
             voted_for: term_and_vote.voted_for,
             commit_index: applied,

@@ -264,6 +264,13 @@ impl LoneNode {
         self.try_step(input).expect("the input is a proper one")
     }
 
+    /// The driver forbids it to lead, or allows that again.
+    pub(crate) fn abstain(&mut self, abstains: bool) -> Effects {
+        let mut effects = Vec::new();
+        self.raft.abstain(self.now, abstains, &mut effects);
+        self.begin_writes(effects)
+    }
+
     /// A message arrives.
     pub(crate) fn receive(&mut self, from: u64, message: Message<Command>) -> Effects {
         self.step(Input::Receive { from: NodeId(from), message })
