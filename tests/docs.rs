@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use scenarios::catalogue;
+use scenarios::subjects::kvstore_operators::OperatedServer;
 use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::{FaultClass, Subject};
@@ -134,7 +135,7 @@ fn the_failure_in_the_readme_is_that_of_the_tutorial() {
 
 #[test]
 fn every_promise_is_held_by_checkers_and_tests_that_exist() {
-    let checkers = [sim::checkers::ALL, RaftCore::CHECKERS, KvstoreServer::CHECKERS].concat();
+    let checkers = [sim::checkers::ALL, RaftCore::CHECKERS, KvstoreServer::CHECKERS, OperatedServer::CHECKERS].concat();
     let exists = |holder: &str| match holder.split_once(' ') {
         Some(("checker", name)) => checkers.iter().any(|about| about.name == name),
         Some(("test", test)) => {

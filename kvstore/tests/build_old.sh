@@ -3,13 +3,13 @@
 #
 #   KVSTORE_OLD=$(kvstore/tests/build_old.sh) cargo test -p kvstore --test processes upgrade
 #
-#   kvstore/tests/build_old.sh [COMMIT]     56930f9f by default
+#   kvstore/tests/build_old.sh [COMMIT]     763e1a0f by default
 #
 # The program goes to target/old, and is not built again while it is there. The repository needs the commit: a shallow clone may lack it.
 set -euo pipefail
 case ${1:-} in -h | --help) sed -n '2,/^set/s/^# \?//p' "$0"; exit ;; esac
 cd "$(dirname "$0")/../.."
-commit=$(git rev-parse --verify --short=12 "${1:-56930f9f}^{commit}")
+commit=$(git rev-parse --verify --short=12 "${1:-763e1a0f}^{commit}")
 mkdir -p "${CARGO_TARGET_DIR:-target}/old"
 old=$(cd "${CARGO_TARGET_DIR:-target}/old" && pwd)
 program=$old/kvstore-$commit

@@ -74,6 +74,7 @@ fn wrong_usage_is_one_line_and_exit_2() {
         ("fuzz --scenario none", "swarm"),
         ("fuzz --subject none", "raft-core"),
         ("fuzz --subject kvstore-go --scenario snapshots", "takes no part"),
+        ("explore --subject kvstore-operators", "whose nodes share state"),
         ("explore --scenario elections", "settings of its own"),
         ("replay", "<SEED|TAPE>"),
         ("replay 0xzz", "0xzz"),

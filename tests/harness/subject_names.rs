@@ -14,6 +14,7 @@ fn each_subject_is_named_as_another_crate_must_name_it() {
     let named = named![
         scenarios::subjects::raft_core_subject::RaftCore,
         scenarios::subjects::kvstore_subject::KvstoreServer,
+        scenarios::subjects::kvstore_operators::OperatedServer,
         scenarios::subjects::kvstore_go::KvstoreGo,
         scenarios::subjects::tikv_raft::TikvRaft
     ];

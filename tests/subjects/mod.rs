@@ -3,4 +3,5 @@
 mod in_step;
 mod kvstore;
 mod kvstore_go;
+mod kvstore_operators;
 mod tikv_raft;

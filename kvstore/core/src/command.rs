@@ -183,7 +183,7 @@ impl Command {
     pub fn digest(bytes: &[u8]) -> u64 {
         let mut reader = Reader::new(bytes);
         match (reader.integer(), reader.integer(), reader.integer()) {
-            (Ok(cluster_name::VERSION | correction::VERSION | level::VERSION), ..) => 0,
+            (Ok(cluster_name::VERSION | correction::VERSION | level::VERSION | level::LINEAGE_VERSION), ..) => 0,
             (_, _, Ok(trace)) if trace != 0 => trace,
             // A transaction without watches, calls and guards.
             (Ok(transaction::VERSION | transaction::GUARDED_VERSION), ..)

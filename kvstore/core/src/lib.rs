@@ -8,6 +8,8 @@
 #[doc(hidden)]
 pub mod codec;
 #[doc(hidden)]
+pub mod gate;
+#[doc(hidden)]
 pub mod limit_kind;
 #[doc(hidden)]
 pub mod limits;
@@ -22,6 +24,7 @@ mod answer;
 mod bytes;
 mod cluster_name;
 mod command;
+mod lineage;
 mod machine;
 
 pub use answer::Answer;
@@ -29,6 +32,8 @@ pub use bytes::Bytes;
 #[doc(inline)]
 pub use codec::{Malformed, checksum};
 pub use command::{Command, Condition, LONGEST_KEY, LONGEST_VALUE, Operation, Stamp};
+#[doc(hidden)]
+pub use lineage::{Lineage, Mark};
 #[doc(hidden)]
 pub use machine::{Applied, correction::Correction};
 pub use machine::{StateMachine, level::Level};

@@ -1,5 +1,5 @@
-//! A client that finds the leader, sends again what got no answer, and takes effect once all the same: every command is in a
-//! session of its own.
+//! A client that finds the leader, sends again what got no answer, and takes effect once all the same: every command is
+//! in a session of its own.
 
 mod connection;
 mod transport;
@@ -76,6 +76,8 @@ enum Said {
     Answer(Frame),
     /// Nothing took effect: ask this one, or anyone.
     Elsewhere(Option<String>),
+    /// Nothing took effect, and this is why the server has no leader.
+    NoLeader(String),
     /// Nothing took effect here and now, or nobody knows: ask again.
     Nothing(String),
     /// Nothing was sent, because of the password or of TLS.
@@ -212,6 +214,8 @@ impl Client {
         let mut may_have_effect = false;
         // The failed attempts since a server last answered, and why one of them was denied.
         let (mut misses, mut denial) = (0, None);
+        // This says more than that the last attempt has had no time left.
+        let mut without_leader = None;
         while now() < deadline {
             let said = self.ask_one(words, deadline);
             match &said {
@@ -236,7 +240,13 @@ impl Client {
                     self.try_another();
                     problem = "no leader is known".to_owned();
                 }
+                Ok(Said::NoLeader(why)) => {
+                    self.try_another();
+                    // Not every server may know what the cluster waits for.
+                    without_leader = Some(why).into_iter().chain(without_leader).max_by_key(String::len);
+                }
                 Ok(Said::Nothing(why)) => {
+                    without_leader = None;
                     may_have_effect |= why.starts_with("UNKNOWN");
                     problem = why;
                 }
@@ -253,7 +263,7 @@ impl Client {
             }
             // Each server has had its turn. A wrong password or certificate does not get right by waiting.
             if let Some(why) = denial.take_if(|_| misses > self.servers.len()) {
-                problem = why;
+                (problem, without_leader) = (why, None);
                 break;
             }
             if may_have_effect && !is_idempotent {
@@ -262,6 +272,7 @@ impl Client {
             wait(pause.min(deadline.saturating_duration_since(now())));
             pause = (2 * pause).min(Duration::from_millis(100));
         }
+        let problem = without_leader.unwrap_or(problem);
         if may_have_effect { Err(Failure::Unknown(problem)) } else { Err(Failure::Refused(problem)) }
     }
 
@@ -295,7 +306,9 @@ impl Client {
             Frame::Error(error) if error.starts_with("MOVED ") => {
                 Said::Elsewhere(error.split(' ').nth(2).map(str::to_owned))
             }
-            Frame::Error(error) if error.starts_with("CLUSTERDOWN") => Said::Elsewhere(None),
+            Frame::Error(error) if error.starts_with("CLUSTERDOWN") => {
+                Said::NoLeader(error.trim_start_matches("CLUSTERDOWN ").to_owned())
+            }
             Frame::Error(error) if error.starts_with("TRYAGAIN") || error.starts_with("UNKNOWN") => {
                 Said::Nothing(error.to_string())
             }

@@ -11,6 +11,7 @@ use kvstore::storage::Backup;
 
 use super::credentials::Credentials;
 use super::operator_request::{Access, Exchange, Reply};
+use super::signals::Signals;
 use super::status_table::table;
 use super::survey::{self, Answer, TO_OPERATORS};
 use super::{Problem, addresses, print};
@@ -40,7 +41,8 @@ pub(super) struct Args {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
-    /// Begin a cluster although some founders do not run. Never use it for servers that have lost their data
+    /// Begin a cluster although some founders do not run, or a server of an older one does.
+    /// Never use it for servers that have lost their data
     Found,
     /// Add a server, which votes once it has caught up
     Add {
@@ -140,9 +142,12 @@ fn backup(file: &Path, ask: impl FnOnce() -> Result<Exchange, Problem>) -> Resul
     }
     let failed = |error: io::Error| Problem::Failed(format!("{}: {error}", file.display()));
     let folder = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let signals = Signals::catch().map_err(failed)?;
     // It has a name of its own, only its owner can read it, and it is removed after an error.
     let unfinished = tempfile::Builder::new().prefix("kvstore-backup-").suffix(".part").tempfile_in(folder);
-    let (mut unfinished, mut exchange) = (unfinished.map_err(failed)?, ask()?);
+    let mut unfinished = unfinished.map_err(failed)?;
+    signals.remove_at_first(unfinished.path().to_owned()).map_err(failed)?;
+    let mut exchange = ask()?;
     let length = exchange.length;
     Backup::copy(&mut exchange, unfinished.as_file_mut(), length).map_err(failed)?;
     unfinished.as_file().sync_all().map_err(failed)?;

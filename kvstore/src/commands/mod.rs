@@ -7,6 +7,7 @@ mod local;
 mod operator_request;
 mod restore;
 mod serve;
+mod signals;
 mod status_table;
 mod survey;
 
@@ -37,6 +38,11 @@ enum Verb {
     /// Show the servers, change the members, move leadership, take snapshots
     Admin(admin::Args),
     /// Make the first server of a new cluster from a backup, or from a server whose cluster is lost
+    ///
+    /// If a cluster has stopped answering because servers run on old copies or without their data, first stop all
+    /// servers, and start each on its current directory. If those are lost, restore the directory that the message
+    /// names. That directory stays unchanged. Start the restored server, and add the others on new directories, with
+    /// --join and 'kvstore admin add'.
     Restore(restore::Args),
     /// Print completions for a shell
     Completions {

@@ -6,10 +6,10 @@ use super::survey::{Answer, members};
 
 const TITLES: [&str; 9] = ["ID", "ADDRESS", "ROLE", "MEMBER", "TERM", "LEADER", "COMMITTED", "APPLIED", "KEYS"];
 
-/// A line for each server, then the cluster's identity, and why servers have not answered.
+/// A line for each server, then the cluster's identity, why servers have not answered, and what they wait for.
 pub(super) fn table(answers: &[Answer]) -> String {
     let members = members(answers);
-    let (mut rows, mut notes) = (Vec::new(), Vec::new());
+    let (mut rows, mut notes, mut waits) = (Vec::new(), Vec::new(), Vec::new());
     for answer in answers {
         let status = answer.status().unwrap_or_default();
         let at_address = || members.iter().find(|(_, (address, _))| *address == answer.address).map(|(id, _)| *id);
@@ -19,6 +19,7 @@ pub(super) fn table(answers: &[Answer]) -> String {
         let mut row = vec![cell(&id.into()), answer.address.clone(), role, cell(member)];
         row.extend(["term", "leader", "committed", "applied", "keys"].map(|field| cell(&status[field])));
         rows.push((id.unwrap_or(u64::MAX), row));
+        waits.extend(status["waits_for"].as_str().map(|text| (id, format!("server {}: {text}\n", cell(&id.into())))));
         let note = match status["cluster"].as_str() {
             Some(cluster) => format!("cluster {cluster}\n"),
             None if status.is_null() => format!("{}: {}\n", answer.address, answer.text()),
@@ -29,6 +30,8 @@ pub(super) fn table(answers: &[Answer]) -> String {
         }
     }
     rows.sort();
+    waits.sort();
+    notes.extend(waits.into_iter().map(|(_, line)| line));
     align(&TITLES, rows.into_iter().map(|(_, row)| row)) + &notes.concat()
 }
 

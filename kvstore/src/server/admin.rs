@@ -31,15 +31,14 @@ use tokio::time::{Instant, timeout};
 use tracing::info;
 
 use super::book::Book;
-use super::founding;
+use super::connections::Connections;
 use super::http::{Body, Reply};
 use super::metrics::{self, Metrics};
 use super::node::Event;
-use super::runs::Runs;
 use super::status::{MemberStatus, Status, TO_BE_PROMOTED, role_name};
-use crate::Operation;
 use crate::registry::ClusterId;
 use crate::replica::{Outcome, Query, Request};
+use kvstore_core::gate::{Change, Step};
 use kvstore_core::limit_kind::LimitKind;
 
 /// A change of members is answered when it is committed; catching up comes after that.
@@ -50,6 +49,7 @@ const FIRST_CONTACT: Duration = Duration::from_millis(1_500);
 const PAUSE: Duration = Duration::from_millis(50);
 /// So many pieces of a backup may wait for the network.
 const BACKUP_PIECES: usize = 4;
+const NO_ADDRESS: &str = "the address of this server is not known: give ?address=HOST:PORT";
 const NO_STATUS: &str = "the server does not answer: it stops, or is busy";
 
 #[derive(Clone)]
@@ -58,7 +58,7 @@ pub(super) struct Admin {
     pub(super) book: Book,
     pub(super) events: mpsc::Sender<Event>,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) runs: Runs,
+    pub(super) connections: Connections,
 }
 
 /// What `/status` shows.
@@ -142,7 +142,7 @@ impl Admin {
         }
         let Some(status) = self.status().await else { return Err(plain(503, NO_STATUS)) };
         if status.role != role_name(RoleName::Leader) {
-            if verb == "move" && status.leader.is_none() {
+            if verb == "move" && status.leader.is_none() && status.waits_for.is_none() {
                 return Err(plain(
                     503,
                     "no leader is known. If so many servers have moved at once that no majority is left, change their addresses in the \
@@ -166,7 +166,7 @@ impl Admin {
         let is_elsewhere = |known: &str| address.is_some_and(|address| address != known);
         if is_member
             && matches!(verb, "add" | "add-learner")
-            && (id == self.own || self.runs.is_connected(id))
+            && (id == self.own || self.connections.is_connected(id))
             && let Some(known) = self.book.get(id).filter(|known| is_elsewhere(&known.peers))
         {
             let known = known.peers;
@@ -197,16 +197,10 @@ impl Admin {
 
     /// Commits the address of a new server to the log, so that all servers can reach it, and then makes it a member.
     async fn add(&self, id: NodeId, address: Option<&str>, change: MemberChange) -> Reply {
-        if address.is_some() || self.book.get(id).is_none() {
-            let introduced = self.introduce(id, address).await;
-            if introduced.status != 200 {
-                return introduced;
-            }
+        if address.is_none() && self.book.get(id).is_none() {
+            return plain(400, NO_ADDRESS);
         }
-        if !self.has_let_go(id).await {
-            return plain(503, "again later: the removal of this server is not complete");
-        }
-        let changed = self.change(change).await;
+        let changed = self.pursue(id, Change::new(id, address.map(str::to_owned), Some(change))).await;
         if changed.status == 200 && !self.is_met(id).await {
             let known = self.book.get(id).map_or_else(String::new, |known| format!(" at {}", known.peers));
             return plain(200, format!("done, but server {id} has not connected: it joins once it runs{known}"));
@@ -223,23 +217,13 @@ impl Admin {
     /// Whether a server that was just added is connected, or connects soon.
     async fn is_met(&self, id: NodeId) -> bool {
         let until = Instant::now() + FIRST_CONTACT;
-        while !self.runs.is_connected(id) {
+        while !self.connections.is_connected(id) {
             if Instant::now() > until {
                 return false;
             }
             tokio::time::sleep(PAUSE).await;
         }
         true
-    }
-
-    /// Tells all servers where this one listens for its peers.
-    async fn introduce(&self, id: NodeId, address: Option<&str>) -> Reply {
-        let Some(address) = address else {
-            return plain(400, "the address of this server is not known: give ?address=HOST:PORT");
-        };
-        let operation = Operation::Introduce { server: id.0, address: address.into() };
-        let introduced = self.ask(Request::Command { stamp: None, trace: 0, operation }).await;
-        self.said(introduced)
     }
 
     async fn is_member(&self, id: NodeId) -> bool {
@@ -251,16 +235,13 @@ impl Admin {
         if !self.is_member(id).await {
             return plain(409, format!("server {id} is no member"));
         }
-        let introduced = self.introduce(id, address).await;
-        match address {
-            Some(address) if introduced.status == 200 && !answers_at(address).await => plain(
-                200,
-                format!(
-                    "done, but nothing answers at {address}: if the address is wrong, run `admin move {id} HOST:PORT` again"
-                ),
-            ),
-            _ => introduced,
+        let Some(address) = address else { return plain(400, NO_ADDRESS) };
+        let introduced = self.pursue(id, Change::new(id, Some(address.to_owned()), None)).await;
+        if introduced.status == 200 && !answers_at(address).await {
+            let advice = format!("if the address is wrong, run `admin move {id} HOST:PORT` again");
+            return plain(200, format!("done, but nothing answers at {address}: {advice}"));
         }
+        introduced
     }
 
     async fn remove(&self, id: NodeId) -> Reply {
@@ -279,7 +260,7 @@ impl Admin {
         }
         let voters = status.members.iter().filter(|member| member.role != "learner" && member.id != id.0);
         let voters: Vec<NodeId> = voters.map(|member| NodeId(member.id)).collect();
-        let runs = |voter: &&NodeId| **voter == self.own || self.runs.is_connected(**voter);
+        let runs = |voter: &&NodeId| **voter == self.own || self.connections.is_connected(**voter);
         let running = voters.iter().filter(runs).count();
         if 2 * running > voters.len() {
             return Ok(());
@@ -293,10 +274,11 @@ impl Admin {
         ))
     }
 
-    /// Removes a server that lost its data, and adds it again under the same id. Since it is no member in between, the votes and
-    /// acknowledgements that it has forgotten count for nothing.
+    /// Removes a server that lost its data, and adds it again under the same id.
     async fn replace(&self, id: NodeId, address: Option<&str>) -> Reply {
-        if id == self.own || self.runs.is_connected(id) {
+        // After a try that has only removed it, the server may be connected on its new directory.
+        let is_member = self.is_member(id).await;
+        if id == self.own || is_member && self.connections.is_connected(id) {
             return plain(
                 409,
                 format!("server {id} is running with its data: stop it first, if it is the one to replace"),
@@ -305,53 +287,34 @@ impl Admin {
         if self.book.get(id).is_none() {
             return plain(409, format!("server {id} is not known: add it"));
         }
-        if self.is_member(id).await {
-            if let Err(refusal) = self.check_removal(id).await {
-                return refusal;
+        if is_member && let Err(refusal) = self.check_removal(id).await {
+            return refusal;
+        }
+        let supervised = "unless a supervisor restarts it on one already: then keep that directory";
+        match self.pursue(id, Change::replace(id, address.map(str::to_owned))).await {
+            done if done.status == 200 => {
+                plain(200, format!("done: start server {id} on an empty directory with --join, {supervised}"))
             }
-            let removed = self.change_once_possible(MemberChange::Remove(id)).await;
-            if removed.status != 200 {
-                return removed;
-            }
+            failed => failed,
         }
-        if let Some(address) = address {
-            let introduced = self.introduce(id, Some(address)).await;
-            if introduced.status != 200 {
-                return introduced;
-            }
-        }
-        if !self.has_let_go(id).await {
-            return plain(503, "again later: the removal of this server is not complete");
-        }
-        let added = self.change_once_possible(MemberChange::AddVoterOnceCaughtUp(id)).await;
-        if added.status == 200 {
-            return plain(200, format!("done: start server {id} on an empty directory with --join"));
-        }
-        added
     }
 
-    /// Waits until this leader has let go of a server that was removed: it goes on sending the log for a while, and would find that a
-    /// server which comes back without its data has lost what it had acknowledged.
-    async fn has_let_go(&self, id: NodeId) -> bool {
-        let until = Instant::now() + LONGEST_ANSWER;
+    /// Takes the steps of a change that concerns server `id`. It waits for the end of another change.
+    async fn pursue(&self, id: NodeId, mut change: Change) -> Reply {
+        let mut until = Instant::now() + LONGEST_ANSWER;
         loop {
-            let Some(status) = self.status().await else { return false };
+            let Some(status) = self.status().await else { return plain(503, NO_STATUS) };
             let is_member = status.members.iter().any(|member| member.id == id.0);
-            if is_member || !status.followers.iter().any(|follower| follower.id == id.0) {
-                return true;
-            }
-            if Instant::now() > until {
-                return false;
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
-    }
-
-    /// Waits for the end of another change, if one is under way.
-    async fn change_once_possible(&self, change: MemberChange) -> Reply {
-        let until = Instant::now() + LONGEST_ANSWER;
-        loop {
-            match self.ask(Request::ChangeMembership(vec![change])).await {
+            let outcome = match change.next(is_member, status.followers.iter().any(|follower| follower.id == id.0)) {
+                Step::Ask(request) => self.ask(request).await,
+                Step::Wait => Some(Outcome::Again("the removal of this server is not complete".to_owned())),
+                Step::Done => return plain(200, "done"),
+            };
+            match outcome {
+                Some(Outcome::Changed | Outcome::Done { .. }) => {
+                    change.advance();
+                    until = Instant::now() + LONGEST_ANSWER;
+                }
                 Some(Outcome::Again(_)) if Instant::now() < until => tokio::time::sleep(PAUSE).await,
                 outcome => return self.said(outcome),
             }
@@ -401,12 +364,6 @@ impl Admin {
         }
     }
 
-    /// Says which founders this server waits for, if any.
-    pub(super) async fn founding(&self) -> Option<String> {
-        let awaited = self.status().await?.awaited_founders;
-        (!awaited.is_empty()).then(|| founding::waits_for(&awaited))
-    }
-
     async fn change(&self, change: MemberChange) -> Reply {
         let outcome = self.ask(Request::ChangeMembership(vec![change])).await;
         self.said(outcome)
@@ -424,7 +381,7 @@ impl Admin {
             Some(Outcome::Changed | Outcome::Done { .. } | Outcome::Found(_)) => plain(200, "done"),
             Some(Outcome::NotLeader { leader }) => match leader.and_then(|leader| self.book.get(leader)) {
                 Some(addresses) => plain(421, format!("ask the leader, whose peers' address is {}", addresses.peers)),
-                None => plain(503, "no leader is known"),
+                None => plain(503, self.book.no_leader()),
             },
             Some(Outcome::Again(why)) => plain(503, format!("again later: {why}")),
             Some(Outcome::Refused(why)) => plain(409, why),

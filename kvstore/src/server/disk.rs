@@ -237,14 +237,13 @@ impl Writer {
     }
 }
 
-/// Removes the temporary files of an earlier run. Returns whether the disk has room for a start.
-pub(super) fn remove_temporary(directory: &Path) -> bool {
+/// Removes the temporary files of an earlier run.
+pub(super) fn remove_temporary(directory: &Path) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         if entry.file_name().to_str().is_some_and(is_temporary) {
             remove_unfinished(&entry.path());
         }
     }
-    !Reserve::new(directory).is_exhausted()
 }
 
 /// Removes the snapshots and segments that an earlier run did not complete.

@@ -1,5 +1,5 @@
-//! What travels between two servers once they have shaken hands: frames of a length, a version, a kind, a content, and a checksum
-//! with a key that only this connection has.
+//! What travels between two servers once they have shaken hands: frames of a length, a version, a kind, a content, and
+//! a checksum with a key that only this connection has.
 //!
 //! The checksum covers the frame's number too, so none can be left out, changed, or sent again. Without a secret (`--insecure`)
 //! the key comes of the empty one, and what is left is a checksum.
@@ -26,7 +26,7 @@ pub(super) const RAFT: u8 = 0;
 const INTRODUCTION: u8 = 1;
 /// The sender's identity.
 pub(super) const GREETING: u8 = 2;
-/// Whether the sender accepts the receiver.
+/// Whether the sender accepts the receiver. Only the older handshake has it.
 pub(super) const VERDICT: u8 = 3;
 /// A forwarded task, or its result.
 pub(super) const FORWARDED: u8 = 4;

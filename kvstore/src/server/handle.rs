@@ -13,6 +13,8 @@ use tracing::{Level, error, event_enabled, info, trace};
 use super::admin::Admin;
 use super::book::Book;
 use super::clients::{Clients, LONGEST_ANSWER, Scripts};
+use super::commit_file;
+use super::connections::Connections;
 use super::disk::{self, Disk};
 use super::file_limit::Shares;
 use super::keepalive::longest_silence;
@@ -20,31 +22,27 @@ use super::leaderless;
 use super::link::{Dialer, Links, nonce};
 use super::metrics::Metrics;
 use super::node::{Event, Leadership, Node, now};
-use super::objections::{out_of_date, removed};
 use super::operators::Operators;
 use super::options::Settings;
 use super::peer_secret::PeerSecret;
 use super::peers::Peers;
 use super::ports::Ports;
-use super::registry_file;
+use super::registry_file::{self, Keeper};
 use super::reloading;
 use super::rescue;
-use super::runs::Runs;
 use super::security::Security;
 use super::status::Status;
 use super::subscribers::{Subscriber, Subscription};
 use super::trials::Trials;
 use crate::Bytes;
 use crate::StateMachine;
-use crate::registry::{DirectoryId, Registry, RunId};
+use crate::registry::DirectoryId;
 use crate::replica::{Outcome, Replica, Request};
-use crate::storage::{Directory, Recovered, StorageError, owner, recover};
+use crate::storage::{Directory, Recovered, StorageError, recover};
+use kvstore_core::gate::{Gate, Launch, Stop};
 
 /// The most inputs that wait for the replica.
 const QUEUE: usize = 4_096;
-
-/// A copy of a running server's directory is recognised as one after this time.
-const RENEWAL: Duration = Duration::from_secs(10);
 
 /// A server that runs.
 #[derive(Debug)]
@@ -83,7 +81,7 @@ impl Server {
         let Ports { peers, clients, admin } = Ports::open(&settings).await?;
         let metrics = Arc::new(Metrics::default());
         let (events, inbox) = mpsc::channel(QUEUE);
-        let runs = Runs::default();
+        let connections = Connections::default();
         let shares = Shares::of_process();
         let addresses = [&settings.listen.peers, &announced, &settings.listen.admin].map(String::clone);
         let secret = PeerSecret { of_cluster: settings.secret.clone(), security: security.clone() };
@@ -99,14 +97,6 @@ impl Server {
             needs_loopback: settings.secret.is_none() && peers.is_on_loopback(),
             longest_silence: longest_silence(settings.timeouts),
         };
-        let meet_peers = |port, book: &Book| {
-            let Dialer { own, secret, security, trials, longest_silence, .. } = dialer.clone();
-            let (book, events, metrics, runs) = (book.clone(), events.clone(), metrics.clone(), runs.clone());
-            let heartbeat = Duration::from_millis(settings.timeouts.heartbeat_ms);
-            let peers =
-                Peers { own, secret, book, events, metrics, runs, security, trials, longest_silence, heartbeat };
-            Task::spawn(peers.listen(port, shares.peers))
-        };
         // Probes are answered while the server reads its data.
         let (started, takes_clients) = (watch::Sender::new(None), watch::Sender::new(false));
         let operators = Operators {
@@ -120,38 +110,34 @@ impl Server {
         };
         let operators = Task::spawn(operators.listen(admin, shares.operators));
 
-        // This server may need long to read its data. Meanwhile it already answers peers that have lost theirs.
-        let early = if disk::remove_temporary(&settings.data) {
-            open_book_early(&settings, &store, needs_password)?
-        } else {
-            None
+        disk::remove_temporary(&settings.data);
+        let read = read_disk(store, settings.clone()).await;
+        let (store, recovered) =
+            read.map_err(|problem| rescue::mention(&settings.data, &format!("{directory}: {problem}")))?;
+        let gate = open_gate(&settings, &recovered, needs_password)?;
+        let for_keeper = events.clone();
+        // If the server has stopped, nobody waits for that.
+        let stored = move |is_durable| drop(for_keeper.blocking_send(Event::Stored(is_durable)));
+        let keeper = Keeper::start(settings.data.clone(), gate.registry(), stored);
+        let keeper = keeper.map_err(|error| format!("{directory}: {error}"))?;
+        let book = Book::new(&settings.data, gate.registry().clone());
+        let Dialer { own, secret, trials, longest_silence, .. } = dialer.clone();
+        let for_peers = Peers {
+            own,
+            secret,
+            book: book.clone(),
+            events: events.clone(),
+            metrics: metrics.clone(),
+            connections: connections.clone(),
+            security: security.clone(),
+            trials,
+            longest_silence,
+            heartbeat: Duration::from_millis(settings.timeouts.heartbeat_ms),
         };
-        let (early_task, later_peers) = match &early {
-            Some(book) => (Some(meet_peers(peers, book)), None),
-            None => (None, Some(peers)),
-        };
-        let (store, recovered) = match read_disk(store, settings.clone()).await {
-            Ok(read) => read,
-            Err(problem) => {
-                early.as_ref().inspect(|book| book.close());
-                return Err(rescue::mention(&settings.data, &format!("{directory}: {problem}")));
-            }
-        };
-        let book = match early {
-            Some(book) => {
-                if let Err(problem) = book.check_log(recovered.batches()) {
-                    book.close();
-                    return Err(incomplete(&settings, &problem));
-                }
-                book
-            }
-            None => open_book(&settings, &recovered, needs_password)?,
-        };
-        let mut tasks: Vec<Task> =
-            early_task.into_iter().chain(later_peers.map(|peers| meet_peers(peers, &book))).collect();
+        let mut tasks = vec![Task::spawn(for_peers.listen(peers, shares.peers))];
         let origin = now();
         let rng = ChaCha8Rng::from_seed(nonce()?);
-        let config = settings.config(&book.founders());
+        let config = settings.config(gate.registry().founders());
         let mut replica = Replica::new(&config, settings.snapshots, recovered, store.reader(), Time(0), rng)
             .map_err(|error| format!("{directory}: {error}"))?;
         let election = Duration::from_millis(settings.timeouts.election_ms.1);
@@ -187,32 +173,29 @@ impl Server {
             leadership: leadership_seen.clone(),
             metrics: metrics.clone(),
             forward,
-            runs: runs.clone(),
+            connections: connections.clone(),
             security,
             waits: true,
             scripts: Arc::new(Scripts::new(metrics.clone())),
             patience: (3 * election).clamp(Duration::from_secs(3), LONGEST_ANSWER),
         };
-        let for_operators = Admin { own, book: book.clone(), events: events.clone(), metrics: metrics.clone(), runs };
-        started.send_replace(Some(for_operators.clone()));
+        let for_operators =
+            Admin { own, book: book.clone(), events: events.clone(), metrics: metrics.clone(), connections };
+        started.send_replace(Some(for_operators));
         tasks.extend([operators, reloading]);
         tasks.push(Task::spawn(for_clients.listen(clients, shares.clients, takes_clients)));
-        tasks.push(Task::spawn(renew(book.clone())));
-        tasks.push(Task::spawn(leaderless::watch(leadership_seen, for_operators)));
-        let links = Links::new(dialer, book.clone(), events.clone(), metrics);
-        // Long enough for an election.
-        let patience = 2 * election + Duration::from_millis(500);
+        tasks.push(Task::spawn(leaderless::watch(leadership_seen, book.clone())));
+        let links = Links::new(dialer, book, events.clone(), metrics);
         let shortest_election = Duration::from_millis(settings.timeouts.election_ms.0);
-        let mut node = Node::new(replica, origin, disk, links, leadership, patience, shortest_election);
+        let mut node = Node::new((replica, gate), origin, (disk, keeper), links, leadership, shortest_election);
         let (ended_sender, ended) = watch::channel(None);
         start_thread(settings.id, move || {
             let result = node.run(inbox, disk_done);
             drop(tasks);
-            book.close();
             if let Err(problem) = &result {
                 error!(problem, "stopped");
             }
-            drop(node);
+            node.close();
             // Nobody may wait for it any more.
             let _ = ended_sender.send(Some(result));
         })?;
@@ -320,78 +303,30 @@ fn recover_log(store: &Directory, settings: &Settings) -> Result<Recovered, Stor
     Ok(recovered)
 }
 
-/// Begins a run before the log is read, where it is clear already that the server has data: its cluster has an identity, and there is
-/// a log. `None` for every other server.
-fn open_book_early(settings: &Settings, store: &Directory, needs_password: bool) -> Result<Option<Book>, String> {
-    match registry_file::load(&settings.data, settings.id.0) {
-        Ok(Some(registry)) if registry.cluster().is_some() && owner(store).is_ok_and(|owner| owner.is_some()) => {
-            begin_run(settings, registry, true, needs_password).map(Some)
-        }
-        _ => Ok(None),
-    }
-}
-
-/// Reads what the server remembers apart from its log, and begins a run. A directory of an older version gets a registry now.
-fn open_book(settings: &Settings, recovered: &Recovered, needs_password: bool) -> Result<Book, String> {
-    let own = settings.id.0;
-    if !recovered.has_data() && !settings.join && rescue::find(&settings.data).is_some() {
+/// Reads what the server remembers apart from its log, and begins a run.
+fn open_gate(settings: &Settings, recovered: &Recovered, needs_password: bool) -> Result<Gate, String> {
+    let (own, directory) = (settings.id.0, &settings.data);
+    if !recovered.has_data() && !settings.join && rescue::find(directory).is_some() {
         let advice = format!(
-            "run 'kvstore admin replace {own}', and start it with --join on an empty directory; or delete the file to begin a new cluster"
+            "run 'kvstore admin replace {own}', and start it with --join on an empty directory; or move the file away \
+             to begin a new cluster"
         );
-        return Err(rescue::mention(&settings.data, &advice));
+        return Err(rescue::mention(directory, &advice));
     }
-    let registry = match registry_file::load(&settings.data, own) {
-        Ok(Some(registry)) => {
-            registry
-                .check_log(recovered.has_data(), recovered.batches())
-                .map_err(|problem| incomplete(settings, &problem))?;
-            registry
-        }
-        Err(problem) if recovered.has_data() => return Err(problem),
-        // Without data there is nothing to mix up: an earlier start may have had another --id.
-        Ok(None) | Err(_) => {
-            let (last_index, in_log) = recovered.addresses();
-            let directory = DirectoryId(u64::from_le_bytes(nonce()?));
-            Registry::new(own, directory, settings.founders(), last_index, &in_log)
-        }
+    // Without data there is nothing to mix up: an earlier start may have had another --id.
+    let registry = registry_file::load(directory, own)
+        .or_else(|problem| (!recovered.has_data()).then_some(None).ok_or(problem))?;
+    let launch = Launch {
+        server: own,
+        joins: settings.join,
+        peers_file: settings.peers.iter().map(|(id, address)| (id.0, address.clone())).collect(),
+        needs_password,
+        directory: DirectoryId(u64::from_le_bytes(nonce()?)),
     };
-    begin_run(settings, registry, recovered.has_data(), needs_password)
-}
-
-/// What the operator is told if a part of the log is missing.
-fn incomplete(settings: &Settings, problem: &str) -> String {
-    let (directory, own) = (settings.data.display(), settings.id);
-    let advice = format!(
-        "{directory}: {problem}. Was the directory copied in part, or did a clean-up delete log files? Put them back. If that is \
-         impossible and the other servers have their data, empty the directory and run 'kvstore admin replace {own}'. If a \
-         majority has lost data, 'kvstore restore --from {directory}' makes a new cluster from what is left here"
-    );
-    rescue::mention(&settings.data, &advice)
-}
-
-fn begin_run(
-    settings: &Settings,
-    mut registry: Registry,
-    has_data: bool,
-    needs_password: bool,
-) -> Result<Book, String> {
-    let failed = |error: std::io::Error| format!("{}: {error}", settings.data.display());
-    if registry.is_out_of_date() {
-        return Err(out_of_date(settings.id, &settings.data, "an earlier start"));
-    }
-    if registry.is_removed() && !settings.join {
-        return Err(removed(settings.id, &settings.data.display().to_string()));
-    }
-    registry.set_removed(false);
-    if !has_data {
-        registry.set_founders(settings.founders());
-    }
-    registry.set_needs_password(needs_password, has_data, settings.peers.iter().map(|(id, _)| id.0).collect());
-    let in_file = settings.peers.iter().map(|(id, address)| (id.0, address.clone())).collect();
-    registry.begin(RunId(u64::from_le_bytes(nonce()?)), in_file);
-    // No peer may hear of this run before it is on the disk: the next one must have a higher number.
-    registry_file::store(&settings.data, &registry).map_err(failed)?;
-    Ok(Book::new(&settings.data, registry, has_data))
+    Gate::start(launch, (registry, commit_file::load(directory)), recovered, Time(0)).map_err(|stop| {
+        let text = stop.text(own, &directory.display());
+        if matches!(stop, Stop::Incomplete(_)) { rescue::mention(directory, &text) } else { text }
+    })
 }
 
 /// A task that ends when this is dropped.
@@ -406,17 +341,6 @@ impl Task {
 impl Drop for Task {
     fn drop(&mut self) {
         self.0.abort();
-    }
-}
-
-/// Has the book count on while the server runs.
-async fn renew(book: Book) {
-    loop {
-        tokio::time::sleep(RENEWAL).await;
-        let book = book.clone();
-        if tokio::task::spawn_blocking(move || book.renew()).await.is_err() {
-            return;
-        }
     }
 }
 

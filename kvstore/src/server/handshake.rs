@@ -18,9 +18,9 @@ use super::frame::{Refusal, Seal};
 
 const MAGIC: [u8; 6] = *b"kvpeer";
 /// The oldest version that this server speaks.
-pub(super) const OLDEST: u16 = 6;
-/// The version that this server tries first. Its servers know absolute deadlines.
-pub(super) const LATEST: u16 = 7;
+pub(super) const OLDEST: u16 = 7;
+/// The version that this server tries first. Its servers know the lineage of a log.
+pub(super) const LATEST: u16 = 8;
 
 /// How many bytes a hello, a welcome and a proof have.
 pub const HELLO: usize = 6 + 2 + 8 + 8 + NONCE;

@@ -9,18 +9,18 @@ use std::time::Duration;
 
 use raft_core::{Message, NodeId, Payload};
 use tokio::io::{AsyncRead, AsyncReadExt, WriteHalf};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::book::Book;
 use super::frame::{ALIVE, Content, FORWARDED, GREETING, OPERATORS, Refusal, Seal, VERDICT};
-use super::greeting::{Greeting, write_objection};
+use super::greeting;
 use super::handshake::{self, LATEST, WELCOME};
 use super::keepalive;
 use super::metrics::Metrics;
 use super::node::Event;
-use super::objections::{describe, hear_objection};
+use super::older_greeting;
 use super::peer_secret::{self, Chosen, PeerSecret};
 use super::peers::{Closed, SLOWEST_GREETING, TLS_MISMATCH, read_frame};
 use super::ports::resolve;
@@ -28,6 +28,7 @@ use super::security::Security;
 use super::transport::{Stream, send};
 use super::trials::{Marks, Opener, Trials};
 use crate::Bytes;
+use kvstore_core::gate::{self, Greeting};
 use kvstore_core::limit_kind::LimitKind;
 
 /// The most messages that wait for one peer: more are dropped, as on any bad network.
@@ -40,9 +41,7 @@ const WRITE: usize = 1 << 20;
 /// So many waiting bytes are a backlog. Fewer are not worth a new connection.
 const BACKLOG_BYTES: usize = 256 << 10;
 const HANDSHAKE: Duration = Duration::from_secs(3);
-/// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone
-/// (`founding.rs`).
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), gate::LONGEST_BACKOFF);
 /// A trial that has failed is repeated after this time. An older peer does not tell of its reloads.
 const RETRIAL: Duration = Duration::from_secs(2);
 
@@ -239,6 +238,7 @@ impl From<Closed> for Failure {
         Self::Other(match closed {
             Closed::Io(error) => error.to_string(),
             Closed::Refused(refusal) => refusal.to_string(),
+            Closed::Stopping => "this server stops".to_owned(),
             _ => "it is too slow".to_owned(),
         })
     }
@@ -261,6 +261,8 @@ impl Link {
         let mut news = self.book.news();
         loop {
             news.mark_unchanged();
+            // The first greeting of a connection is made after this.
+            let greetings = self.book.greetings();
             let connected = self.connect().await;
             self.dialer.trials.note(self.to, Opener::ThisServer, connected.as_ref().err().and_then(Failure::denial));
             match connected.map_err(|failure| failure.text().to_owned()) {
@@ -270,7 +272,7 @@ impl Link {
                         None => info!(peer = self.to.0, tls = connection.stream.is_tls(), "connected"),
                     }
                     (backoff, last_problem) = (BACKOFF.0, String::new());
-                    let Err(failure) = self.use_until_broken(connection, &mut messages).await else {
+                    let Err(failure) = self.use_until_broken(connection, greetings, &mut messages).await else {
                         return;
                     };
                     info!(peer = self.to.0, problem = failure.text(), "connection lost");
@@ -300,15 +302,16 @@ impl Link {
         }
     }
 
-    /// Connects to the peer's address. If it cannot be reached there, tries the address in the peers file: an operator may have told
-    /// the cluster a wrong one, and the file that would correct it need not have changed.
+    /// Connects to the first address of the peer that works. An error is that of the first one.
     async fn connect(&self) -> Result<Connection, Failure> {
-        let address = self.book.get(self.to).ok_or_else(|| "its address is not known".to_owned())?.peers;
-        let connected = self.connect_at(&address).await;
-        match self.book.address_in_file(self.to).filter(|in_file| *in_file != address) {
-            Some(in_file) if connected.is_err() => self.connect_at(&in_file).await.or(connected),
-            _ => connected,
+        let mut failure = None;
+        for address in self.book.to_dial(self.to) {
+            match self.connect_at(&address).await {
+                Ok(connection) => return Ok(connection),
+                Err(latest) => _ = failure.get_or_insert(latest),
+            }
         }
+        Err(failure.unwrap_or_else(|| "its address is not known".to_owned().into()))
     }
 
     async fn connect_at(&self, address: &str) -> Result<Connection, Failure> {
@@ -436,43 +439,35 @@ impl Link {
         seal: &mut Seal,
         answers: &mut Seal,
     ) -> Result<(), Failure> {
-        let mut bytes = Vec::new();
-        seal.write_frame(GREETING, &mut bytes, |out| self.book.greeting(None).encode(version, out));
+        let (own, mut bytes) = (greeting::own(&self.events).await?, Vec::new());
+        seal.write_frame(GREETING, &mut bytes, |out| greeting::write(version, (&own, None), &self.book, out));
         send(stream, &bytes).await?;
         read_frame(stream, &mut bytes, || ()).await?;
-        let answer = match answers.open(&bytes)? {
-            (GREETING, content) => Greeting::decode(version, content).map_err(Refusal::Content)?,
-            _ => return Err(Refusal::Stranger.into()),
-        };
-        if let Some(objection) = answer.objection {
-            hear_objection(&self.book, &self.events, self.to, &answer, objection);
-            return Err(Failure::Other(format!("it refuses this server: {}", describe(objection))));
+        let (GREETING, content) = answers.open(&bytes)? else { return Err(Refusal::Stranger.into()) };
+        let theirs = greeting::read(version, self.to, content)?;
+        let (met, own) = greeting::meet(&self.events, gate::Connection::Dialled, theirs.clone()).await?;
+        if version < LATEST {
+            bytes.clear();
+            seal.write_frame(VERDICT, &mut bytes, |out| older_greeting::write_verdict(&own, Some(&theirs), out));
+            send(stream, &bytes).await?;
         }
-        let judged = self.book.judge(self.to, &answer.identity);
-        bytes.clear();
-        seal.write_frame(VERDICT, &mut bytes, |out| write_objection(judged.err(), out));
-        send(stream, &bytes).await?;
-        match judged {
-            Ok(()) => {
-                self.book.accept(self.to, version, &answer);
-                self.book.note_accepted_by(self.to);
-                Ok(())
-            }
-            Err(objection) => Err(Failure::Other(format!("refused: {}", describe(objection)))),
-        }
+        met.map_err(|objection| format!("refused: {objection}"))?;
+        self.book.note_version(self.to, version);
+        Ok(())
     }
 
     /// Sends until the connection breaks or the peer is silent. Returns `Ok` when the server stops.
     async fn use_until_broken(
         &self,
         connection: Connection,
+        greetings: watch::Receiver<Arc<Greeting>>,
         messages: &mut mpsc::Receiver<Queued>,
     ) -> Result<(), Failure> {
         let Connection { address, stream, seal, answers, version, .. } = connection;
         let is_tls = stream.is_tls();
         let (input, output) = keepalive::watch(stream, self.dialer.longest_silence);
         tokio::select! {
-            sent = self.send_all(version, output, seal, messages) => sent,
+            sent = self.send_all(version, output, seal, greetings, messages) => sent,
             heard = hear(input, answers) => heard,
             () = self.reset.notified() => Err(Failure::Other("this server no longer leads".to_owned())),
             never = self.try_reloads(&address, is_tls) => match never {},
@@ -484,9 +479,13 @@ impl Link {
         version: u16,
         mut output: WriteHalf<Stream>,
         mut seal: Seal,
+        mut greetings: watch::Receiver<Arc<Greeting>>,
         messages: &mut mpsc::Receiver<Queued>,
     ) -> Result<(), Failure> {
-        let mut renewals = self.book.renewals();
+        let greet = |greetings: &mut watch::Receiver<Arc<Greeting>>, seal: &mut Seal, out: &mut Vec<u8>| {
+            let own = greetings.borrow_and_update().clone();
+            seal.write_frame(GREETING, out, |out| greeting::write(version, (&own, None), &self.book, out));
+        };
         let mut beats = interval(keepalive::INTERVAL);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut out = Vec::new();
@@ -498,20 +497,24 @@ impl Link {
                     if version < self.book.oldest_version() {
                         return Err(Failure::Other("it runs an older version".to_owned()));
                     }
-                    message.write(&mut seal, &mut out);
-                    count = 1;
-                    while out.len() < WRITE
-                        && let Ok((message, more)) = messages.try_recv()
-                    {
+                    let mut next = Some(message);
+                    while let Some(message) = next.take() {
+                        // The peer takes a message only if the greeting before it allows that.
+                        if greetings.has_changed().unwrap_or(false) {
+                            greet(&mut greetings, &mut seal, &mut out);
+                        }
                         message.write(&mut seal, &mut out);
-                        share.merge(more);
                         count += 1;
+                        if out.len() < WRITE
+                            && let Ok((message, more)) = messages.try_recv()
+                        {
+                            share.merge(more);
+                            next = Some(message);
+                        }
                     }
                     _share = Some(share);
                 }
-                _ = renewals.changed() => {
-                    seal.write_frame(GREETING, &mut out, |out| self.book.greeting(None).encode(version, out));
-                }
+                Ok(()) = greetings.changed() => greet(&mut greetings, &mut seal, &mut out),
                 _ = beats.tick() => {
                     seal.write_frame(ALIVE, &mut out, |out| self.dialer.trials.tell(self.to, out));
                 }

@@ -6,6 +6,9 @@
 //!  peers ──▶ peers.rs ────┘   one thread          └─▶ the caller
 //! ```
 //!
+//! The [gate](kvstore_core::gate) of `node.rs` decides which peers are let in. `book.rs` shows the other tasks what it
+//! knows, and `registry_file.rs` and `commit_file.rs` store that.
+//!
 //! `operators.rs` has the connections for `admin.rs`. All connections go through `transport.rs`, which adds TLS.
 //! Every queue on the way is bounded: a sender that is faster than this server waits.
 
@@ -14,10 +17,11 @@ mod book;
 mod certificates;
 mod chain;
 mod clients;
+mod commit_file;
+mod connections;
 mod disk;
 mod file_guard;
 mod file_limit;
-mod founding;
 pub mod frame;
 mod greeting;
 mod handle;
@@ -32,7 +36,7 @@ mod link;
 mod log_output;
 mod metrics;
 mod node;
-mod objections;
+mod older_greeting;
 mod operators;
 mod options;
 mod overload;
@@ -42,14 +46,12 @@ mod peers;
 mod permission;
 mod places;
 mod ports;
-mod refusal_note;
 mod registry_file;
 mod reloading;
 mod rescue;
 mod reserve;
 pub mod resp;
 mod restoring;
-mod runs;
 mod scripts;
 mod security;
 mod status;

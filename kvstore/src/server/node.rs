@@ -1,53 +1,53 @@
 //! The replica's own thread: one input after the other, and what it asks for carried out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use raft_core::{Entry, LogIndex, LogPosition, Membership, Message, NodeId, RoleName, Time, TransferOutcome};
+use raft_core::{Entry, LogIndex, LogPosition, Message, NodeId, ReadMode, RoleName, Time, TransferOutcome};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tracing::{error, info, warn};
 
 use super::disk::{Disk, Done};
-use super::founding::Founding;
+use super::greeting::Met;
 use super::health::{Health, send_with_report};
 use super::link::{Links, Outgoing};
-use super::objections::out_of_date;
-use super::refusal_note;
+use super::registry_file::Keeper;
 use super::rescue::{self, rescue};
 use super::status::{Status, role_name};
 use super::subscribers::Subscriber;
 use super::upgrading::Upgrading;
 use crate::Bytes;
 use crate::StateMachine;
-use crate::replica::{AppliedEntry, Clock, Completion, Input, Notice, Outcome, Output, Replica, Request, Task};
+use crate::replica::{AppliedEntry, Clock, Completion, Input, Notice, Outcome, Output, Query, Replica, Request, Task};
 use crate::storage::{Backup, DirectoryReader};
+use kvstore_core::gate::{Connection, Effect, Gate, Greeting, Stop};
 
 /// The most inputs that are taken at once.
 const AT_ONCE: usize = 512;
-/// How often a server looks whether it has met all founders.
-const FOUNDING_LOOK: Duration = Duration::from_millis(10);
-/// After an earlier start on an empty directory was refused, a server looks for a leader for this long, and its
-/// patience.
-const AFTER_REFUSAL: Duration = Duration::from_secs(2);
-/// A removed server goes on for so long, for the others to hear of it too.
-const LINGER: Duration = Duration::from_secs(1);
 
 /// What happens to a server.
 #[derive(Debug)]
 pub(super) enum Event {
+    /// `connection` is the number of the connection that it has come on.
     Received {
         from: NodeId,
+        connection: u64,
         message: Message<Bytes>,
     },
     Forwarded {
         from: NodeId,
+        connection: u64,
         message: Bytes,
     },
     Unreachable(NodeId),
     /// More bytes of a long message of this peer have arrived.
-    IncomingData(NodeId),
+    IncomingData {
+        from: NodeId,
+        connection: u64,
+    },
     Submitted {
         task: Task,
         answer: oneshot::Sender<Completion>,
@@ -61,12 +61,18 @@ pub(super) enum Event {
         answer: oneshot::Sender<TransferOutcome>,
     },
     TakeSnapshot,
-    /// A peer refuses this server, for a reason that makes it stop unless it finds a leader soon.
-    Refused(String),
-    /// This peer has proved that the cluster has seen a later state of this server.
-    OutOfDate {
-        peer: NodeId,
+    /// A peer has sent its greeting.
+    Met {
+        connection: Connection,
+        greeting: Arc<Greeting>,
+        answer: oneshot::Sender<Met>,
     },
+    /// A link needs this server's greeting.
+    Greet(oneshot::Sender<Greeting>),
+    /// The accepted connection with this number has ended.
+    Parted(u64),
+    /// The registry is durable, or could not be written.
+    Stored(bool),
     /// An operator founds the cluster without the founders that are missing. The answer is a line for that operator.
     Found(oneshot::Sender<Result<&'static str, String>>),
     Look(oneshot::Sender<Status>),
@@ -92,8 +98,10 @@ pub(super) struct Leadership {
 /// The replica, and all that it works with.
 pub(super) struct Node {
     replica: Replica<DirectoryReader, ChaCha8Rng>,
+    gate: Gate,
     origin: Instant,
     disk: Disk,
+    keeper: Keeper,
     links: Links,
     leadership: watch::Sender<Leadership>,
     /// Who waits for an answer, and since when.
@@ -101,19 +109,13 @@ pub(super) struct Node {
     last_request: u64,
     transfers: Vec<(NodeId, oneshot::Sender<TransferOutcome>)>,
     subscribers: Vec<Subscriber>,
-    membership_index: LogIndex,
-    was_member: bool,
-    /// Why a peer refuses this server, and when this server stops for that unless it has a leader by then.
-    refusal: Option<(String, Instant)>,
-    patience: Duration,
-    /// The server has started on an empty directory.
-    began_empty: bool,
-    founding: Option<Founding>,
-    /// The entries up to here have been searched for addresses.
-    addresses_index: u64,
     upgrading: Upgrading,
     health: Health,
+    /// The shortest election timeout.
+    election: Duration,
     end: Option<End>,
+    /// The end of its log when it was told to stop, and how long it waits to hear that this is committed.
+    unconfirmed: Option<(LogIndex, Instant)>,
 }
 
 /// Where the answer to a request or a task goes.
@@ -126,8 +128,7 @@ enum Caller {
 enum End {
     /// At this time, or when it leads no more and nobody waits.
     At(Instant),
-    /// It was removed, and stops at this time unless it is added again.
-    Removed(Instant),
+    Removed,
     Failed(String),
 }
 
@@ -145,47 +146,46 @@ pub(super) fn now() -> Instant {
     Instant::now()
 }
 
-fn ids_of(membership: &Membership) -> BTreeSet<u64> {
-    membership.members().iter().map(|member| member.id.0).collect()
-}
-
 impl Node {
-    /// A node whose replica's clock began at `origin`. A server that a peer refuses looks for a leader for as long as `patience`.
-    /// `election` is the shortest election timeout.
+    /// A node whose replica's clock began at `origin`. `election` is the shortest election timeout.
     pub(super) fn new(
-        mut replica: Replica<DirectoryReader, ChaCha8Rng>,
+        (mut replica, gate): (Replica<DirectoryReader, ChaCha8Rng>, Gate),
         origin: Instant,
-        disk: Disk,
+        (disk, keeper): (Disk, Keeper),
         links: Links,
         leadership: watch::Sender<Leadership>,
-        patience: Duration,
         election: Duration,
     ) -> Self {
         replica.compare_clocks();
-        let (began_empty, founders) = (!links.book.has_data(), links.book.founders());
-        let founding = Founding::at_start(&links.book);
-        let noted = refusal_note::load(links.book.directory()).filter(|_| began_empty && !founders.is_empty());
         Self {
             upgrading: Upgrading::new(&replica),
             health: Health::new(election),
+            election,
             replica,
+            gate,
             origin,
             disk,
+            keeper,
             links,
             leadership,
             waiting: BTreeMap::new(),
             last_request: 0,
             transfers: Vec::new(),
             subscribers: Vec::new(),
-            membership_index: LogIndex(0),
-            was_member: false,
-            refusal: noted.map(|reason| (reason, now() + AFTER_REFUSAL + patience)),
-            patience,
-            began_empty,
-            founding,
-            addresses_index: 0,
             end: None,
+            unconfirmed: None,
         }
+    }
+
+    /// Stores what the server knows at its end.
+    pub(super) fn close(mut self) {
+        self.note_proofs();
+        self.keeper.close(self.gate.registry().clone());
+    }
+
+    /// A peer proves the password right before its greeting.
+    fn note_proofs(&mut self) {
+        self.links.book.proved().into_iter().for_each(|peer| self.gate.demand_password_of(peer));
     }
 
     /// Goes on until it is told to stop, or has to.
@@ -200,7 +200,9 @@ impl Node {
             .map_err(|error| format!("cannot start a runtime: {error}"))?;
         let result = runtime.block_on(self.serve(inbox, done));
         // A removed server's files are no longer needed.
-        let Some(loss) = self.disk.find_loss().filter(|_| !self.is_removed()) else { return result };
+        let Some(loss) = self.disk.find_loss().filter(|_| !matches!(self.end, Some(End::Removed))) else {
+            return result;
+        };
         // An operator who stops a server and deletes its directory wants it gone.
         if matches!(self.end, Some(End::At(_))) && rescue::is_gone(self.links.book.directory()) {
             return Ok(());
@@ -227,13 +229,7 @@ impl Node {
         let mut events = Vec::new();
         let mut outputs = Vec::new();
         let mut long_entry = JoinSet::<AppliedEntry>::new();
-        self.look_at_members();
-        let raft = self.replica.raft();
-        let others = raft.membership().members().iter().map(|member| member.id).filter(|id| *id != raft.id());
-        others.for_each(|id| self.links.connect_to(id));
-        if self.links.book.is_restored() {
-            self.links.book.others_in_file().into_iter().for_each(|id| self.links.connect_to(id));
-        }
+        self.gate.first_peers(&self.replica).into_iter().for_each(|id| self.links.connect_to(NodeId(id)));
         loop {
             let deadline = self.deadline();
             let mut finished = None;
@@ -256,17 +252,14 @@ impl Node {
             for event in events.drain(..) {
                 self.take(event, &mut outputs);
             }
-            self.look_for_founders();
-            if let Some(End::Failed(problem)) = &self.end {
-                return Err(problem.clone());
-            }
             let time = clock(self.origin);
-            if self.founding.is_none() && self.replica.next_deadline().is_some_and(|deadline| deadline <= time.now) {
+            if self.replica.next_deadline().is_some_and(|deadline| deadline <= time.now) {
                 self.replica.step(time, Input::DeadlineReached, &mut outputs);
             }
-            self.upgrading.pursue(&mut self.replica, &self.links.book, time);
+            Upgrading::pursue(&mut self.replica, &self.links.book, time);
             self.upgrading.mark_directory(&mut self.replica, time, &mut outputs);
-            self.replica.flush(clock(self.origin), &mut outputs);
+            self.gate.flush(&mut self.replica, clock(self.origin), &mut outputs);
+            self.carry_out_effects();
             for output in outputs.drain(..) {
                 self.carry_out(output);
             }
@@ -279,7 +272,6 @@ impl Node {
             if let Some(id) = self.replica.begin_snapshot_check() {
                 self.disk.check_snapshot(id);
             }
-            self.follow_log();
             if long_entry.is_empty()
                 && let Some(entry) = self.replica.long_entry()
             {
@@ -289,46 +281,54 @@ impl Node {
                 self.subscribers.retain_mut(|it| it.feed(self.replica.raft(), self.replica.machine()));
             }
             self.health.check(&mut self.replica, &mut self.links, || clock(self.origin));
-            match (self.is_removed(), &self.end) {
-                (true, None) => self.end = Some(End::Removed(now() + LINGER)),
-                // An operator has added it again.
-                (false, Some(End::Removed(_))) => self.end = None,
-                _ => {}
-            }
-            self.note_leader();
-            if self.links.book.has_had_leader() && self.refusal.take().is_some() {
-                refusal_note::remove(self.links.book.directory());
-            }
-            match (&self.end, &self.refusal) {
-                (Some(End::Failed(problem)), _) => return Err(problem.clone()),
-                (Some(End::At(at)), _) if *at <= now() => return Ok(()),
-                (Some(End::Removed(at)), _) if *at <= now() => {
-                    info!("removed from the cluster: this server stops, and its directory is no longer needed");
-                    self.links.book.set_removed();
-                    return Ok(());
-                }
-                (None, Some((reason, at))) if *at <= now() => {
-                    if !self.links.book.has_data() {
-                        refusal_note::store(self.links.book.directory(), reason);
-                    }
-                    return Err(reason.clone());
-                }
+            self.unconfirmed.take_if(|(last, until)| *last <= self.replica.applied() || *until <= now());
+            match &self.end {
+                Some(End::Failed(problem)) => return Err(problem.clone()),
+                Some(End::Removed) => return Ok(()),
+                Some(End::At(at)) if *at <= now() && self.unconfirmed.is_none() => return Ok(()),
                 _ => {}
             }
         }
     }
 
     fn deadline(&self) -> Instant {
-        let of_replica = match self.founding {
-            Some(_) => Some(now() + FOUNDING_LOOK),
-            None => self.replica.next_deadline().map(|at| self.origin + Duration::from_nanos(at.0)),
-        };
-        let of_end = match self.end {
-            Some(End::At(at) | End::Removed(at)) => Some(at),
-            _ => None,
-        };
-        let of_refusal = self.refusal.as_ref().map(|(_, at)| *at);
-        [of_replica, of_end, of_refusal].into_iter().flatten().fold(self.health.due, Instant::min)
+        let of_core = self.replica.next_deadline().into_iter().fold(self.gate.next_deadline(), Time::min);
+        let deadline = self.health.due.min(self.origin + Duration::from_nanos(of_core.0));
+        match (&self.end, self.unconfirmed) {
+            (Some(End::At(at)), Some((_, until))) if *at <= now() => deadline.min(until),
+            (Some(End::At(at)), _) => deadline.min(*at),
+            _ => deadline,
+        }
+    }
+
+    /// Does what the gate asks for.
+    fn carry_out_effects(&mut self) {
+        let book = &self.links.book;
+        while let Some(effect) = self.gate.next_effect() {
+            match effect {
+                Effect::Record(mark) => self.keeper.record(mark),
+                Effect::Store(registry) => self.keeper.store(registry),
+                Effect::Greet(greeting) => {
+                    if let Some(cluster) = greeting.cluster.filter(|_| book.cluster().is_none()) {
+                        info!(%cluster, "the cluster's identity");
+                    }
+                    book.publish(self.gate.registry(), greeting);
+                }
+                Effect::Waits(wait) => {
+                    wait.iter().filter(|wait| wait.is_alarm()).for_each(|wait| error!("{wait}"));
+                    book.set_wait(wait);
+                }
+                Effect::Stop(stop) => {
+                    let text = stop.text(book.own().0, &book.directory().display());
+                    self.end = Some(if stop == Stop::Leaves {
+                        info!("{text}");
+                        End::Removed
+                    } else {
+                        End::Failed(text)
+                    });
+                }
+            }
+        }
     }
 
     fn disk_input(&mut self, said: Done, outputs: &mut Vec<Output>) -> Result<Option<Input>, String> {
@@ -345,11 +345,7 @@ impl Node {
             Done::Written { took } => {
                 self.health.end_write(took, &self.links.metrics);
                 // The next batch is made when this one is durable.
-                self.links.book.set_batches(self.replica.batches());
-                // Not earlier: if a power failure took the first term back, peers would refuse this server for its empty directory.
-                if self.replica.raft().term().0 > 0 {
-                    self.links.book.set_has_data();
-                }
+                self.gate.note_batches(self.replica.batches());
                 Ok(Some(Input::Written))
             }
             Done::SnapshotStored { last, size, checksum } => {
@@ -370,16 +366,21 @@ impl Node {
 
     fn take(&mut self, event: Event, outputs: &mut Vec<Output>) {
         let input = match event {
-            _ if matches!(self.end, Some(End::Failed(_))) => return,
-            // Its votes may have been given before, on a directory that it does not have now.
-            Event::Received { message: Message::PreVote(_) | Message::RequestVote(_), .. }
-                if self.refusal.is_some() || self.founding.is_some() =>
+            Event::Received { connection, message, .. }
+                if !self.gate.admits(&self.replica, connection, Some(&message)) =>
             {
                 return;
             }
-            Event::Received { from, message } => Input::Receive { from, message },
+            Event::Forwarded { connection, .. } | Event::IncomingData { connection, .. }
+                if !self.gate.admits(&self.replica, connection, None) =>
+            {
+                return;
+            }
+            Event::Received { from, message, .. } => Input::Receive { from, message },
             Event::Unreachable(peer) => Input::PeerUnreachable { peer },
-            Event::IncomingData(from) => return self.replica.note_incoming_data(clock(self.origin).now, from, outputs),
+            Event::IncomingData { from, .. } => {
+                return self.replica.note_incoming_data(clock(self.origin).now, from, outputs);
+            }
             Event::Asked { request, answer } => {
                 Input::Request { id: self.register(Caller::OfRequest(answer)), request }
             }
@@ -387,7 +388,7 @@ impl Node {
                 let id = self.register(Caller::OfTask(answer));
                 return self.replica.submit(clock(self.origin), id, 0, task, outputs);
             }
-            Event::Forwarded { from, message } => {
+            Event::Forwarded { from, message, .. } => {
                 return self.replica.receive_forwarded(clock(self.origin), from, &message, outputs);
             }
             Event::Transfer { to, answer } => {
@@ -395,25 +396,17 @@ impl Node {
                 Input::TransferLeadership { to }
             }
             Event::TakeSnapshot => Input::TakeSnapshot,
-            Event::Refused(reason) => {
-                // A server that leads itself finds no other leader, and must not answer clients any more.
-                let book = &self.links.book;
-                let has_founded = self.began_empty && book.founders() == [self.replica.raft().id().0];
-                let patience = if has_founded || book.is_restored() { Duration::ZERO } else { self.patience };
-                if self.refusal.as_ref().is_none_or(|(_, at)| now() + patience < *at) {
-                    self.refusal = Some((reason, now() + patience));
-                }
-                return;
+            Event::Met { connection, greeting, answer } => {
+                self.note_proofs();
+                let met = self.gate.meet(&mut self.replica, clock(self.origin), (connection, greeting), outputs);
+                return drop(answer.send((met, self.gate.greeting(&self.replica))));
             }
-            Event::OutOfDate { peer } => return self.end_as_out_of_date(&format!("server {peer}")),
-            Event::Found(answer) => return drop(answer.send(self.found())),
-            Event::Look(answer) => {
-                let (book, founding) = (&self.links.book, self.founding.as_ref());
-                let awaited = founding.map_or_else(Vec::new, |founding| founding.awaited(book));
-                // The caller may have gone.
-                let _ = answer.send(Status::of(&self.replica, book, awaited));
-                return;
-            }
+            Event::Greet(answer) => return drop(answer.send(self.gate.greeting(&self.replica))),
+            Event::Parted(connection) => return self.gate.part(connection),
+            Event::Stored(is_durable) => return self.gate.stored(clock(self.origin).now, is_durable),
+            Event::Found(answer) => return drop(answer.send(self.gate.found().map_err(|wait| wait.to_string()))),
+            // The caller may have gone.
+            Event::Look(answer) => return drop(answer.send(Status::of(&self.replica, &self.gate, &self.links.book))),
             Event::TellTime(answer) => {
                 // The wall clock has microseconds, so it is preferred while it is right.
                 let corrected_ms = self.replica.corrected_time_ms(clock(self.origin));
@@ -439,7 +432,7 @@ impl Node {
                 None => return,
             },
             Event::Stop => {
-                self.end.get_or_insert(End::At(now() + self.time_to_hand_over()));
+                self.begin_to_stop(outputs);
                 match self.successor() {
                     Some(to) => Input::TransferLeadership { to },
                     None => return,
@@ -447,6 +440,23 @@ impl Node {
             }
         };
         self.replica.step(clock(self.origin), input, outputs);
+    }
+
+    /// A follower hears of a commit only with the leader's next message. So that its directory records all commits, it
+    /// waits for that, and a leader that stops sends one.
+    fn begin_to_stop(&mut self, outputs: &mut Vec<Output>) {
+        if self.end.is_some() {
+            return;
+        }
+        self.end = Some(End::At(now() + self.time_to_hand_over()));
+        let raft = self.replica.raft();
+        self.unconfirmed = raft.leader().map(|_| (raft.log().last_index(), now() + self.election));
+        if self.successor().is_some() {
+            // Nobody waits for the answer.
+            self.last_request += 1;
+            let request = Request::Read { query: Query::Size, mode: ReadMode::ReadIndex };
+            self.replica.step(clock(self.origin), Input::Request { id: self.last_request, request }, outputs);
+        }
     }
 
     /// Returns the id for a new request.
@@ -509,8 +519,6 @@ impl Node {
             Output::MembershipChanged { index, membership } => {
                 let ids: Vec<u64> = membership.members().iter().map(|member| member.id.0).collect();
                 info!(index = index.0, members = ?ids, is_joint = membership.is_joint(), "members");
-                self.membership_index = index;
-                self.look_at_members();
             }
             Output::FollowerLostLog { follower } => {
                 error!(
@@ -518,100 +526,10 @@ impl Node {
                     "a follower has lost what it had acknowledged: give it its current directory, or replace it"
                 );
             }
-            Output::Restored { last } => {
-                info!(index = last.index.0, "restored from the leader's snapshot");
-                let text = |address: &Bytes| String::from_utf8_lossy(address).into_owned();
-                let addresses = self.replica.machine().addresses();
-                let addresses = addresses.iter().map(|(server, address)| (*server, text(address))).collect();
-                self.links.book.introduce_all(last.index.0, addresses);
-                self.links.book.follow_members(last.index.0, ids_of(self.replica.raft().membership()));
-            }
+            Output::Restored { last } => info!(index = last.index.0, "restored from the leader's snapshot"),
             Output::Refused { from, reason } => warn!(peer = from.map(|id| id.0), reason, "refused"),
-            Output::Stop(reason) if self.replica.has_lost_log() => {
-                self.end_as_out_of_date(&format!("the leader ({reason})"));
-            }
-            Output::Stop(reason) => {
-                let advice =
-                    "; remove this server from the cluster, empty its directory, and let it join under a new id";
-                self.end = Some(End::Failed(format!("{reason}{advice}")));
-            }
-        }
-    }
-
-    /// `witness` has proved that the cluster has seen a later state of this server.
-    fn end_as_out_of_date(&mut self, witness: &str) {
-        let book = &self.links.book;
-        book.set_out_of_date();
-        self.end = Some(End::Failed(out_of_date(book.own(), book.directory(), witness)));
-    }
-
-    /// Lets the first election of a new cluster begin, once its time has come.
-    fn look_for_founders(&mut self) {
-        if let Some(problem) = self.links.book.find_other_founders() {
-            self.end = Some(End::Failed(problem));
-        }
-        self.founding.take_if(|founding| self.refusal.is_none() && founding.is_over(&self.links.book));
-    }
-
-    fn found(&mut self) -> Result<&'static str, String> {
-        if let Some((reason, _)) = &self.refusal {
-            return Err(reason.clone());
-        }
-        match self.founding.take_if(|founding| matches!(founding, Founding::WaitsForFounders)) {
-            Some(_) => Ok("it no longer waits for the other founders"),
-            None => Ok("it waits for no founder"),
-        }
-    }
-
-    /// Notes whether this server has worked with a leader. On an empty directory, its own leadership counts only once the cluster has
-    /// other members: it may have lost the data of a cluster that goes on without it. On a restored directory, it does not count
-    /// until the new cluster is in use.
-    fn note_leader(&self) {
-        let (raft, book) = (self.replica.raft(), &self.links.book);
-        if book.has_had_leader() || raft.leader().is_none() || book.is_restored() {
-            return;
-        }
-        if self.began_empty && raft.membership().members().len() == 1 {
-            book.set_has_founded_alone();
-        } else {
-            book.set_has_had_leader();
-        }
-    }
-
-    fn look_at_members(&mut self) {
-        let raft = self.replica.raft();
-        self.was_member |= raft.membership().role_of(raft.id()).is_some();
-    }
-
-    fn is_removed(&self) -> bool {
-        let raft = self.replica.raft();
-        self.was_member
-            && raft.membership().role_of(raft.id()).is_none()
-            && self.replica.applied() >= self.membership_index
-            && raft.role() != RoleName::Leader
-    }
-
-    /// Takes over from the applied log what must be known apart from it: the cluster's identity, addresses and members.
-    fn follow_log(&mut self) {
-        let (machine, book) = (self.replica.machine(), &self.links.book);
-        if let Some(cluster) = machine.cluster()
-            && book.cluster() != Some(cluster)
-        {
-            book.set_cluster(cluster);
-            info!(%cluster, "the cluster's identity");
-        }
-        book.raise_level(machine.level());
-        if machine.last_introduction() > self.addresses_index {
-            let mut news: Vec<_> =
-                machine.introductions().filter(|(index, ..)| *index > self.addresses_index).collect();
-            news.sort_unstable();
-            for (index, server, address) in news {
-                book.introduce(index, server, &String::from_utf8_lossy(address));
-            }
-            self.addresses_index = machine.last_introduction();
-        }
-        for (index, members) in self.replica.take_applied_members() {
-            self.links.book.follow_members(index.0, ids_of(&members));
+            // The gate has said why.
+            Output::Stop(_) => {}
         }
     }
 }

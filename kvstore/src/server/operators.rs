@@ -193,9 +193,7 @@ impl Operators {
         let read = Request::Read { query: Query::Size, mode: ReadMode::ReadIndex };
         match timeout(SLOWEST_READ, admin.ask(read)).await {
             Ok(Some(Outcome::Found(_))) => Reply::plain(200, "ready"),
-            Ok(Some(Outcome::NotLeader { .. })) => {
-                not_ready(admin.founding().await.as_deref().unwrap_or("no leader is known"))
-            }
+            Ok(Some(Outcome::NotLeader { .. })) => not_ready(&admin.book.no_leader()),
             Ok(Some(Outcome::Again(why) | Outcome::Refused(why))) => not_ready(&why),
             Ok(_) => not_ready("the server stops"),
             Err(_) => not_ready("no majority confirms the leader in time, or this server has not caught up"),

@@ -188,12 +188,7 @@ pub(super) fn check_resolved_to_loopback(address: &str, resolved: &[SocketAddr])
 }
 
 impl Settings {
-    /// The voters that the peers file names, for a server that begins with its cluster; none for one that joins it later.
-    pub(super) fn founders(&self) -> Vec<u64> {
-        if self.join { Vec::new() } else { self.peers.iter().map(|(id, _)| id.0).collect() }
-    }
-
-    /// The settings of the core, where the cluster began with these voters.
+    /// `founders` are the voters that Raft begins with.
     pub(super) fn config(&self, founders: &[u64]) -> Config {
         let ms = std::time::Duration::from_millis;
         let Timeouts { election_ms, heartbeat_ms } = self.timeouts;

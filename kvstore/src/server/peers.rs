@@ -1,4 +1,5 @@
-//! Connections that peers open: each proves that it knows the secret, says who it is, and then sends messages in its own name.
+//! Connections that peers open: each proves that it knows the secret, says who it is, and then sends messages in its
+//! own name.
 
 use std::io;
 use std::sync::Arc;
@@ -12,28 +13,27 @@ use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 use super::book::Book;
+use super::connections::{self, Connections};
 use super::frame::{self, ALIVE, Content, FORWARDED, GREETING, HEADER, OPERATORS, RAFT, Refusal, Seal, VERDICT};
-use super::greeting::{self, Greeting};
+use super::greeting;
 use super::handshake::{self, HELLO, PROOF, Secret};
 use super::keepalive;
 use super::link::nonce;
 use super::metrics::Metrics;
 use super::node::{Event, since_1970};
-use super::objections::{describe, hear_objection};
 use super::peer_secret::PeerSecret;
 use super::places::{Overflow, Place, Places};
 use super::ports::Port;
-use super::runs::{OpenRun, Runs};
 use super::security::Security;
 use super::transport::{Stream, send};
 use super::trials::{Opener, Trials};
-use crate::registry::Objection;
+use kvstore_core::gate::{Connection, Objection};
 use kvstore_core::limit_kind::LimitKind;
 
 /// How long a connection may take for its handshake, if others wait for its place.
 const GRACE: Duration = Duration::from_millis(100);
 const HANDSHAKE: Duration = Duration::from_secs(3);
-/// The longest time for an answer to a greeting, which may have to wait for an earlier run of the same peer (`runs.rs`).
+/// The longest time for an answer to a greeting. An older server may need 1.5 s for that.
 pub(super) const SLOWEST_GREETING: Duration = Duration::from_secs(5);
 /// A longer frame can hold up heartbeats, so its bytes count as contact. The reports and pre-votes of a former leader
 /// are shorter. They must not keep its followers waiting.
@@ -50,7 +50,7 @@ pub(super) struct Peers {
     pub(super) book: Book,
     pub(super) events: mpsc::Sender<Event>,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) runs: Runs,
+    pub(super) connections: Connections,
     pub(super) security: Security,
     pub(super) trials: Trials,
     pub(super) longest_silence: Duration,
@@ -98,7 +98,7 @@ impl Peers {
                 let closed = match peers.serve(socket, place).await {
                     Err(Closed::Rejected(reason)) => reason,
                     Err(Closed::Refused(refusal)) => refusal.to_string(),
-                    Err(Closed::Objection(objection)) => describe(objection),
+                    Err(Closed::Objection(objection)) => objection.to_string(),
                     Err(Closed::OldVersion) => {
                         "it runs an older version, which cannot read this cluster's log: upgrade it".to_owned()
                     }
@@ -110,7 +110,7 @@ impl Peers {
                     _ => return,
                 };
                 peers.metrics.connections_refused.inc();
-                // A refused server tries again twice a second. That is logged once a minute.
+                // A refused server tries again several times a second. That is logged once a minute.
                 let warning = (address.ip(), closed.clone(), since_1970().as_secs() / 60);
                 if last_warning.lock().await.replace(warning.clone()) != Some(warning) {
                     warn!(%address, reason = closed, "peer's connection closed");
@@ -121,14 +121,23 @@ impl Peers {
 
     async fn serve(&self, socket: TcpStream, mut place: Place) -> Result<(), Closed> {
         let entered = place.admit_after(timeout(HANDSHAKE, self.enter(socket))).await;
-        let (mut stream, shaken) = entered.and_then(Result::ok).ok_or(Closed::Slow)??;
+        let (stream, shaken) = entered.and_then(Result::ok).ok_or(Closed::Slow)??;
+        let number = connections::new_number();
+        let ended = self.converse(number, stream, shaken).await;
+        // If the server stops, nobody needs to know.
+        let _ = self.events.send(Event::Parted(number)).await;
+        ended
+    }
+
+    /// Exchanges greetings, and then receives frames until the connection ends.
+    async fn converse(&self, number: u64, mut stream: Stream, shaken: Shaken) -> Result<(), Closed> {
         let Shaken { from, version, mut seal, mut answers, lacks_password } = shaken;
-        let (greeting, mut run) = self.greet((from, version), &mut stream, &mut seal, &mut answers).await?;
+        self.greet((from, version, number), &mut stream, &mut seal, &mut answers).await?;
+        let _open = self.connections.open(from, number);
         info!(peer = from.0, tls = stream.is_tls(), "peer connected");
         let (input, output) = keepalive::watch(stream, self.longest_silence);
         let ended = tokio::select! {
-            ended = self.receive((from, version), &greeting, BufReader::with_capacity(PIECE, input), seal) => ended,
-            () = run.closed() => Ok(()),
+            ended = self.receive((from, version, number), BufReader::with_capacity(PIECE, input), seal) => ended,
             () = self.book.password_demanded_of(from), if lacks_password => Err(Refusal::Proof.into()),
             error = keepalive::beat(output, answers) => Err(error.into()),
         };
@@ -148,11 +157,10 @@ impl Peers {
         }
     }
 
-    /// Receives frames until the connection ends. The peer has begun it with `greeting`.
+    /// Receives frames until the connection ends.
     async fn receive(
         &self,
-        (from, version): (NodeId, u16),
-        greeting: &Greeting,
+        (from, version, connection): (NodeId, u16, u64),
         mut stream: impl AsyncRead + Unpin,
         mut seal: Seal,
     ) -> Result<(), Closed> {
@@ -162,15 +170,20 @@ impl Peers {
             if noted_at.elapsed() >= self.heartbeat / 2 {
                 noted_at = Instant::now();
                 // A hint, which may be lost when the queue is full.
-                let _ = self.events.try_send(Event::IncomingData(from));
+                let _ = self.events.try_send(Event::IncomingData { from, connection });
             }
         };
         loop {
             read_frame(&mut stream, &mut bytes, &mut note_data).await?;
             let event = match seal.open(&bytes)? {
                 (RAFT | FORWARDED, _) if version < self.book.oldest_version() => return Err(Closed::OldVersion),
-                (FORWARDED, content) => Some(Event::Forwarded { from, message: content.into() }),
-                (kind, content) => self.take_frame((from, version), greeting, kind, content)?,
+                (FORWARDED, content) => Some(Event::Forwarded { from, connection, message: content.into() }),
+                (GREETING, content) => {
+                    let greeting = greeting::read(version, from, content)?;
+                    let (met, _) = greeting::meet(&self.events, Connection::Accepted(connection), greeting).await?;
+                    met.map(|()| None).map_err(Closed::Objection)?
+                }
+                (kind, content) => self.take_frame((from, connection), kind, content)?,
             };
             if let Some(event) = event {
                 self.metrics.messages_received.inc();
@@ -181,25 +194,14 @@ impl Peers {
     }
 
     /// Returns the message of Raft that a frame has, if any.
-    fn take_frame(
-        &self,
-        (from, version): (NodeId, u16),
-        first_greeting: &Greeting,
-        kind: u8,
-        content: &[u8],
-    ) -> Result<Option<Event>, Closed> {
+    fn take_frame(&self, (from, connection): (NodeId, u64), kind: u8, content: &[u8]) -> Result<Option<Event>, Closed> {
         match kind {
             ALIVE => self.trials.hear(from, content).map_err(Refusal::Content)?,
-            VERDICT => self.hear_verdict(from, first_greeting, content)?,
+            // An older server that refuses this one closes the connection.
+            VERDICT => {}
             OPERATORS => self.book.set_operators(from, &String::from_utf8_lossy(content)),
-            // The peer counts on while it runs.
-            GREETING => {
-                let greeting = Greeting::decode(version, content).map_err(Refusal::Content)?;
-                self.book.judge(from, &greeting.identity).map_err(Closed::Objection)?;
-                self.book.accept(from, version, &greeting);
-            }
             _ => match Content::decode(kind, content).map_err(Refusal::Content)? {
-                Content::Raft(message) => return Ok(Some(Event::Received { from, message })),
+                Content::Raft(message) => return Ok(Some(Event::Received { from, connection, message })),
                 Content::Introduction { clients } => self.book.set_clients(from, &clients),
             },
         }
@@ -231,58 +233,25 @@ impl Peers {
         Ok(Shaken { from, version, seal, answers, lacks_password: chosen.note_proved(from, &self.book) })
     }
 
-    /// Hears who the peer is, and answers with this server's own identity and whether it accepts the peer.
+    /// Hears who the peer is, and answers with this server's own greeting.
     async fn greet(
         &self,
-        (from, version): (NodeId, u16),
+        (from, version, number): (NodeId, u16, u64),
         stream: &mut Stream,
         seal: &mut Seal,
         answers: &mut Seal,
-    ) -> Result<(Greeting, OpenRun), Closed> {
+    ) -> Result<(), Closed> {
         let mut bytes = Vec::new();
         timeout(HANDSHAKE, read_frame(stream, &mut bytes, || ())).await.map_err(|_| Closed::Slow)??;
-        let greeting = match seal.open(&bytes)? {
-            (GREETING, content) => Greeting::decode(version, content).map_err(Refusal::Content)?,
-            _ => return Err(Refusal::Stranger.into()),
-        };
-        let identity = &greeting.identity;
-        let mut judged = self.book.judge(from, identity);
-        let tells_address =
-            [&greeting.addresses.1, &greeting.address_book].iter().any(|book| book.contains_key(&from.0));
-        if judged.is_ok() && self.book.get(from).is_none() && !tells_address {
-            return Err(Refusal::Unknown(from).into());
-        }
-        if judged.is_ok() && self.runs.is_copy(from, identity.lineage.start.run).await {
-            judged = Err(Objection::Copy);
-        }
-        if judged.is_ok() {
-            self.book.accept(from, version, &greeting);
-        }
+        let (GREETING, content) = seal.open(&bytes)? else { return Err(Refusal::Stranger.into()) };
+        let theirs = greeting::read(version, from, content)?;
+        let (met, own) = greeting::meet(&self.events, Connection::Accepted(number), theirs.clone()).await?;
         let mut out = Vec::new();
-        answers.write_frame(GREETING, &mut out, |out| self.book.greeting(judged.err()).encode(version, out));
+        answers.write_frame(GREETING, &mut out, |out| greeting::write(version, (&own, Some(&theirs)), &self.book, out));
         send(stream, &out).await?;
-        match judged {
-            Ok(()) => {
-                let run = self.runs.open(from, identity.lineage.start.run);
-                Ok((greeting, run))
-            }
-            Err(objection) => {
-                // Of two servers of different clusters, the one that has not worked with its own stops.
-                if matches!(objection, Objection::OtherCluster { .. }) {
-                    hear_objection(&self.book, &self.events, from, &greeting, objection);
-                }
-                Err(Closed::Objection(objection))
-            }
-        }
-    }
-
-    /// The peer has judged this server.
-    fn hear_verdict(&self, from: NodeId, greeting: &Greeting, content: &[u8]) -> Result<(), Closed> {
-        if let Some(objection) = greeting::decode_objection(content).map_err(Refusal::Content)? {
-            hear_objection(&self.book, &self.events, from, greeting, objection);
-            return Err(Closed::Io(io::ErrorKind::UnexpectedEof.into()));
-        }
-        self.book.note_accepted_by(from);
+        met.map_err(Closed::Objection)?;
+        self.book.note_version(from, version);
+        self.book.note_arrival();
         Ok(())
     }
 }

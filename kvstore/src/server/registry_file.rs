@@ -3,16 +3,25 @@
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::Arc;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::JoinHandle;
+use std::time::Duration;
 
 use tracing::warn;
 
+use super::commit_file::CommitFile;
 use super::reserve::{Reserve, is_full};
 use crate::registry::Registry;
 use crate::storage::private;
+use kvstore_core::Mark;
 
 const FILE: &str = "server.json";
 const NEW: &str = "server.json.new";
+/// Up to format 5, an empty server has noted in this file that it was refused.
+const REFUSED: &str = "refused";
+/// A commit is synced within this time.
+const SYNC_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Reads the registry in `directory`; `None` if there is none.
 ///
@@ -22,7 +31,12 @@ pub(super) fn load(directory: &Path, server: u64) -> Result<Option<Registry>, St
     let path = directory.join(FILE);
     match fs::read_to_string(&path) {
         Ok(text) => {
-            Registry::from_json(server, &text).map(Some).map_err(|problem| format!("{}: {problem}", path.display()))
+            let read = Registry::from_json(server, &text);
+            let mut registry = read.map_err(|problem| format!("{}: {problem}", path.display()))?;
+            if registry.cluster().is_none() && directory.join(REFUSED).exists() {
+                registry.set_must_join();
+            }
+            Ok(Some(registry))
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("{}: {error}", path.display())),
@@ -46,57 +60,61 @@ fn replace(directory: &Path, registry: &Registry) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-/// Stores changed registries on a thread of its own, so that nobody waits for the disk.
+/// Stores registries and syncs commits on a thread of its own, so that nobody waits for the disk.
 #[derive(Debug)]
-pub(super) struct Keeper(mpsc::Sender<Order>);
-
-#[derive(Debug)]
-enum Order {
-    Store(Box<Registry>),
-    /// When all before this is done, answer whether the latest registry is stored.
-    Flush(mpsc::Sender<bool>),
+pub(super) struct Keeper {
+    registries: mpsc::Sender<Arc<Registry>>,
+    commits: Arc<CommitFile>,
+    has_warned: bool,
+    thread: JoinHandle<()>,
 }
 
 impl Keeper {
-    /// Starts the thread, which ends when the keeper is dropped.
-    #[expect(clippy::disallowed_methods, reason = "a real disk")]
-    pub(super) fn start(directory: PathBuf) -> Self {
-        let (sender, orders) = mpsc::channel();
-        std::thread::spawn(move || {
-            let mut is_stored = true;
-            while let Ok(first) = orders.recv() {
-                let (mut latest, mut waiting) = (None, Vec::new());
-                for order in std::iter::once(first).chain(orders.try_iter()) {
-                    match order {
-                        Order::Store(registry) => latest = Some(registry),
-                        Order::Flush(done) => waiting.push(done),
-                    }
+    /// Stores `first`, and starts the thread. That calls `stored` after each further registry, with whether it is
+    /// durable.
+    pub(super) fn start(
+        directory: PathBuf,
+        first: &Registry,
+        stored: impl Fn(bool) + Send + 'static,
+    ) -> io::Result<Self> {
+        let commits = Arc::new(CommitFile::open(&directory)?);
+        store(&directory, first)?;
+        private::remove(&directory.join(REFUSED))?;
+        let ((registries, orders), file) = (mpsc::channel::<Arc<Registry>>(), commits.clone());
+        let thread = std::thread::Builder::new().spawn(move || {
+            loop {
+                let order = orders.recv_timeout(SYNC_INTERVAL);
+                if let Ok(registry) = &order {
+                    let result = store(&directory, registry);
+                    stored(result.inspect_err(|error| warn!(%error, "cannot store {FILE}")).is_ok());
                 }
-                if let Some(registry) = latest {
-                    let stored = store(&directory, &registry);
-                    is_stored = stored.is_ok();
-                    if let Err(error) = stored {
-                        warn!(%error, "cannot store {FILE}; the next change tries again");
-                    }
-                }
-                for done in waiting {
-                    // Nobody may wait any more.
-                    let _ = done.send(is_stored);
+                file.sync().unwrap_or_else(|error| warn!(%error, "cannot sync the record of commits"));
+                if order == Err(RecvTimeoutError::Disconnected) {
+                    return;
                 }
             }
-        });
-        Self(sender)
+        })?;
+        Ok(Self { registries, commits, has_warned: false, thread })
     }
 
-    /// Stores this registry soon.
-    pub(super) fn store(&self, registry: &Registry) {
+    pub(super) fn store(&self, registry: Arc<Registry>) {
         // The thread lives as long as this sender.
-        let _ = self.0.send(Order::Store(Box::new(registry.clone())));
+        let _ = self.registries.send(registry);
     }
 
-    /// Waits until all registries so far are stored. Returns `false` if the latest one could not be.
-    pub(super) fn flush(&self) -> bool {
-        let (done, wait) = mpsc::channel();
-        self.0.send(Order::Flush(done)).is_ok() && wait.recv() == Ok(true)
+    pub(super) fn record(&mut self, mark: Mark) {
+        let error = self.commits.write(mark).err();
+        if let Some(error) = error.as_ref().filter(|_| !self.has_warned) {
+            warn!(%error, "cannot record a commit");
+        }
+        self.has_warned = error.is_some();
+    }
+
+    /// Returns once `last` and the latest commit are stored.
+    pub(super) fn close(self, last: Registry) {
+        self.store(Arc::new(last));
+        drop(self.registries);
+        // A panic has been logged.
+        let _ = self.thread.join();
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn rescue(own: NodeId, directory: &Path, backup: &Backup, loss: &str)
     };
     format!(
         "{}: {loss} while the server ran. {otherwise}. If the files were only moved, put them back. If the other servers still \
-         have a leader, empty the directory and run 'kvstore admin replace {own}'",
+         have a leader, run 'kvstore admin replace {own}', and start the server on a new directory",
         directory.display()
     )
 }

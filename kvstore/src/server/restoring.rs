@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::link::nonce;
-use super::{registry_file, rescue};
+use super::{commit_file, registry_file, rescue};
 use crate::registry::{ClusterId, DirectoryId, Registry};
 use crate::storage::{Backup, Directory, FileName, is_temporary, owner, private, recover};
 
@@ -89,7 +89,10 @@ fn read(from: &Path) -> Result<(Backup, Option<String>), String> {
         true => Some("this directory is out of date, and its cluster may have later writes".to_owned()),
         false => registry.check_log(recovered.has_data(), recovered.batches()).err(),
     });
-    Ok((Backup::of(recovered), missing))
+    let backup = Backup::of(recovered);
+    let lacked = commit_file::load(from).filter(|mark| mark.index > backup.last.index.0);
+    let lacked = lacked.map(|mark| format!("the end of the log is missing: entry {} was committed", mark.index));
+    Ok((backup, missing.or(lacked)))
 }
 
 fn write(backup: Backup, server: u64, to: &Path) -> Result<Restored, String> {
@@ -118,15 +121,7 @@ fn write(backup: Backup, server: u64, to: &Path) -> Result<Restored, String> {
     let first_index = founding.file.snapshot().map_or(0, |snapshot| snapshot.last.index.0);
     directory.reader().write_beside(founding.file, &founding.snapshot).map_err(text)?;
     directory.carry_out(&founding.log).map_err(text)?;
-    let mut registry = Registry::new(
-        server,
-        DirectoryId(u64::from_le_bytes(nonce()?)),
-        vec![server],
-        first_index,
-        &Default::default(),
-    );
-    registry.set_cluster(cluster);
-    registry.set_restored();
+    let registry = Registry::restored(server, DirectoryId(u64::from_le_bytes(nonce()?)), cluster, first_index);
     registry_file::store(to, &registry).map_err(text)?;
     fs::remove_file(&marker).map_err(text)?;
     sync()?;

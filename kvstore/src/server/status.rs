@@ -4,9 +4,12 @@ use raft_core::{MemberRole, RoleName};
 use rand_chacha::rand_core::Rng;
 use serde::Serialize;
 
+use kvstore_core::gate::Gate;
+
 use super::book::Book;
 use crate::replica::Replica;
 use crate::storage::Files;
+use kvstore_core::gate::Wait;
 
 pub(super) const TO_BE_PROMOTED: &str = "learner, to be promoted";
 
@@ -44,6 +47,9 @@ pub struct Status {
     /// The founders that a server without data waits for, before it begins a new cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub awaited_founders: Vec<u64>,
+    /// Why it has no leader, if an election will not bring one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<String>,
 }
 
 /// A member.
@@ -70,7 +76,7 @@ pub struct FollowerStatus {
 
 impl Status {
     /// What `replica` looks like now, and where its members are, as far as `book` knows.
-    pub(super) fn of<F: Files, R: Rng>(replica: &Replica<F, R>, book: &Book, awaited_founders: Vec<u64>) -> Self {
+    pub(super) fn of<F: Files, R: Rng>(replica: &Replica<F, R>, gate: &Gate, book: &Book) -> Self {
         let status = replica.raft().status();
         let machine = replica.machine();
         let role = |role| match role {
@@ -81,15 +87,18 @@ impl Status {
             MemberRole::Learner { is_promoted: true } => TO_BE_PROMOTED,
         };
         let address = |id| book.get(id).map(|addresses| addresses.peers);
+        let wait = book.wait();
         Self {
-            awaited_founders,
+            waits_for: wait.as_ref().map(Wait::to_string),
+            awaited_founders: if let Some(Wait::Founders(founders)) = wait { founders } else { Vec::new() },
             id: replica.raft().id().0,
             role: role_name(status.role),
             term: status.term.0,
             leader: status.leader.map(|id| id.0),
             compacted: status.compacted.0,
             applied: replica.applied().0,
-            committed: status.committed.0,
+            // After a start, Raft knows only of the commits in the snapshot.
+            committed: gate.committed().map_or(0, |mark| mark.index).max(status.committed.0),
             durable: status.durable.0,
             last: status.last.0,
             keys: machine.len() as u64,

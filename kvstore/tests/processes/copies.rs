@@ -1,4 +1,5 @@
-//! Data directories that come to the wrong place: of another cluster, or of a backup that is tried out beside the original.
+//! Data directories that come to the wrong place: of another cluster, or of a backup that is tried out beside the
+//! original.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +8,8 @@ use std::time::Duration;
 use kvstore::client::{Client, Patience};
 
 use super::cluster::{Cluster, SOON, Timing, is_within};
-use super::recovery::restore;
+use super::recovery::{restore, until_equal};
+use super::safety::{assert_all_wait_for, put_back};
 
 fn start(ids: &[u64]) -> Cluster {
     let mut cluster = Cluster::without_proxies(ids, Timing::USUAL, &["--insecure"]);
@@ -163,71 +165,59 @@ fn a_server_that_has_lost_its_data_founds_no_second_cluster_beside_its_own() {
     assert_eq!(cluster.client().raw(&[b"DBSIZE"]).as_deref(), Ok("10"));
 }
 
-/// All servers were copied, and the copies have worked with each other. Then production begins again, with one of the copies in the
-/// place of server 2.
+/// All servers were copied, and the copies have taken writes. No server can know which of the two sides is wanted.
 #[test]
-fn a_directory_that_was_used_in_a_drill_is_refused_and_the_originals_go_on() {
+fn a_directory_with_the_writes_of_a_drill_stops_the_cluster_and_both_sides_can_be_restored() {
     let ids = [1, 2, 3];
     let mut production = start(&ids);
     put(&production, "k", 10);
     production.stop_all();
     let mut drill = Cluster::without_proxies(&ids, Timing::USUAL, &["--insecure"]);
     ids.iter().for_each(|id| copy_directory(&production.data(*id), &drill.data(*id)));
-    // Without server 3, whose copy is never started.
     drill.start_servers(&[1, 2]);
     put(&drill, "drill", 20);
+    until_equal(&drill, &[1, 2]);
     drill.stop_all();
 
-    // Server 2 is wrong, and cannot be told from a server that was away: but server 3 knows another server 1 than it does.
     production.start_servers(&[1, 3]);
-    put(&production, "production", 10);
-    production.stop(1);
-    let original = production.data(2).with_extension("original");
-    fs::rename(production.data(2), &original).expect("a directory");
-    copy_directory(&drill.data(2), &production.data(2));
+    put(&production, "production", 5);
+    until_equal(&production, &[1, 3]);
+    put_back(&production, 2, &drill.data(2));
     production.start_server(2);
-    std::thread::sleep(2 * Timing::USUAL.longest_election());
-    assert!(production.status(3).is_none_or(|status| status["role"] != "leader"), "{}", production.all_logs());
-    production.start_server(1);
-    assert_eq!(production.wait_for_end(2), Some(1), "{}", production.log(2));
-    let words = last_words(&production, 2);
-    assert!(words.len() == 1 && words[0].contains("different copies of server 1"), "{words:?}");
-    assert_eq!(production.client().raw(&[b"DBSIZE"]).as_deref(), Ok("20"), "{}", production.all_logs());
-
-    // On its own directory, server 2 is welcome.
-    fs::remove_dir_all(production.data(2)).expect("its files");
-    fs::rename(&original, production.data(2)).expect("a directory");
-    production.start_server(2);
-    production.all_apply_the_same(&ids);
+    assert_all_wait_for(&production, &[1, 3], "the directory of server 2 has committed writes");
     production.stop_all();
+    assert_restores(&production, 2, "30 keys");
+    assert_restores(&production, 1, "15 keys");
+}
+
+fn assert_restores(cluster: &Cluster, id: u64, keys: &str) {
+    let (is_done, text) = restore(&cluster.data(id), 1, &cluster.data(id).with_extension("restored"));
+    assert!(is_done && text.contains(keys) && !text.contains("Warning"), "{text}");
 }
 
 /// Server 3 is put back on a copy that was made while it ran. Server 2, which was down since before that, cannot know.
 #[test]
-fn a_server_does_not_follow_a_leader_that_an_old_copy_has_elected() {
+fn a_leader_that_an_old_copy_has_elected_stops_answering_when_it_meets_the_lost_writes() {
     let ids = [1, 2, 3];
     let mut cluster = start(&ids);
     put(&cluster, "before", 10);
+    cluster.all_apply_the_same(&ids);
     cluster.stop(2);
     let copy = cluster.data(3).with_extension("copy");
     copy_directory(&cluster.data(3), &copy);
     put(&cluster, "after", 20);
-    // A server counts on every ten seconds while it runs.
-    std::thread::sleep(Duration::from_secs(12));
+    until_equal(&cluster, &[1, 3]);
     cluster.kill(3);
     cluster.kill(1);
-    fs::remove_dir_all(cluster.data(3)).expect("its files");
-    fs::rename(&copy, cluster.data(3)).expect("a directory");
+    put_back(&cluster, 3, &copy);
     cluster.start_servers(&[2, 3]);
     put(&cluster, "later", 5);
 
     cluster.start_server(1);
-    assert_eq!(cluster.wait_for_end(1), Some(1), "{}", cluster.log(1));
-    let words = last_words(&cluster, 1);
-    assert!(words.len() == 1 && words[0].contains("server 3 was put back on an older copy"), "{words:?}");
-    assert!(!super::safety::is_marked(&cluster, 1), "it has the good data");
-    let restored = cluster.data(1).with_extension("restored");
-    let (is_done, text) = restore(&cluster.data(1), 1, &restored);
-    assert!(is_done && text.contains("30 keys"), "the acknowledged writes are gone: {text}");
+    assert_all_wait_for(&cluster, &[2, 3], "'kvstore restore --from' the directory of server 1");
+    // The two remember it.
     cluster.stop_all();
+    cluster.start_servers(&[2, 3]);
+    assert_all_wait_for(&cluster, &[2, 3], "the directory of server 1 has committed writes");
+    assert_restores(&cluster, 1, "30 keys");
 }

@@ -4,6 +4,7 @@ use std::fs;
 
 use super::cluster::{Cluster, Timing, until};
 use super::recovery::{JOIN, assert_has, last_words, put, restore, start, take_snapshots};
+use super::safety::assert_all_wait_for;
 
 /// The names of a server's files that begin with `prefix`.
 pub(super) fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<String> {
@@ -122,17 +123,14 @@ fn a_backup_that_is_restored_on_every_server_makes_no_three_clusters() {
 
 /// Servers 1 and 2 begin a cluster of three. The peers files of the others name two servers more.
 #[test]
-fn servers_whose_peers_files_differ_from_those_of_a_new_cluster_stop() {
+fn only_members_join_a_new_cluster_whatever_their_peers_files_say() {
     let mut cluster = Cluster::without_proxies(&[1, 2, 3, 4, 5], Timing::USUAL, &["--insecure"]);
     for id in [1, 2] {
         cluster.named_for.insert(id, vec![1, 2, 3]);
     }
     cluster.found(&[1, 2]);
     put(&cluster, 10);
-    cluster.start_server(3);
-    let words = last_words(&mut cluster, 3);
-    assert!(words.contains("the peers files differ"), "{words}");
-    cluster.named_for.insert(3, vec![1, 2, 3]);
+    // The log tells it who the members are.
     cluster.start_server(3);
     cluster.all_apply_the_same(&[1, 2, 3]);
     cluster.start_servers(&[4, 5]);
@@ -191,15 +189,18 @@ fn empty_servers_that_were_refused_begin_no_cluster_while_the_one_with_data_is_d
         cluster.stop(id);
         fs::remove_dir_all(cluster.data(id)).expect("its files");
     }
-    for expected in ["is empty", "an earlier start was refused"] {
-        cluster.start_servers(&[1, 2]);
-        for id in [1, 2] {
-            let words = last_words(&mut cluster, id);
-            assert!(words.contains(expected), "{words}");
-        }
-        cluster.kill(3);
+    cluster.start_servers(&[1, 2]);
+    for id in [1, 2] {
+        assert!(last_words(&mut cluster, id).contains("is empty"));
     }
-    [1, 2].into_iter().for_each(|id| fs::remove_file(cluster.data(id).join("refused")).expect("the note"));
+    cluster.kill(3);
+    cluster.start_servers(&[1, 2]);
+    assert_all_wait_for(&cluster, &[1, 2], "an earlier start was refused");
+    // The advice for an operator who wants a new cluster works.
+    for id in [1, 2] {
+        cluster.stop(id);
+        fs::remove_dir_all(cluster.data(id)).expect("its files");
+    }
     cluster.found(&[1, 2]);
     assert_has(&cluster, 0);
 }

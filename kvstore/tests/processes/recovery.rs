@@ -1,4 +1,5 @@
-//! What operators do after a loss: lost and copied directories, removed servers, backups, and clusters without a majority.
+//! What operators do after a loss: lost and copied directories, removed servers, backups, and clusters without a
+//! majority.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -6,7 +7,7 @@ use std::net::TcpStream;
 use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
 
-use super::cluster::{Cluster, Timing, until};
+use super::cluster::{Cluster, SOON, Timing, is_within, until};
 
 pub(super) const JOIN: [&str; 2] = ["--insecure", "--join"];
 
@@ -55,7 +56,7 @@ pub(super) fn last_words(cluster: &mut Cluster, id: u64) -> String {
 }
 
 /// Waits until these servers, of which one leads, have applied the same, whatever other members there are.
-fn until_equal(cluster: &Cluster, ids: &[u64]) {
+pub(super) fn until_equal(cluster: &Cluster, ids: &[u64]) {
     until("they apply the same", || {
         let seen: Vec<_> = ids.iter().filter_map(|id| cluster.status(*id)).collect();
         let leader = seen.iter().find(|status| status["role"] == "leader");
@@ -151,7 +152,7 @@ fn a_copy_that_is_started_beside_the_original_stops() {
     let others = [peer(1, own), peer(2, cluster.ports(2).peers), peer(3, cluster.ports(3).peers)];
     let peers = cluster.directory.join("peers-of-copy.json");
     fs::write(&peers, format!("{{\"Peers\":[{}]}}", others.join(","))).expect("a file");
-    let output = Command::new(env!("CARGO_BIN_EXE_kvstore"))
+    let started = Command::new(env!("CARGO_BIN_EXE_kvstore"))
         .args(["serve", "--id", "1", "--insecure", "--peers"])
         .arg(peers)
         .arg("--conf")
@@ -159,11 +160,17 @@ fn a_copy_that_is_started_beside_the_original_stops() {
         .arg("--data")
         .arg(copy)
         .stdin(Stdio::null())
-        .output()
-        .expect("the program");
+        .stderr(Stdio::piped())
+        .spawn();
+    let mut copy = started.expect("the program");
+    // Until the next write, it has all that the original has.
+    put(&cluster, 21);
+    let has_ended = is_within(SOON, || copy.try_wait().expect("a process").is_some());
+    copy.kill().expect("a process");
+    let output = copy.wait_with_output().expect("a process");
     let log = String::from_utf8_lossy(&output.stderr);
     let words = log.lines().last().unwrap_or_default();
-    assert!(output.status.code() == Some(1) && words.contains("is a copy or an old backup"), "{log}");
+    assert!(has_ended && output.status.code() == Some(1) && words.contains("is a copy or an old backup"), "{log}");
     put(&cluster, 30);
     cluster.all_apply_the_same(&[1, 2, 3]);
     cluster.stop_all();
@@ -218,7 +225,7 @@ pub(super) fn restore(from: &std::path::Path, id: u64, to: &std::path::Path) -> 
 }
 
 /// Adds servers on empty directories to the cluster that `first` has founded.
-fn grow(cluster: &mut Cluster, first: u64, others: &[u64]) {
+pub(super) fn grow(cluster: &mut Cluster, first: u64, others: &[u64]) {
     cluster.start_server(first);
     cluster.leader();
     for id in others {
@@ -361,6 +368,30 @@ fn one_backup_is_taken_at_a_time_and_ends_when_it_has_been_received() {
     drop(slow);
     until("the next backup is taken", || cluster.admin(&["--wait", "0", "backup", file]).0);
     cluster.stop_all();
+}
+
+#[test]
+fn an_interrupted_backup_leaves_no_file() {
+    let cluster = start(&[1]);
+    cluster.pause(1);
+    let folder = cluster.directory.join("backups");
+    fs::create_dir(&folder).expect("a directory");
+    let files = || fs::read_dir(&folder).expect("a directory").count();
+    for (signal, code) in [("-INT", 130), ("-TERM", 143)] {
+        let mut command = Command::new(&cluster.program);
+        command.args([
+            "admin",
+            "--servers",
+            &format!("127.0.0.1:{}", cluster.ports(1).admin),
+            "--wait",
+            "100",
+            "backup",
+        ]);
+        let mut backup = command.arg(folder.join("backup")).spawn().expect("the program");
+        until("it has begun its file", || files() == 1);
+        assert!(Command::new("kill").args([signal, &backup.id().to_string()]).status().expect("kill").success());
+        assert_eq!((backup.wait().expect("a process").code(), files()), (Some(code), 0));
+    }
 }
 
 #[test]

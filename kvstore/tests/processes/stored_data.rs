@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::cluster::{Cluster, Timing};
-use super::recovery::restore;
+use super::recovery::{last_words, restore};
 
 /// Starts servers on a copy of the directories in an archive, at addresses that differ from those in the stored log. All that
 /// was acknowledged must be there, also after a write and another start.
@@ -172,10 +172,32 @@ fn directories_with_absolute_deadlines_open_whole() {
 }
 
 #[test]
+fn directories_with_a_lineage_open_whole() {
+    opens_whole("format6");
+}
+
+#[test]
+fn a_directory_that_is_marked_as_out_of_date_stays_refused_and_is_restored_whole() {
+    let mut cluster = Cluster::without_proxies(&[1, 2, 3], Timing::USUAL, &["--insecure"]);
+    unpack_into(&cluster, "marked");
+    let acknowledged = fs::read_to_string(cluster.directory.join("acknowledged")).expect("a file");
+    cluster.start_servers(&[1, 2, 3]);
+    assert!(last_words(&mut cluster, 2).contains("as an earlier start has shown"));
+    has_all(&cluster, &acknowledged);
+
+    let mut restored = Cluster::without_proxies(&[1], Timing::USUAL, &["--insecure"]);
+    let (is_done, text) = restore(&cluster.data(2), 1, &restored.data(1));
+    assert!(is_done && text.contains("out of date"), "{text}");
+    restored.start_server(1);
+    has_all(&restored, &acknowledged);
+}
+
+#[test]
 fn stored_backups_are_restored_whole() {
     backup_is_restored_whole("format4");
     backup_is_restored_whole("format4-c365e2cb");
     backup_is_restored_whole("format5");
+    backup_is_restored_whole("format6");
 }
 
 fn backup_is_restored_whole(archive: &str) {

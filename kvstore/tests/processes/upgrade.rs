@@ -1,4 +1,5 @@
-//! Servers of an older build are replaced by today's under load, one after the other. `tests/build_old.sh` builds the old program.
+//! Servers of an older build are replaced by today's under load, one after the other. `tests/build_old.sh` builds the
+//! old program.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -51,9 +52,9 @@ fn replaces_all(old: PathBuf, is_next: impl Fn(u64, u64) -> bool) {
         load.wait_for(50);
         let mut client = Client::connect(&cluster, id);
         until("a new server takes writes", || client.ask("SET plain 1 EXAT 9999999999") == "+OK");
-        assert!(left.is_empty() || format_of(&cluster, id) == 4, "an old server would apply such an entry differently");
+        assert!(left.is_empty() || format_of(&cluster, id) == 5, "an old server would apply such an entry differently");
     }
-    until("all use the new format", || [1, 2, 3].into_iter().all(|id| format_of(&cluster, id) == 5));
+    until("all use the new format", || [1, 2, 3].into_iter().all(|id| format_of(&cluster, id) == 6));
     let pause = load.longest_pause();
     println!("the longest time without an acknowledged write was {pause:?}");
     assert!(pause <= 6 * Timing::USUAL.longest_election(), "{pause:?} without a write\n{}", cluster.all_logs());
@@ -85,7 +86,7 @@ fn an_older_program_refuses_a_directory_whose_entries_it_would_skip() {
     let new = std::mem::replace(&mut cluster.program, old);
     cluster.start_server(1);
     let words = super::recovery::last_words(&mut cluster, 1);
-    assert!(["version 5", "format 5"].iter().any(|newer| words.contains(newer)), "{words}");
+    assert!(["version 6", "format 6"].iter().any(|newer| words.contains(newer)), "{words}");
     cluster.program = new;
     cluster.start_server(1);
     cluster.leader();

@@ -5,10 +5,11 @@ use std::ffi::OsString;
 use clap::Parser;
 use clap::error::ErrorKind;
 use sim::Replayed;
-use sim::command_line::{Program, usage_error};
+use sim::command_line::{Program, Protocol, usage_error};
 
 use super::{bench, protocol, score, with_kvstore_go, with_raft_core};
 use crate::explored::ExploredSubject;
+use crate::subjects::kvstore_operators::{self, OperatedServer};
 use crate::subjects::kvstore_subject::KvstoreServer;
 #[cfg(feature = "tikv-raft")]
 use crate::subjects::tikv_raft::TikvRaft;
@@ -28,7 +29,8 @@ pub fn program() -> Program {
     let explored = Replayed::<KvstoreServer>::explored_settings;
     let kvstore = protocol::<KvstoreServer, Replayed<KvstoreServer>>(explored);
     let program = with_raft_core().about(ABOUT).started_by("-p scenarios").with(kvstore);
-    let program = with_kvstore_go(program);
+    let operators = Protocol::new(OperatedServer::ABOUT, [kvstore_operators::scenario()].into_iter().collect());
+    let program = with_kvstore_go(program.with(operators.with_shared_state()));
     #[cfg(feature = "tikv-raft")]
     let program = program.with(protocol::<TikvRaft, Replayed<TikvRaft>>(Replayed::<TikvRaft>::explored_settings));
     program

@@ -2,6 +2,8 @@
 
 pub mod kvstore_go;
 #[cfg(feature = "full")]
+pub mod kvstore_operators;
+#[cfg(feature = "full")]
 pub mod kvstore_subject;
 pub mod raft_core_subject;
 #[cfg(test)]

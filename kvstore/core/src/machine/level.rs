@@ -9,6 +9,8 @@ use crate::transaction::{Guard, Transaction};
 
 /// The version of the entry that begins [`Level::AbsoluteDeadlines`].
 pub(crate) const VERSION: u64 = 13;
+/// The version of the one that begins [`Level::Lineage`].
+pub(crate) const LINEAGE_VERSION: u64 = 14;
 
 /// What a log allows. Each level includes those before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -22,6 +24,8 @@ pub enum Level {
     Scripts,
     /// A deadline that was given as an absolute time stays where it is in such a correction.
     AbsoluteDeadlines,
+    /// Snapshots say which leaders have made the entries that they replace.
+    Lineage,
 }
 
 impl Level {
@@ -30,21 +34,27 @@ impl Level {
         match self {
             Self::Commands | Self::Transactions => Transaction::default().encode(time_ms, 0),
             Self::Scripts => Transaction::default().with_guard(Guard::default()).encode(time_ms, 0),
-            Self::AbsoluteDeadlines => {
+            Self::AbsoluteDeadlines | Self::Lineage => {
+                let version = if self == Self::Lineage { LINEAGE_VERSION } else { VERSION };
                 // It begins like a command, with a version, a time and a trace.
                 let mut bytes = Vec::new();
-                [VERSION, time_ms, 0].into_iter().for_each(|number| bytes.integer(number));
+                [version, time_ms, 0].into_iter().for_each(|number| bytes.integer(number));
                 bytes.into()
             }
         }
     }
 
-    /// The time of the entry that begins [`Level::AbsoluteDeadlines`]. `None` for any other entry.
+    /// True for the entry that begins [`Level::Lineage`].
+    pub(crate) fn begins_lineage(bytes: &[u8]) -> bool {
+        bytes.first() == Some(&(LINEAGE_VERSION as u8))
+    }
+
+    /// The time of an entry that begins one of the last two levels. `None` for any other entry.
     #[doc(hidden)]
     #[must_use]
     pub fn time_of_entry(bytes: &[u8]) -> Option<u64> {
         let mut reader = Reader::new(bytes);
         let (version, time_ms, _trace) = (reader.integer().ok()?, reader.integer().ok()?, reader.integer().ok()?);
-        (version == VERSION && reader.end().is_ok()).then_some(time_ms)
+        (matches!(version, VERSION | LINEAGE_VERSION) && reader.end().is_ok()).then_some(time_ms)
     }
 }

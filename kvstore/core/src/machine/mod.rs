@@ -15,6 +15,7 @@ use crate::answer::Answer;
 use crate::bytes::Bytes;
 use crate::cluster_name::ClusterName;
 use crate::command::{Command, Condition, LONGEST_VALUE, Operation, Stamp};
+use crate::lineage::Lineage;
 use crate::registry::ClusterId;
 use crate::transaction::{Reply, Transaction, US_PER_MS};
 use correction::{Correction, Setback};
@@ -53,6 +54,11 @@ pub struct StateMachine {
     history: u64,
     /// The log has had a transaction of version 4. From then on, all members must run a version that knows them.
     has_scripts: bool,
+    /// That of the applied log, which the replica extends. It is no part of the state, since an older snapshot lacks
+    /// it.
+    pub(crate) lineage: Lineage,
+    /// The log has reached [`Level::Lineage`].
+    stores_lineage: bool,
 }
 
 /// The hash is made from the fields, and not from a snapshot. So it shows what a snapshot forgets.
@@ -71,7 +77,12 @@ impl Hash for StateMachine {
             time_epoch: _,
             history,
             has_scripts,
+            lineage: _,
+            stores_lineage,
         } = self;
+        if *stores_lineage {
+            stores_lineage.hash(hasher);
+        }
         (keys, sessions, setback, cluster.map(|cluster| cluster.0), addresses, history, has_scripts).hash(hasher);
     }
 }
@@ -164,6 +175,7 @@ impl StateMachine {
             self.has_scripts = true;
             self.advance(time_ms);
             self.keys.begin_absolute_deadlines();
+            self.stores_lineage |= Level::begins_lineage(command);
         } else {
             return Answer::Malformed;
         }
@@ -339,7 +351,14 @@ impl StateMachine {
     #[must_use]
     pub(crate) fn in_cluster(self, cluster: ClusterId) -> Self {
         let (addresses, introduced_at) = (OrdMap::new(), OrdMap::new());
-        Self { cluster: Some(cluster), addresses, introduced_at, last_introduction: 0, ..self }
+        Self {
+            cluster: Some(cluster),
+            addresses,
+            introduced_at,
+            last_introduction: 0,
+            lineage: Lineage::default(),
+            ..self
+        }
     }
 
     #[doc(hidden)]
@@ -386,6 +405,7 @@ impl StateMachine {
     #[must_use]
     pub fn level(&self) -> Level {
         match self.has_scripts {
+            true if self.stores_lineage => Level::Lineage,
             true if self.keys.has_absolute_deadlines() => Level::AbsoluteDeadlines,
             true => Level::Scripts,
             false if self.has_transactions() => Level::Transactions,

@@ -1,8 +1,8 @@
 //! The state machine in bytes: a version, all of the state, and a checksum over both.
 //!
 //! Version 2 adds the identity of the cluster, and version 3 the deadlines and revisions of keys. Version 4 says that the log allows
-//! scripts, and version 5 which deadlines are absolute. A state is written in the oldest version that can hold it, so
-//! that older servers read it during an upgrade.
+//! scripts, version 5 which deadlines are absolute, and version 6 has the lineage of the log. A state is written in the
+//! oldest version that can hold it, so that older servers read it during an upgrade.
 
 use super::StateMachine;
 use super::correction::Setback;
@@ -10,10 +10,12 @@ use super::keyspace::Keyspace;
 use super::level::Level;
 use super::sessions::Sessions;
 use crate::codec::{Malformed, Reader, Write, checksum};
+use crate::lineage::Lineage;
 use crate::registry::ClusterId;
 
 const MAGIC: &[u8; 6] = b"kvsnap";
-const VERSION: u64 = 5;
+const VERSION: u64 = 6;
+const WITHOUT_LINEAGE: u64 = 5;
 const WITHOUT_ABSOLUTE_DEADLINES: u64 = 4;
 const WITHOUT_SCRIPTS: u64 = 3;
 const WITHOUT_REVISIONS: u64 = 2;
@@ -34,7 +36,8 @@ impl StateMachine {
     pub(crate) fn encode(&self, bytes: &mut impl Write) {
         bytes.raw(MAGIC);
         bytes.integer(match self.level() {
-            Level::AbsoluteDeadlines => VERSION,
+            Level::Lineage => VERSION,
+            Level::AbsoluteDeadlines => WITHOUT_LINEAGE,
             Level::Scripts => WITHOUT_ABSOLUTE_DEADLINES,
             Level::Transactions => WITHOUT_SCRIPTS,
             Level::Commands if self.cluster.is_some() => WITHOUT_REVISIONS,
@@ -53,6 +56,9 @@ impl StateMachine {
         for (server, address) in &self.addresses {
             bytes.integer(*server);
             bytes.bytes(address);
+        }
+        if self.stores_lineage {
+            self.lineage.encode(bytes);
         }
         self.keys.encode(bytes);
         Setback::encode(self.setback, bytes);
@@ -83,11 +89,14 @@ impl StateMachine {
         let addresses =
             (0..count).map(|_| Ok((reader.integer()?, reader.bytes()?))).collect::<Result<_, Malformed>>()?;
         let level = match version {
-            VERSION => Level::AbsoluteDeadlines,
+            VERSION => Level::Lineage,
+            WITHOUT_LINEAGE => Level::AbsoluteDeadlines,
             WITHOUT_ABSOLUTE_DEADLINES => Level::Scripts,
             WITHOUT_SCRIPTS => Level::Transactions,
             _ => Level::Commands,
         };
+        let stores_lineage = level >= Level::Lineage;
+        let lineage = if stores_lineage { Lineage::decode(&mut reader)? } else { Lineage::default() };
         let keys = Keyspace::decode(&mut reader, now_ms, level)?;
         let (setback, has_scripts) = (Setback::decode(reader.rest())?, level >= Level::Scripts);
         Ok(Self {
@@ -98,6 +107,8 @@ impl StateMachine {
             addresses,
             history,
             has_scripts,
+            lineage,
+            stores_lineage,
             time_epoch: history,
             ..Self::default()
         })
@@ -106,7 +117,7 @@ impl StateMachine {
 
 impl PartialEq for StateMachine {
     fn eq(&self, other: &Self) -> bool {
-        (self.history, self.cluster, self.has_scripts) == (other.history, other.cluster, other.has_scripts)
+        (self.history, self.cluster, self.level()) == (other.history, other.cluster, other.level())
             && self.sessions == other.sessions
             && self.addresses == other.addresses
             && self.keys == other.keys

@@ -9,6 +9,7 @@ use rand_chacha::rand_core::Rng;
 use super::Clock;
 use super::{Completion, Outcome, Output, Replica};
 use crate::bytes::Bytes;
+use crate::lineage::Lineage;
 use crate::machine::{Applied, StateMachine};
 use crate::storage::Files;
 
@@ -69,6 +70,12 @@ impl<F: Files, R: Rng> Replica<F, R> {
     /// The last entry that the state machine has. The core may have handed out more.
     pub fn applied(&self) -> LogIndex {
         self.applied
+    }
+
+    /// That of the entries which the state machine has.
+    #[doc(hidden)]
+    pub fn applied_lineage(&self) -> Lineage {
+        self.machine.lineage.up_to(self.applied.0)
     }
 
     /// From now on, the driver must ask for the [`long_entry`](Self::long_entry) after each flush.
@@ -162,6 +169,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             outbox.note_applied(entry.term, command, &completion);
         }
         self.results.push(entry.term, completion);
+        self.machine.lineage.push(index.0, entry);
         self.applied = index;
     }
 

@@ -268,6 +268,13 @@ impl<F: Files, R: Rng> Replica<F, R> {
         effects.into_iter().for_each(|effect| self.carry_out(effect, outputs));
     }
 
+    /// See [`Raft::abstain`].
+    pub(crate) fn abstain(&mut self, now: Time, abstains: bool, outputs: &mut Vec<Output>) {
+        let mut effects = Vec::new();
+        self.raft.abstain(now, abstains, &mut effects);
+        effects.into_iter().for_each(|effect| self.carry_out(effect, outputs));
+    }
+
     /// Steps the core with `input`, and then with the inputs that its effects cause.
     fn step_all(&mut self, now: Time, input: CoreInput<Bytes>, outputs: &mut Vec<Output>) {
         let mut next = Some(input);

@@ -1,4 +1,5 @@
-//! A new cluster from an existing state: what a backup is restored to, and what is left of a cluster that lost its majority.
+//! A new cluster from an existing state: what a backup is restored to, and what is left of a cluster that lost its
+//! majority.
 //!
 //! The new cluster has one server, an identity of its own, and a log that begins with a snapshot of the state. Its log begins
 //! [`GAP`] entries after the old one ended.
@@ -20,7 +21,7 @@ use crate::registry::ClusterId;
 /// The old cluster may go on after the backup, or have gone on. Sessions are named by the index of their entry, so a client of the old
 /// cluster could have the name of a session that another client opens in the new one. Then one client would get the
 /// answers to the commands of the other, and its own commands would not be carried out.
-const GAP: u64 = 1 << 32;
+pub(crate) const GAP: u64 = 1 << 32;
 
 /// The state of a cluster at one moment.
 #[derive(Clone, Debug)]

@@ -58,6 +58,7 @@ pub use directory::is_temporary;
 pub use directory::{Directory, DirectoryReader};
 pub(crate) use files::read_up_to;
 pub use files::{Batch, FileName, FileOperation, Files, MemoryFiles};
+pub(crate) use founding::GAP;
 pub use founding::{Backup, Founding, owner};
 pub use log::Log;
 pub(crate) use record::Running;
@@ -103,7 +104,7 @@ impl fmt::Display for StorageError {
             Self::Damaged { file, offset, what } => write!(
                 f,
                 "{file}, byte {offset}: {what}; what was durable here is lost, so this server must not go on: \
-                 remove it from the cluster, empty its directory, and let it join under a new id"
+                 remove it from the cluster, and let it join under a new id on a new directory"
             ),
             Self::OtherServer { found, expected } => {
                 write!(f, "these are the files of server {found}, and this is server {expected}")

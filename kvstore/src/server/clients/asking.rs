@@ -22,7 +22,7 @@ impl Clients {
     /// if the client would have to wait for a leader, and does not want to.
     pub(super) fn check_leader(&self, reads_here: bool) -> Result<(), Reply> {
         if self.forward && !self.waits && !self.leadership.borrow().leader.is_some_and(|leader| self.is_up(leader)) {
-            return Err(no_leader());
+            return Err(self.no_leader());
         }
         if self.forward || reads_here || self.leadership.borrow().is_leader { Ok(()) } else { Err(self.redirect(None)) }
     }
@@ -81,7 +81,7 @@ impl Clients {
 
     /// Whether a server is connected to this one.
     pub(super) fn is_up(&self, id: NodeId) -> bool {
-        id == self.own || self.runs.is_connected(id)
+        id == self.own || self.connections.is_connected(id)
     }
 
     fn waits_for_leader(&self, outcome: &Outcome) -> bool {
@@ -106,7 +106,7 @@ impl Clients {
     fn error(&self, outcome: Outcome) -> Reply {
         match outcome {
             // Clients of a forwarding server need not understand a redirect.
-            Outcome::NotLeader { .. } if self.forward => no_leader(),
+            Outcome::NotLeader { .. } if self.forward => self.no_leader(),
             Outcome::NotLeader { leader } => self.redirect(leader),
             Outcome::Again(why) => Reply::error(format!("TRYAGAIN {why}")),
             // The connection has checked the sizes, and a leader refuses a task for nothing else.
@@ -115,23 +115,23 @@ impl Clients {
         }
     }
 
+    pub(super) fn no_leader(&self) -> Reply {
+        Reply::over(LimitKind::LeaderWait, format!("CLUSTERDOWN {}", self.book.no_leader()))
+    }
+
     /// The leader has all slots, so the reply always names slot 0.
     fn redirect(&self, leader: Option<NodeId>) -> Reply {
         let leader = leader.or(self.leadership.borrow().leader).filter(|leader| *leader != self.own);
         let addresses = leader.and_then(|leader| self.book.get(leader));
         // As in Redis, an IPv6 address has no brackets. Clients split at the last colon.
         let address = addresses.map(|addresses| addresses.clients.replace(['[', ']'], ""));
-        address.map_or_else(no_leader, |address| Reply::error(format!("MOVED 0 {address}")))
+        address.map_or_else(|| self.no_leader(), |address| Reply::error(format!("MOVED 0 {address}")))
     }
 }
 
 async fn completion(pending: Option<oneshot::Receiver<Completion>>, deadline: Instant) -> Completion {
     let Some(pending) = pending else { return Completion::Other(Outcome::Again("the server stops".to_owned())) };
     timeout_at(deadline, pending).await.ok().and_then(Result::ok).unwrap_or(Completion::Other(Outcome::Unknown))
-}
-
-pub(super) fn no_leader() -> Reply {
-    Reply::over(LimitKind::LeaderWait, "CLUSTERDOWN no leader is known")
 }
 
 pub(super) fn unknown() -> Reply {

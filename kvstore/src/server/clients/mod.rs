@@ -45,12 +45,12 @@ use self::connection::Connection;
 use self::memory::Memory;
 pub(super) use self::scripting::Scripts;
 use super::book::Book;
+use super::connections::Connections;
 use super::metrics::Metrics;
 use super::node::{Event, Leadership};
 use super::places::{Overflow, Place, Places};
 use super::ports::Port;
 use super::resp::Refusal;
-use super::runs::Runs;
 use super::security::Security;
 use super::transport::{Stream, set_keepalive};
 use crate::client::TOO_MANY_CLIENTS;
@@ -75,7 +75,7 @@ const LONGEST_SILENCE: Duration = Duration::from_secs(120);
 pub(super) struct Clients {
     pub(super) own: NodeId,
     pub(super) book: Book,
-    pub(super) runs: Runs,
+    pub(super) connections: Connections,
     pub(super) events: mpsc::Sender<Event>,
     pub(super) leadership: watch::Receiver<Leadership>,
     pub(super) metrics: Arc<Metrics>,

@@ -1,6 +1,5 @@
 //! The limits on time and on shared memory. The clock is virtual, so no test waits.
 
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::net;
 use std::path::Path;
@@ -45,11 +44,11 @@ fn set(value: Bytes) -> Call {
 /// A leader, and the queue of its replica. The test takes the place of the replica.
 fn leader() -> (Clients, mpsc::Receiver<Event>) {
     let (own, (events, inbox)) = (NodeId(1), mpsc::channel(8));
-    let registry = Registry::new(own.0, DirectoryId(1), vec![own.0], 0, &BTreeMap::new());
+    let registry = Registry::new(own.0, DirectoryId(1), vec![own.0], Default::default());
     let server = Clients {
         own,
-        book: Book::new(Path::new("never-written"), registry, false),
-        runs: Runs::default(),
+        book: Book::new(Path::new("never-written"), registry),
+        connections: Connections::default(),
         events,
         leadership: watch::channel(Leadership { is_leader: true, leader: Some(own) }).1,
         metrics: Arc::default(),

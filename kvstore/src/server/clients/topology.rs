@@ -1,10 +1,10 @@
-//! `CLUSTER`. Cluster clients see one shard with all slots: the leader is its master, and the followers are its replicas.
+//! `CLUSTER`. Cluster clients see one shard with all slots: the leader is its master, and the followers are its
+//! replicas.
 
 use raft_core::NodeId;
 
 use super::Clients;
 use super::about::map;
-use super::asking::no_leader;
 use super::catalogue::LocalCall;
 use crate::server::node::Event;
 use crate::transaction::Reply;
@@ -42,7 +42,7 @@ impl Clients {
         let range = [0, SLOTS - 1].map(Reply::count);
         Ok(match (call.name, servers) {
             ("cluster|info", servers) => info(servers.is_some(), self.book.other_members().len() + 1, term),
-            (_, None) => return Err(no_leader()),
+            (_, None) => return Err(self.no_leader()),
             ("cluster|slots", Some(servers)) => Reply::Array(vec![Reply::Array(
                 range.into_iter().chain(servers.iter().filter(|server| server.is_up).map(Endpoint::in_slots)).collect(),
             )]),

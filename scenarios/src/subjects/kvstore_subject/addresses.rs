@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use kvstore_core::registry::{DirectoryId, Registry};
+use kvstore_core::registry::Addresses;
 use kvstore_core::{Bytes, StateMachine};
 
 /// The registry of a server.
 #[derive(Clone, Debug)]
 pub(super) struct KnownAddresses {
-    registry: Registry,
+    registry: Addresses,
     /// The last log index whose changes of address are in the registry.
     seen_up_to: u64,
 }
@@ -22,14 +22,13 @@ fn addresses_in(machine: &StateMachine) -> BTreeMap<u64, String> {
 
 impl KnownAddresses {
     /// The registry of a server that starts with the state machine of a snapshot.
-    pub(super) fn of(server: u64, snapshot_index: u64, machine: &StateMachine) -> Self {
-        let registry = Registry::new(server, DirectoryId(server), Vec::new(), snapshot_index, &addresses_in(machine));
-        Self { registry, seen_up_to: 0 }
+    pub(super) fn of(snapshot_index: u64, machine: &StateMachine) -> Self {
+        Self { registry: Addresses::of_log(snapshot_index, addresses_in(machine)), seen_up_to: 0 }
     }
 
     /// Called when a snapshot from the leader has replaced the state machine.
     pub(super) fn restored(&mut self, index: u64, machine: &StateMachine) {
-        self.registry.introduce_all(index, addresses_in(machine));
+        self.registry.learn(&Addresses::of_log(index, addresses_in(machine)));
         self.seen_up_to = 0;
     }
 
@@ -49,7 +48,7 @@ impl KnownAddresses {
             has_changed |= self.registry.introduce(index, server, &String::from_utf8_lossy(address));
         }
         self.seen_up_to = machine.last_introduction();
-        let (known, in_log) = (self.registry.addresses(), addresses_in(machine));
+        let (known, in_log) = (&self.registry.current, addresses_in(machine));
         if *known == in_log {
             Ok(has_changed)
         } else {

@@ -12,10 +12,7 @@ pub(super) const WALL_CLOCKS: About = About {
     name: "wall_clocks",
     property: "one wrong clock does not move the log's time far ahead, and keys expire on time once all clocks are right",
 };
-pub(super) const REGISTRY: About = About {
-    name: "registry",
-    property: "a server knows the addresses in its log, accepts its peers, forgets nothing about them, and refuses one on an empty, other or copied directory",
-};
+pub(super) const REGISTRY: About = About { name: "registry", property: "a server knows the addresses in its log" };
 pub(super) const BACKUPS: About =
     About { name: "backups", property: "a backup of a server's disk restores to a new cluster with the same data" };
 pub(super) const SNAPSHOT_FILES: About =

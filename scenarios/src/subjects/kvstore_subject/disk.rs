@@ -11,7 +11,6 @@ use sim::faults::WriteKind;
 use sim::subject::TermAndVote;
 use sim::{Choice, Disk, LogEntry};
 
-use super::greetings::REGISTRY_FILE;
 use super::{SEGMENT_BYTES, is_snapshot};
 use crate::subjects::raft_core_subject::{sim_id, writes_log_as};
 
@@ -68,25 +67,15 @@ pub struct ByteDisk {
     /// The disk has lost entries that it had reported as durable.
     has_lost_entries: bool,
     server: u64,
-    /// The content of `server.json`.
-    registry: Option<Arc<[u8]>>,
 }
 
 impl ByteDisk {
-    pub(super) fn registry(&self) -> Option<&[u8]> {
-        self.registry.as_deref()
-    }
-
     /// The files that a starting server reads: those in the page cache if it differs from the disk.
     pub(super) fn found(&self) -> &MemoryFiles {
         self.cached.as_ref().unwrap_or(&self.files)
     }
 
     fn carry_out(&mut self, operation: &FileOperation) {
-        if let FileOperation::Write { file: REGISTRY_FILE, data, .. } = operation {
-            self.registry = Some(data.clone());
-            return;
-        }
         // A server that was started again may write to a file that exists only in the page cache. By then the name of
         // the file is durable, though its content is not: the server synced its directory when it started.
         if let (FileOperation::Write { file, .. }, Some(cached)) = (operation, &self.cached)
@@ -171,9 +160,7 @@ impl Disk for ByteDisk {
         let operations: Vec<FileOperation> = match write {
             Write::Batch { batch, .. } => batch.files.iter().chain(&batch.log).cloned().collect(),
             Write::Snapshot { file, bytes } => whole_file(*file, bytes).to_vec(),
-            Write::Torn { pieces, .. } => {
-                pieces.iter().filter(|piece| piece.file() != REGISTRY_FILE).cloned().collect()
-            }
+            Write::Torn { pieces, .. } => pieces.clone(),
         };
         // The server syncs the snapshots of a batch before it writes the log, so these are durable.
         let is_of_log = |operation: &FileOperation| !is_snapshot(operation.file());
@@ -284,9 +271,7 @@ impl Disk for ByteDisk {
             // If all of the batch was written after all, it changes the log as the batch does.
             Write::Torn { pieces, .. } => {
                 let bodies = pieces.iter().filter_map(|piece| match piece {
-                    FileOperation::Write { file, data, .. } if !is_snapshot(*file) && *file != REGISTRY_FILE => {
-                        Some(data)
-                    }
+                    FileOperation::Write { file, data, .. } if !is_snapshot(*file) => Some(data),
                     _ => None,
                 });
                 let all: Vec<u8> = bodies.flat_map(|data| data.iter().copied()).collect();
@@ -309,7 +294,7 @@ fn some_sectors(operations: &[FileOperation], choice: &mut Choice) -> Vec<FileOp
     let mut pieces = Vec::new();
     for operation in operations {
         match operation {
-            FileOperation::Remove { .. } | FileOperation::Write { file: REGISTRY_FILE, .. } => {
+            FileOperation::Remove { .. } => {
                 pieces.extend(choice.chance_ppm(likelihood_ppm).then(|| operation.clone()));
             }
             FileOperation::Write { file, offset, data } => {

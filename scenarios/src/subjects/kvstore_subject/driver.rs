@@ -67,11 +67,6 @@ impl KvstoreServer {
                 if let Some(ReplicaInput::SnapshotStored { last, size, checksum }) = first {
                     self.check_snapshot(FileName::of_snapshot(SnapshotId { last, size, checksum }), last, out);
                 }
-                if let Some(greetings) = &mut self.greetings
-                    && [&first, &second].iter().any(|input| matches!(input, Some(ReplicaInput::Written)))
-                {
-                    greetings.stored();
-                }
                 let Some(second) = second else { return first };
                 self.replica.step(clock, first?, &mut self.outputs);
                 second
@@ -88,12 +83,6 @@ impl KvstoreServer {
         envelope: &Envelope<'_>,
         out: &mut impl Outputs<Self>,
     ) -> Option<ReplicaInput> {
-        if let Some(greetings) = self.greetings.as_mut().filter(|_| !envelope.greeting.is_empty()) {
-            out.exercised(Feature::Greeting as u8);
-            if let Err(problem) = greetings.receive(core_id(from).0, envelope.greeting) {
-                out.violate(checkers::REGISTRY.name, problem);
-            }
-        }
         if !envelope.report.is_empty() {
             self.replica.receive_forwarded(clock, core_id(from), envelope.report, &mut self.outputs);
             if envelope.is_clock_wrong {
@@ -112,8 +101,7 @@ impl KvstoreServer {
     fn send(&mut self, to: raft_core::NodeId, message: Vec<u8>, out: &mut impl Outputs<Self>) {
         let report = self.is_upgraded.then(|| self.replica.report_for(self.clock, to));
         let report = report.as_deref().unwrap_or_default();
-        let greeting = self.greetings.as_mut().map_or(&[][..], |greetings| greetings.for_peer(sim_id(to)));
-        out.send(sim_id(to), Envelope::seal(message, greeting, report, self.is_clock_wrong));
+        out.send(sim_id(to), Envelope::seal(message, report, self.is_clock_wrong));
     }
 
     /// Submits a client's request as a task, or returns it as an input.
@@ -320,7 +308,7 @@ impl KvstoreServer {
         }
     }
 
-    fn write(&mut self, mut batch: Batch, out: &mut impl Outputs<Self>) {
+    fn write(&mut self, batch: Batch, out: &mut impl Outputs<Self>) {
         // The server can read a snapshot at once, before it is durable.
         for operation in batch.files.iter().chain(&batch.cleanup) {
             match operation {
@@ -335,8 +323,6 @@ impl KvstoreServer {
             }
         }
         self.threads.begin_batch(&batch);
-        let batches = self.replica.batches();
-        batch.cleanup.extend(self.greetings.as_mut().and_then(|greetings| greetings.store(batches)));
         out.write(Write::of_batch(self.replica.raft().id().0, batch));
     }
 

@@ -11,7 +11,6 @@ mod driver;
 mod envelope;
 mod eval;
 mod free_space;
-mod greetings;
 mod leftovers;
 mod limits;
 mod mixed;
@@ -52,7 +51,6 @@ use self::disk::identify;
 pub use self::disk::{ByteDisk, Write};
 use self::envelope::Envelope;
 use self::free_space::FreeSpace;
-use self::greetings::Greetings;
 pub use self::mode::{Commands, Mode, WrongClocks};
 pub use self::request::ClientRequest;
 use self::script::Scripts;
@@ -136,7 +134,6 @@ features! {
     KeyExpired "keys_expired" "a key reaches the end of its time to live",
     WrongClock "steps_with_wrong_clocks" "a server handles an event while its wall clock is wrong",
     TimeSetBack "times_set_back" "the replicated time, by which keys and sessions expire, is set back",
-    Greeting "greetings" "a server checks the identity of a peer, as in the handshake of a connection",
     FullDisk "writes_refused_for_space" "a write is refused because a disk is full",
 }
 
@@ -170,8 +167,6 @@ pub struct KvstoreServer {
     segments: usize,
     membership: Membership,
     addresses: KnownAddresses,
-    /// `None` in most runs, since greetings are costly.
-    greetings: Option<Box<Greetings>>,
     /// The result of backing up the server's disk and restoring it to a new cluster, if that was tested at its start.
     restore: Option<Result<(), String>>,
     /// The cluster has an identity in the part of the log that this node has applied.
@@ -242,7 +237,6 @@ impl Subject for KvstoreServer {
                 limit.saturating_sub(config.id.0).max(1),
             );
         }
-        let greetings = Greetings::start(&setup, disk.registry(), &recovered)?;
         let policy = SnapshotPolicy { entries: cluster.snapshot_every(setup.node), growth_percent: 0 };
         // What the running server can read. It reads snapshots again, but not the log.
         let mut cache = MemoryFiles::default();
@@ -272,8 +266,7 @@ impl Subject for KvstoreServer {
             time_audit: TimeAudit::default(),
             session_audit: SessionAudit::default(),
             membership: membership(replica.raft().membership()),
-            addresses: KnownAddresses::of(config.id.0, replica.raft().last_applied().0, replica.machine()),
-            greetings,
+            addresses: KnownAddresses::of(replica.raft().last_applied().0, replica.machine()),
             restore,
             is_named: false,
             named_at: None,
@@ -561,9 +554,6 @@ impl KvstoreServer {
     /// Called after each step. Updates what the server keeps outside its log from the entries that have been applied:
     /// that the cluster has an identity, and the addresses of its servers.
     fn follow_cluster(&mut self, out: &mut impl Outputs<Self>) {
-        if let Some(greetings) = &mut self.greetings {
-            greetings.follow(self.replica.raft(), self.replica.machine());
-        }
         if !self.is_named && self.replica.machine().cluster().is_some() {
             self.is_named = true;
             out.exercised(Feature::ClusterNamed as u8);

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct Mode {
     /// What clients send.
     pub commands: Commands,
-    /// Whether servers greet each other, and check each greeting against their registry. Greetings are costly.
+    /// It has no effect, but tapes store it. The subject `kvstore-operators` tests greetings.
     pub greetings: bool,
     /// Which wall clocks go wrong.
     pub wrong_clocks: WrongClocks,
